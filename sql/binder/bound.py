@@ -733,7 +733,8 @@ class ConflictPlan:
     ``tests`` has conditions on parameters for those that serve only where they are true.
 
     For update: ``assignments`` (position, expression) over ``existing_columns`` (the row in the
-    table) and ``excluded_columns`` (the row proposed).
+    table) and ``excluded_columns`` (the row proposed). ``view_conditions`` are over the former: a
+    row that a view hides is not updated through it.
     """
 
     action: Literal["nothing", "update"]
@@ -743,6 +744,7 @@ class ConflictPlan:
     assignments: tuple[tuple[int, BoundExpr], ...] = ()
     where: BoundExpr | None = None
     tests: tuple[tuple[int, BoundExpr], ...] = ()
+    view_conditions: tuple[ViewCheck, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -78,8 +78,9 @@ def bind_conflict(
     if node.where is not None:
         scope.clause = "where"
         where = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
+    shown = destination.view_conditions(state, existing)
     return ConflictPlan(
-        "update", arbiters, existing, excluded, assignments, where, tuple(tests.items())
+        "update", arbiters, existing, excluded, assignments, where, tuple(tests.items()), shown
     )
 
 

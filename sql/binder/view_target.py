@@ -214,6 +214,15 @@ class Destination:
             return BoolExpr("and", tuple(found), BOOL)
         return found[0] if found else None
 
+    def view_conditions(
+        self, state: BindState, outputs: tuple[OutputColumn, ...]
+    ) -> tuple[ViewCheck, ...]:
+        """Bind the same view by view."""
+        if not self.layers:
+            return ()
+        found = zip(self.layers, self._conditions(state, outputs), strict=True)
+        return tuple(ViewCheck(layer.view.name, c) for layer, c in found if c is not None)[::-1]
+
     def _view_checks(
         self, state: BindState, outputs: tuple[OutputColumn, ...]
     ) -> tuple[ViewCheck, ...]:

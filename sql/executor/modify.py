@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from sql.binder.conflict import no_arbiter
-from sql.errors import CardinalityViolation, SqlError
+from sql.errors import CardinalityViolation, ObjectNotInPrerequisiteState, SqlError
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.join import LoopCode, run_code
 from sql.executor.node import Batches, Node, RowMeter, chunks, close_generator
@@ -163,6 +163,8 @@ class ConflictCode:
     changed: frozenset[int]
     strength: LockStrength | None
     tests: dict[int, LoopCode]
+    views: tuple[tuple[str, LoopCode], ...] = ()
+    """The views that are written through, and whether each shows the existing row."""
 
     async def chosen(self, context: ExecutionContext) -> tuple[int, ...]:
         """Return the arbiters of this execution; 42P10 when none is left."""
@@ -256,6 +258,11 @@ class InsertNode(ModifyNode):
                 "duplicate constrained values.",
             )
         both = existing + row
+        for view, shows in conflict.views:
+            if not await run_code(shows, both, context):
+                raise ObjectNotInPrerequisiteState(
+                    f'conflicting row is not visible through view "{view}"'
+                )
         if conflict.where is not None and not await run_code(conflict.where, both, context):
             return None
         new = await run_code(conflict.assign, both, context)

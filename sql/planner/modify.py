@@ -186,7 +186,11 @@ def _conflict(planner: Planner, plan: b.InsertPlan, conflict: b.ConflictPlan) ->
     assign = code(row_function(items, columns, planner.plan_subquery))
     is_strong = bool(changed & key_positions(plan.target.table))
     strength: LockStrength = "update" if is_strong else "no key update"
-    return ConflictCode(conflict.arbiters, assign, where, changed, strength, tests)
+    views = tuple(
+        (each.view, code(condition_function(each.expression, columns, planner.plan_subquery)))
+        for each in conflict.view_conditions
+    )
+    return ConflictCode(conflict.arbiters, assign, where, changed, strength, tests, views)
 
 
 def _change(planner: Planner, plan: Any, codes: TargetCodes) -> Node:
