@@ -32,7 +32,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.config import NodeConfig
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
     from nodedb.storage.lmdb_engine import LmdbEngine
     from nodedb.storage.wal import Wal
 

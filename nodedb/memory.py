@@ -33,7 +33,7 @@ from sql.errors import OutOfMemory
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
 
 PERIOD_SECONDS: Final = 1.0
 PERIOD_SECONDS_MAX: Final = 64.0

@@ -23,7 +23,7 @@ from __future__ import annotations
 import logging
 from collections import deque
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
@@ -48,6 +48,7 @@ from nodedb.kv.replica import (
     meta_space,
     stored_configuration,
 )
+from nodedb.schedule import Schedule, Timer
 from nodedb.storage.snapshot_install import settle_log
 from nodedb.storage.wal_format import ENTRY_BYTES_MAX
 from nodedb.waiter import Waiter
@@ -60,6 +61,8 @@ if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
     from nodedb.storage.wal import Wal
 
+__all__ = ["Replicator", "Schedule", "Timer"]
+
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
 COMMIT_INTERVAL_SECONDS: Final = 2.0
 """Rarer commits cost less, for hot pages are written once each, but stop the loop for longer."""
@@ -69,23 +72,6 @@ UNKNOWN_AFTER_SECONDS: Final = 5.0
 """How long after losing leadership an entry may wait for its fate before that is unknown."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
-
-
-class Timer(Protocol):
-    """A call that has been scheduled."""
-
-    def cancel(self) -> None:
-        """Forget it; harmless afterwards."""
-
-
-class Schedule(Protocol):
-    """The two services of an event loop that the replicator needs."""
-
-    def soon(self, callback: Callable[[], None]) -> None:
-        """Call at the end of this turn."""
-
-    def later(self, seconds: float, callback: Callable[[], None]) -> Timer:
-        """Call after a delay, unless cancelled."""
 
 
 class _Proposal(NamedTuple):

@@ -44,8 +44,8 @@ from sql.errors import CannotConnectNow, QueryCanceled
 if TYPE_CHECKING:
     from cluster.follower_read import Choice
     from nodedb.gateway.leadership import Leadership
-    from nodedb.kv.replicator import Timer
     from nodedb.pgwire.connection import Connection
+    from nodedb.schedule import Timer
     from nodedb.session.forwarding import Forwarding
     from nodedb.session.session import Session
 

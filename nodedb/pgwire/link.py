@@ -21,7 +21,7 @@ from nodedb.session.state import StateSync
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from nodedb.kv.replicator import Timer
+    from nodedb.schedule import Timer
     from nodedb.session.context import SessionContext
     from nodedb.session.forwarding import Forwarding
 

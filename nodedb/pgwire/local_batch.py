@@ -18,8 +18,8 @@ from sql.ast.utility import Prepare
 from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
 
 if TYPE_CHECKING:
-    from nodedb.kv.replicator import Schedule
     from nodedb.pgwire.connection import Connection
+    from nodedb.schedule import Schedule
     from nodedb.session.session import Session
 
 _LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld

@@ -59,7 +59,7 @@ from sql.planner.tables import statistics_makers
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.kv.replicator import Timer
+    from nodedb.schedule import Timer
     from nodedb.session.manager import SessionManager
     from nodedb.txn.written_rows import Written
     from sql.types.base import Row

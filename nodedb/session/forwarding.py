@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from nodedb.clock import Clock
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.message import SessionState
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
     from nodedb.session.client import Client
     from nodedb.waiter import Interrupts
 

@@ -63,7 +63,7 @@ if TYPE_CHECKING:
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.message import Prime
     from nodedb.gateway.signals import Signals
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
     from nodedb.session.cluster_view import ClusterView
     from nodedb.session.reports import Colleagues
     from nodedb.temporary_files import TemporaryFiles

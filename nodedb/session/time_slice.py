@@ -9,7 +9,7 @@ from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
     from nodedb.clock import Clock
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
     from nodedb.waiter import Interrupts
 
 SLICE_SECONDS: Final = 0.01

@@ -9,7 +9,7 @@ from sql.errors import IdleInTransactionSessionTimeout, IdleSessionTimeout, Quer
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.kv.replicator import Schedule, Timer
+    from nodedb.schedule import Schedule, Timer
     from nodedb.waiter import Interrupts
     from sql.errors import SqlError
 

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from nodedb.clock import Clock
-    from nodedb.kv.replicator import Schedule
     from nodedb.latency import Latency
+    from nodedb.schedule import Schedule
 
 PERIOD_SECONDS: Final = 5.0
 EXACT_PER_SECOND: Final = 200

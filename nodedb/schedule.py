@@ -1,0 +1,21 @@
+"""Calls for later: what the node asks of its event loop; simulation passes its own."""
+
+from collections.abc import Callable
+from typing import Protocol
+
+
+class Timer(Protocol):
+    """A call that has been scheduled."""
+
+    def cancel(self) -> None:
+        """Forget it; harmless afterwards."""
+
+
+class Schedule(Protocol):
+    """The two services of an event loop that need no socket."""
+
+    def soon(self, callback: Callable[[], None]) -> None:
+        """Call at the end of this turn."""
+
+    def later(self, seconds: float, callback: Callable[[], None]) -> Timer:
+        """Call after a delay, unless cancelled."""
