@@ -11,17 +11,12 @@ with 40001 when another entry was applied in its place, with 40003 when nobody c
 with 53100 when the disk was full and surely nothing was written. Any other failure of the log or
 the engine stops the node: ``on_fatal``.
 
-The engine commits what was applied every ``COMMIT_INTERVAL_SECONDS`` or ``COMMIT_BYTES``; then the
-log below the commit before that one is compacted and recycled (rules 57, 61), as far as no other
-replica is likely to need it. What was applied in part is never committed: the engine is abandoned,
-and the next start applies it again from the log. Long entries are another matter
-(``_begin_slices``): the engine commits amid them, their index with the last one.
+What is committed takes effect in ``nodedb.kv.applier``.
 """
 
 from __future__ import annotations
 
 import logging
-from collections import deque
 from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -33,13 +28,13 @@ from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import Configuration
 from nodedb.errors import DiskFull, StorageError
+from nodedb.kv.applier import DISK_RETRY_SECONDS, Applier
 from nodedb.kv.fates import leave_unknown, refuse, surely_not_applied, too_long
-from nodedb.kv.fault_points import PassPlace, Place, pass_none
+from nodedb.kv.fault_points import PassPlace, pass_none
 from nodedb.kv.log_room import LONG_ENTRY_BYTES, LogRoom
 from nodedb.kv.outside import Nobody, Outside
-from nodedb.kv.replay import REPLAY_BYTES, replay
+from nodedb.kv.replay import replay
 from nodedb.kv.replica import (
-    CONF_CHANGE,
     CONFIGURATION_KEY,
     Proposed,
     Replica,
@@ -54,7 +49,7 @@ from nodedb.storage.wal_format import ENTRY_BYTES_MAX
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Sequence
 
     from cluster.multiraft.message import Beat
     from cluster.raft.message import ConfChange, Message
@@ -64,10 +59,6 @@ if TYPE_CHECKING:
 __all__ = ["Replicator", "Schedule", "Timer"]
 
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
-COMMIT_INTERVAL_SECONDS: Final = 2.0
-"""Rarer commits cost less, for hot pages are written once each, but stop the loop for longer."""
-REPLICATED_INTERVAL_SECONDS: Final = 0.5
-DISK_RETRY_SECONDS: Final = 0.2
 UNKNOWN_AFTER_SECONDS: Final = 5.0
 """How long after losing leadership an entry may wait for its fate before that is unknown."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
@@ -127,21 +118,23 @@ class Replicator:
         self._pending: list[_Proposal] = []
         self._is_turn_due = False
         self._is_retry_due = False
-        self._committed: deque[tuple[Replica, int]] = deque()
-        """What is to be applied, up to which index; behind the entry that is amid its slices."""
-        self._slices: Iterator[int] | None = None
-        self._sliced: tuple[Replica, int, Waiter[int] | None] | None = None
-        """The entry that is being applied in slices: its group, index, and who waits for it."""
-        self._uncommitted_bytes = 0
-        self._commit_is_scheduled = False
         self._stopped = False
-        self._is_saved = True
         self._reads: dict[int, Waiter[bool]] = {}
         self._read_number = 0
         self.log_room = LogRoom(wal, engine)
+        self._applier = Applier(
+            wal,
+            engine,
+            schedule,
+            replicas=self.replicas,
+            log_room=self.log_room,
+            has_peers=self._has_peers,
+            pass_place=pass_place,
+            on_failure=self._fail,
+            on_slices_end=self._tell_peers_side,
+        )
         self.flush_count = 0
         self.entry_count = 0
-        self.commit_count = 0
         self.flushed_bytes = 0
         engine.before_commit(self.save)
 
@@ -164,7 +157,7 @@ class Replicator:
             stored = configuration or Configuration((self.node_id,), ())
             encoded = msgspec.msgpack.encode(stored)
             meta_space(self._engine, group_id).put(CONFIGURATION_KEY, encoded)
-            self._is_saved = False
+            self._applier.note_unsaved()
         applied_index, _ = self._engine.applied(group_id)
         if stored.voters == (self.node_id,):
             try:
@@ -174,7 +167,7 @@ class Replicator:
             except BaseException:
                 self._engine.abandon()
                 raise
-            self._uncommitted_bytes += byte_count
+            self._applier.note_unsaved(byte_count)
         log = ReplicaLog(self._wal, group_id)
         core = self.core_type(
             config=self.config,
@@ -189,7 +182,7 @@ class Replicator:
         meta = meta_space(self._engine, group_id)
         self.replicas[group_id] = Replica(group_id, machine, core, log, meta)
         self.raft.add(core)
-        self._is_saved = False
+        self._applier.note_unsaved()
 
     def reconfigure(self, config: RaftConfig) -> None:
         """Go on with other timeouts: each replica's next deadline is made of them."""
@@ -329,7 +322,7 @@ class Replicator:
 
     def is_amid_entry(self, group_id: int) -> bool:
         """Tell whether one of the group's entries is being applied in slices."""
-        return self._sliced is not None and self._sliced[0].group_id == group_id
+        return self._applier.is_amid_entry(group_id)
 
     def begin_install(self, group_id: int) -> None:
         """Stop applying to a group whose state is about to be replaced by a snapshot.
@@ -340,7 +333,7 @@ class Replicator:
         replica = self.replicas[group_id]
         assert not replica.is_installing
         replica.is_installing = True
-        self._committed = deque(item for item in self._committed if item[0] is not replica)
+        self._applier.forget(replica)
 
     def cancel_install(self, group_id: int) -> None:
         """Go on with the state there is: the snapshot could not be loaded."""
@@ -370,7 +363,7 @@ class Replicator:
             if self._wal.term_at(group_id, index) == term:
                 core.on_snapshot_matched(index, self.now())
                 replica.set_aside(0, index)
-                self._settle_aside(replica, done, overwritten)
+                self._applier.settle_aside(replica, done, overwritten)
             else:
                 self._wal.reset(group_id, index, term)
                 lost = replica.take_proposed()
@@ -474,7 +467,7 @@ class Replicator:
 
     def _finish_turn(self) -> None:
         """Carry out what the cores make of a turn whose log is durable."""
-        replicas = self.replicas
+        replicas, applier = self.replicas, self._applier
         try:
             turn = self.raft.after_flush(self.now())
         except Exception as error:  # noqa: BLE001  the end of the node
@@ -495,9 +488,9 @@ class Replicator:
             turn.committed.sort(reverse=True)  # The metadata group's id is 0.
             for group_id, index in turn.committed:
                 if not replicas[group_id].is_installing:
-                    self._committed.append((replicas[group_id], index))
-        if self._committed and self._slices is None:
-            self._apply_committed([])
+                    applier.committed.append((replicas[group_id], index))
+        if applier.committed and applier.slices is None:
+            applier.apply_committed([])
         self._tell_peers_side()
 
     def _tell_peers_side(self) -> None:
@@ -525,224 +518,24 @@ class Replicator:
 
         self._schedule.later(UNKNOWN_AFTER_SECONDS, give_up)
 
-    # Applying
-
-    def _apply_committed(self, done: list[tuple[Waiter[int], int]]) -> None:
-        """Apply what is committed, in order, until a long entry's slices begin; then wake.
-
-        ``done`` are those who wait for what was applied just before.
-        """
-        self._is_saved = False
-        self._pass(Place.APPLY_BEGIN)
-        overwritten: list[Waiter[int]] = []
-        queue = self._committed
-        try:
-            while queue and self._slices is None:
-                replica, upto = queue[0]
-                self._apply_replica(replica, upto, done, overwritten)
-                if self._slices is None:
-                    queue.popleft()
-        except Exception as error:
-            if self._fail_apply(error, [*(waiter for waiter, _ in done), *overwritten]):
-                return
-            raise
-        self._pass(Place.APPLY_END)
-        self._commit_soon()
-        for waiter, index in done:
-            waiter.set_result(index)
-        surely_not_applied(overwritten)
-
-    def _apply_replica(
-        self,
-        replica: Replica,
-        upto: int,
-        done: list[tuple[Waiter[int], int]],
-        overwritten: list[Waiter[int]],
-    ) -> None:
-        """Apply one group's entries up to an index, or to the first that comes in slices."""
-        group_id, machine, proposed = replica.group_id, replica.machine, replica.proposed
-        term_at = self._wal.term_at
-        core = replica.core
-        own_term = core.term if core.is_leader else 0  # A leader replaces none of its entries.
-        term: int | None = 0
-        index = replica.applied_index
-        while index < upto:
-            index += 1
-            if proposed and proposed[0].at == index:
-                _, proposed_term, value, waiter, byte_count = proposed[0]
-                if proposed_term == own_term or proposed_term == term_at(group_id, index):
-                    slices = machine.apply(value, index)
-                    if slices is not None:
-                        self._begin_slices(slices, replica, index)
-                        return
-                    proposed.popleft()
-                    replica.applied_index = index
-                    self._uncommitted_bytes += byte_count
-                    done.append((waiter, index))
-                    self._pass(Place.APPLY_ENTRY)
-                    term = proposed_term
-                    continue
-                # Rule 23: another leader's committed entry stands where ours was.
-                overwritten.append(proposed.popleft().waiter)
-            limit = min(upto, proposed[0].at - 1) if proposed else upto
-            for at, _, payload in self._wal.entries(group_id, index, limit + 1, REPLAY_BYTES):
-                if self._apply_foreign(replica, at, payload):
-                    return
-            index, term = replica.applied_index, 0
-        applied = replica.applied_index
-        term = term or term_at(group_id, applied)
-        assert term is not None, (group_id, applied)
-        self._engine.set_applied(group_id, applied, term)
-        core.on_applied(applied)
-        if replica.aside:
-            self._settle_aside(replica, done, overwritten)
-
-    def _settle_aside(
-        self,
-        replica: Replica,
-        done: list[tuple[Waiter[int], int]],
-        overwritten: list[Waiter[int]],
-    ) -> None:
-        """Find what became of proposals from earlier times as the leader (rule 23)."""
-        applied, term_at = replica.applied_index, self._wal.term_at
-        for entry in replica.aside:
-            if entry.at <= applied:
-                if term_at(replica.group_id, entry.at) == entry.term:
-                    done.append((entry.waiter, entry.at))
-                else:
-                    overwritten.append(entry.waiter)
-        replica.aside = [entry for entry in replica.aside if entry.at > applied]
-
-    def _apply_foreign(self, replica: Replica, index: int, payload: bytes) -> bool:
-        """Apply an entry as it stands in the log; True when it goes on in slices."""
-        if payload and payload[0] != CONF_CHANGE:
-            slices = replica.machine.apply(replica.machine.decode(payload), index)
-            if slices is not None:
-                self._begin_slices(slices, replica, index)
-                return True
-        replica.applied_index = index
-        self._uncommitted_bytes += len(payload) + 1
-        if payload and payload[0] == CONF_CHANGE:
-            replica.core.on_applied(index)
-            encoded = msgspec.msgpack.encode(replica.core.applied_configuration)
-            replica.meta.put(CONFIGURATION_KEY, encoded)
-        elif payload:
-            self._pass(Place.APPLY_ENTRY)
-        return False
-
-    def _fail_apply(self, error: Exception, lost: list[Waiter[int]]) -> bool:
-        """Stop after an entry was applied in part; True for a failure of the engine.
-
-        It stays so: nothing may be served, or committed, on top of that. ``lost`` are those whose
-        entries were settled in the same turn and who were not told.
-        """
-        self._engine.abandon()
-        if isinstance(error, StorageError):
-            self._fail(error, lost)
-            return True
-        self._fail(StorageError(f"an entry of the log could not be applied: {error!r}"), lost)
-        return False
-
-    # Long entries: a slice in each turn of the loop. Whatever is committed meanwhile waits behind
-    # them, because entries take effect in the log's order. The engine may commit between slices:
-    # after a crash the entry is applied once more, over what is there of it.
-
-    def _begin_slices(self, slices: Iterator[int], replica: Replica, index: int) -> None:
-        """Have an entry applied in the turns to come."""
-        before = self._wal.term_at(replica.group_id, index - 1)
-        if index > 1 and before is not None:
-            self._engine.set_applied(replica.group_id, index - 1, before)
-        waiter = None
-        if replica.proposed and replica.proposed[0].at == index:
-            # Its value goes slice by slice, and is no longer in flight for anybody else.
-            waiter = replica.proposed.popleft().waiter
-        self._slices = slices
-        self._sliced = replica, index, waiter
-        self._schedule.soon(self._go_on)
-
-    def _go_on(self) -> None:
-        """Apply one more slice; after the last one all that waited behind it."""
-        if self._slices is None or self._sliced is None or self._stopped:
-            return
-        if not self.log_room.can_apply():
-            self._schedule.later(DISK_RETRY_SECONDS, self._go_on)
-            return
-        self._is_saved = False
-        try:
-            byte_count = next(self._slices, None)
-        except Exception as error:
-            if self._fail_apply(error, [] if self._sliced[2] is None else [self._sliced[2]]):
-                return
-            raise
-        if byte_count is not None:
-            self._uncommitted_bytes += byte_count
-            self._pass(Place.APPLY_ENTRY)
-            self._commit_soon()
-            self._schedule.soon(self._go_on)
-            return
-        replica, index, waiter = self._sliced
-        self._slices = self._sliced = None
-        replica.applied_index = index
-        term = self._wal.term_at(replica.group_id, index)
-        assert term is not None, (replica.group_id, index)
-        self._engine.set_applied(replica.group_id, index, term)
-        replica.core.on_applied(index)
-        self._apply_committed([] if waiter is None else [(waiter, index)])
-        self._tell_peers_side()
-
     # The engine's commits
 
-    def _commit_soon(self) -> None:
-        count, room = self._uncommitted_bytes, self.log_room
-        if count >= room.commit_bytes and room.is_commit_due(count):
-            self.commit()
-        elif not self._commit_is_scheduled:
-            self._commit_is_scheduled = True
-            # With peers a longer interval was not measured yet.
-            seconds = REPLICATED_INTERVAL_SECONDS if self._has_peers else COMMIT_INTERVAL_SECONDS
-            self._schedule.later(seconds, self._on_commit_timer)
+    @property
+    def commit_count(self) -> int:
+        """How often the engine was committed."""
+        return self._applier.commit_count
 
     def note_local_change(self, byte_count: int) -> None:
-        """Note that the engine was changed without an entry (garbage collected).
-
-        Have it committed like the rest.
-        """
-        self._is_saved = False
-        self._uncommitted_bytes += byte_count
-        self._commit_soon()
-
-    def _on_commit_timer(self) -> None:
-        self._commit_is_scheduled = False
-        if self._uncommitted_bytes and not self._stopped:
-            self.commit()
+        """Have a change of the engine without an entry (garbage collected) committed too."""
+        self._applier.note_local_change(byte_count)
 
     def commit(self) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""
-        if self._stopped:
-            return
-        try:
-            self._pass(Place.COMMIT_BEGIN)
-            self._engine.commit()
-            self._uncommitted_bytes = 0
-            self.commit_count += 1
-            self._pass(Place.COMMIT_END)
-            self.log_room.compact(self.replicas.values())
-            self._pass(Place.RECYCLE_BEGIN)
-            self.log_room.recycle()
-        except StorageError as error:
-            self._fail(error)
-        except Exception as error:
-            self._engine.abandon()
-            self._fail(StorageError(f"the engine could not be committed: {error!r}"))
-            raise
+        self._applier.commit()
 
     def save(self) -> None:
         """Put the machines' small state beside their rows; the engine calls it before a commit."""
-        if not self._is_saved:
-            for replica in self.replicas.values():
-                replica.machine.save()
-            self._is_saved = True
-            self._pass(Place.COMMIT_SAVED)
+        self._applier.save()
 
     # The end
 
@@ -758,6 +551,7 @@ class Replicator:
         if self._stopped:
             return
         self._stopped = True
+        amid_slices = self._applier.stop()
         self._on_fatal(error)
         lost = [waiter for replica in self.replicas.values() for waiter in replica.take_proposed()]
         reads = list(self._reads.values())
@@ -766,8 +560,8 @@ class Replicator:
             reads += [waiter for _, waiter in replica.reads]
             replica.reads.clear()
         # Completed twice is ignored: some are in both.
-        if self._sliced is not None and self._sliced[2] is not None:
-            lost.append(self._sliced[2])
+        if amid_slices is not None:
+            lost.append(amid_slices)
         leave_unknown([*lost, *more], f"it may be in the write-ahead log: {error}")
         for read in reads:
             read.set_result(False)
@@ -780,7 +574,7 @@ class Replicator:
         """
         if not self._stopped:
             self.flush()
-            while self._slices is not None and self.log_room.can_apply():
-                self._go_on()
+            self._applier.finish_slices()
             self.commit()
         self._stopped = True
+        self._applier.stop()

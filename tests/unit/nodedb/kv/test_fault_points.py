@@ -12,12 +12,12 @@ from typing import Final
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv.applier import COMMIT_INTERVAL_SECONDS
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.fault_points import PHASES, FaultPoints, Place, fault_points
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
-from nodedb.kv.replicator import COMMIT_INTERVAL_SECONDS
 from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.wal import Wal
 from nodedb.storage.wal_format import BATCH_HEADER_BYTES, BLOCK_BYTES

@@ -13,15 +13,12 @@ import pytest
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.raft.message import ConfChange, Configuration
+from nodedb.kv.applier import DISK_RETRY_SECONDS
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.replica import stored_configuration
-from nodedb.kv.replicator import (
-    DISK_RETRY_SECONDS,
-    REPLICATED_ENTRY_BYTES_MAX,
-    UNKNOWN_AFTER_SECONDS,
-)
+from nodedb.kv.replicator import REPLICATED_ENTRY_BYTES_MAX, UNKNOWN_AFTER_SECONDS
 from sql.errors import ConfigurationLimitExceeded
 from tests.lib.small_cluster import Killed, SmallCluster, row_key
 

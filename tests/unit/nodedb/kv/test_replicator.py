@@ -12,12 +12,12 @@ import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.errors import LogCorrupted
+from nodedb.kv.applier import COMMIT_INTERVAL_SECONDS
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, vshard_of
 from nodedb.kv.log_room import COMMIT_BYTES
-from nodedb.kv.replicator import COMMIT_INTERVAL_SECONDS
 from nodedb.storage.wal import Wal
 from sql.errors import ConfigurationLimitExceeded, DiskFull, StatementCompletionUnknown
 from tests.unit.nodedb.txn.simulation import SimulatedNode

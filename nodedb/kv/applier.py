@@ -1,0 +1,322 @@
+"""Committed entries take effect: in the order of the log, and then in the engine's file.
+
+The engine commits what was applied every ``COMMIT_INTERVAL_SECONDS`` or ``COMMIT_BYTES``; then the
+log below the commit before that one is compacted and recycled (rules 57, 61), as far as no other
+replica is likely to need it. What was applied in part is never committed: the engine is abandoned,
+and the next start applies it again from the log. Long entries are another matter
+(``_begin_slices``): the engine commits amid them, their index with the last one.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.errors import StorageError
+from nodedb.kv.fates import surely_not_applied
+from nodedb.kv.fault_points import PassPlace, Place
+from nodedb.kv.replay import REPLAY_BYTES
+from nodedb.kv.replica import (
+    CONF_CHANGE,
+    CONFIGURATION_KEY,
+    Replica,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from nodedb.kv.log_room import LogRoom
+    from nodedb.schedule import Schedule
+    from nodedb.storage.engine import Engine
+    from nodedb.storage.wal import Wal
+    from nodedb.waiter import Waiter
+
+COMMIT_INTERVAL_SECONDS: Final = 2.0
+"""Rarer commits cost less, for hot pages are written once each, but stop the loop for longer."""
+REPLICATED_INTERVAL_SECONDS: Final = 0.5
+DISK_RETRY_SECONDS: Final = 0.2
+
+
+class Applier:
+    """Applies the committed entries of all groups of a node, and wakes those who proposed them."""
+
+    def __init__(
+        self,
+        wal: Wal,
+        engine: Engine,
+        schedule: Schedule,
+        *,
+        replicas: dict[int, Replica],
+        log_room: LogRoom,
+        has_peers: bool,
+        pass_place: PassPlace,
+        on_failure: Callable[[StorageError, Sequence[Waiter[int]]], None],
+        on_slices_end: Callable[[], None],
+    ) -> None:
+        """``on_failure`` stops the node, and gets those whose entries' fate is unknown by that.
+
+        ``on_slices_end`` is called when a long entry is applied, which happens outside of a flush.
+        """
+        self._wal = wal
+        self._engine = engine
+        self._schedule = schedule
+        self._replicas = replicas
+        self._log_room = log_room
+        self._has_peers = has_peers
+        self._pass = pass_place
+        self._fail = on_failure
+        self._on_slices_end = on_slices_end
+        self.committed: deque[tuple[Replica, int]] = deque()
+        """What is to be applied, up to which index; behind the entry that is amid its slices."""
+        self.slices: Iterator[int] | None = None
+        self._sliced: tuple[Replica, int, Waiter[int] | None] | None = None
+        """The entry that is being applied in slices: its group, index, and who waits for it."""
+        self._uncommitted_bytes = 0
+        self._commit_is_scheduled = False
+        self._stopped = False
+        self._is_saved = True
+        self.commit_count = 0
+
+    def note_unsaved(self, byte_count: int = 0) -> None:
+        """Note what the start of a replica has changed in the engine, for the next commit."""
+        self._is_saved = False
+        self._uncommitted_bytes += byte_count
+
+    def is_amid_entry(self, group_id: int) -> bool:
+        """Tell whether one of the group's entries is being applied in slices."""
+        return self._sliced is not None and self._sliced[0].group_id == group_id
+
+    def forget(self, replica: Replica) -> None:
+        """Apply nothing of what waits for a replica."""
+        self.committed = deque(item for item in self.committed if item[0] is not replica)
+
+    def finish_slices(self) -> None:
+        """Apply the rest of long entries at once, as far as there is room."""
+        while self.slices is not None and self._log_room.can_apply():
+            self._go_on()
+
+    def stop(self) -> Waiter[int] | None:
+        """Apply no more slices and commit no more; return who waits for an entry amid them."""
+        self._stopped = True
+        return None if self._sliced is None else self._sliced[2]
+
+    # Applying
+
+    def apply_committed(self, done: list[tuple[Waiter[int], int]]) -> None:
+        """Apply what is committed, in order, until a long entry's slices begin; then wake.
+
+        ``done`` are those who wait for what was applied just before.
+        """
+        self._is_saved = False
+        self._pass(Place.APPLY_BEGIN)
+        overwritten: list[Waiter[int]] = []
+        queue = self.committed
+        try:
+            while queue and self.slices is None:
+                replica, upto = queue[0]
+                self._apply_replica(replica, upto, done, overwritten)
+                if self.slices is None:
+                    queue.popleft()
+        except Exception as error:
+            if self._fail_apply(error, [*(waiter for waiter, _ in done), *overwritten]):
+                return
+            raise
+        self._pass(Place.APPLY_END)
+        self._commit_soon()
+        for waiter, index in done:
+            waiter.set_result(index)
+        surely_not_applied(overwritten)
+
+    def _apply_replica(
+        self,
+        replica: Replica,
+        upto: int,
+        done: list[tuple[Waiter[int], int]],
+        overwritten: list[Waiter[int]],
+    ) -> None:
+        """Apply one group's entries up to an index, or to the first that comes in slices."""
+        group_id, machine, proposed = replica.group_id, replica.machine, replica.proposed
+        term_at = self._wal.term_at
+        core = replica.core
+        own_term = core.term if core.is_leader else 0  # A leader replaces none of its entries.
+        term: int | None = 0
+        index = replica.applied_index
+        while index < upto:
+            index += 1
+            if proposed and proposed[0].at == index:
+                _, proposed_term, value, waiter, byte_count = proposed[0]
+                if proposed_term == own_term or proposed_term == term_at(group_id, index):
+                    slices = machine.apply(value, index)
+                    if slices is not None:
+                        self._begin_slices(slices, replica, index)
+                        return
+                    proposed.popleft()
+                    replica.applied_index = index
+                    self._uncommitted_bytes += byte_count
+                    done.append((waiter, index))
+                    self._pass(Place.APPLY_ENTRY)
+                    term = proposed_term
+                    continue
+                # Rule 23: another leader's committed entry stands where ours was.
+                overwritten.append(proposed.popleft().waiter)
+            limit = min(upto, proposed[0].at - 1) if proposed else upto
+            for at, _, payload in self._wal.entries(group_id, index, limit + 1, REPLAY_BYTES):
+                if self._apply_foreign(replica, at, payload):
+                    return
+            index, term = replica.applied_index, 0
+        applied = replica.applied_index
+        term = term or term_at(group_id, applied)
+        assert term is not None, (group_id, applied)
+        self._engine.set_applied(group_id, applied, term)
+        core.on_applied(applied)
+        if replica.aside:
+            self.settle_aside(replica, done, overwritten)
+
+    def settle_aside(
+        self,
+        replica: Replica,
+        done: list[tuple[Waiter[int], int]],
+        overwritten: list[Waiter[int]],
+    ) -> None:
+        """Find what became of proposals from earlier times as the leader (rule 23)."""
+        applied, term_at = replica.applied_index, self._wal.term_at
+        for entry in replica.aside:
+            if entry.at <= applied:
+                if term_at(replica.group_id, entry.at) == entry.term:
+                    done.append((entry.waiter, entry.at))
+                else:
+                    overwritten.append(entry.waiter)
+        replica.aside = [entry for entry in replica.aside if entry.at > applied]
+
+    def _apply_foreign(self, replica: Replica, index: int, payload: bytes) -> bool:
+        """Apply an entry as it stands in the log; True when it goes on in slices."""
+        if payload and payload[0] != CONF_CHANGE:
+            slices = replica.machine.apply(replica.machine.decode(payload), index)
+            if slices is not None:
+                self._begin_slices(slices, replica, index)
+                return True
+        replica.applied_index = index
+        self._uncommitted_bytes += len(payload) + 1
+        if payload and payload[0] == CONF_CHANGE:
+            replica.core.on_applied(index)
+            encoded = msgspec.msgpack.encode(replica.core.applied_configuration)
+            replica.meta.put(CONFIGURATION_KEY, encoded)
+        elif payload:
+            self._pass(Place.APPLY_ENTRY)
+        return False
+
+    def _fail_apply(self, error: Exception, lost: list[Waiter[int]]) -> bool:
+        """Stop after an entry was applied in part; True for a failure of the engine.
+
+        It stays so: nothing may be served, or committed, on top of that. ``lost`` are those whose
+        entries were settled in the same turn and who were not told.
+        """
+        self._engine.abandon()
+        if isinstance(error, StorageError):
+            self._fail(error, lost)
+            return True
+        self._fail(StorageError(f"an entry of the log could not be applied: {error!r}"), lost)
+        return False
+
+    # Long entries: a slice in each turn of the loop. Whatever is committed meanwhile waits behind
+    # them, because entries take effect in the log's order. The engine may commit between slices:
+    # after a crash the entry is applied once more, over what is there of it.
+
+    def _begin_slices(self, slices: Iterator[int], replica: Replica, index: int) -> None:
+        """Have an entry applied in the turns to come."""
+        before = self._wal.term_at(replica.group_id, index - 1)
+        if index > 1 and before is not None:
+            self._engine.set_applied(replica.group_id, index - 1, before)
+        waiter = None
+        if replica.proposed and replica.proposed[0].at == index:
+            # Its value goes slice by slice, and is no longer in flight for anybody else.
+            waiter = replica.proposed.popleft().waiter
+        self.slices = slices
+        self._sliced = replica, index, waiter
+        self._schedule.soon(self._go_on)
+
+    def _go_on(self) -> None:
+        """Apply one more slice; after the last one all that waited behind it."""
+        if self.slices is None or self._sliced is None or self._stopped:
+            return
+        if not self._log_room.can_apply():
+            self._schedule.later(DISK_RETRY_SECONDS, self._go_on)
+            return
+        self._is_saved = False
+        try:
+            byte_count = next(self.slices, None)
+        except Exception as error:
+            if self._fail_apply(error, [] if self._sliced[2] is None else [self._sliced[2]]):
+                return
+            raise
+        if byte_count is not None:
+            self._uncommitted_bytes += byte_count
+            self._pass(Place.APPLY_ENTRY)
+            self._commit_soon()
+            self._schedule.soon(self._go_on)
+            return
+        replica, index, waiter = self._sliced
+        self.slices = self._sliced = None
+        replica.applied_index = index
+        term = self._wal.term_at(replica.group_id, index)
+        assert term is not None, (replica.group_id, index)
+        self._engine.set_applied(replica.group_id, index, term)
+        replica.core.on_applied(index)
+        self.apply_committed([] if waiter is None else [(waiter, index)])
+        self._on_slices_end()
+
+    # The engine's commits
+
+    def _commit_soon(self) -> None:
+        count, room = self._uncommitted_bytes, self._log_room
+        if count >= room.commit_bytes and room.is_commit_due(count):
+            self.commit()
+        elif not self._commit_is_scheduled:
+            self._commit_is_scheduled = True
+            # With peers a longer interval was not measured yet.
+            seconds = REPLICATED_INTERVAL_SECONDS if self._has_peers else COMMIT_INTERVAL_SECONDS
+            self._schedule.later(seconds, self._on_commit_timer)
+
+    def note_local_change(self, byte_count: int) -> None:
+        """Note that the engine was changed without an entry (garbage collected).
+
+        Have it committed like the rest.
+        """
+        self._is_saved = False
+        self._uncommitted_bytes += byte_count
+        self._commit_soon()
+
+    def _on_commit_timer(self) -> None:
+        self._commit_is_scheduled = False
+        if self._uncommitted_bytes and not self._stopped:
+            self.commit()
+
+    def commit(self) -> None:
+        """Commit the engine with each group's applied index, then let go of log nobody needs."""
+        if self._stopped:
+            return
+        try:
+            self._pass(Place.COMMIT_BEGIN)
+            self._engine.commit()
+            self._uncommitted_bytes = 0
+            self.commit_count += 1
+            self._pass(Place.COMMIT_END)
+            self._log_room.compact(self._replicas.values())
+            self._pass(Place.RECYCLE_BEGIN)
+            self._log_room.recycle()
+        except StorageError as error:
+            self._fail(error, ())
+        except Exception as error:
+            self._engine.abandon()
+            self._fail(StorageError(f"the engine could not be committed: {error!r}"), ())
+            raise
+
+    def save(self) -> None:
+        """Put the machines' small state beside their rows; the engine calls it before a commit."""
+        if not self._is_saved:
+            for replica in self._replicas.values():
+                replica.machine.save()
+            self._is_saved = True
+            self._pass(Place.COMMIT_SAVED)
