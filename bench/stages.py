@@ -58,7 +58,7 @@ STAGES: Final = [
     ("flush", r"nodedb/storage/(wal.*|log_file)\.py"),
     ("apply", r"nodedb/kv/group\.py:DataGroup\.(apply|_apply.*)|.*:Applier\._?apply"),
     ("engine: get, put", r"nodedb/(storage/lmdb_engine|kv/group)\.py"),
-    ("locks", r"nodedb/kv/locks\.py"),
+    ("locks", r"nodedb/kv/(locks|lock_queue)\.py"),
     ("commit", r"nodedb/kv/(applier|effects|replicator)\.py"),
     ("commit", r"cluster/metadata/.*|nodedb/session/block\.py"),
     ("commit", r"nodedb/txn/manager\.py|.*:Step\.(_commit|finish)|.*:Connection\._committed"),

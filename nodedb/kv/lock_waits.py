@@ -7,7 +7,9 @@ would show is worked out here: a request with nobody before it in the queue wait
 the others wait for the tuple. Whoever wants a key that no row has, inserts it, and in PostgreSQL
 every one of them waits for the transaction that was first.
 
-Pure functions over ``nodedb.kv.locks``. Sources: PostgreSQL docs, "pg_locks", "Explicit Locking";
+Pure functions over ``nodedb.kv.lock_queue``.
+
+Sources: PostgreSQL docs, "pg_locks", "Explicit Locking";
 ``README.tuplock`` and ``lmgr.c`` of PostgreSQL's sources for modes and wording.
 """
 
@@ -17,18 +19,15 @@ import struct
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.kv.locks import (
+from nodedb.kv.lock_modes import (
     CONFLICTS,
     MODE_NAMES,
     ROW_KEY_SHARE,
     ROW_NO_KEY_UPDATE,
     ROW_SHARE_LOCK,
     ROW_UPDATE,
-    CatalogResource,
-    LockNames,
-    LockOwner,
-    LockRequest,
 )
+from nodedb.kv.lock_queue import CatalogResource, LockNames, LockOwner, LockRequest
 from sql.errors import DeadlockDetected
 
 if TYPE_CHECKING:

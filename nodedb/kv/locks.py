@@ -3,8 +3,8 @@
 Memory of the leader, volatile by design.
 
 One table serves rows (resource: the row's key as ``bytes``), tables (table id as ``int``), advisory
-locks (``tuple``) and what DDL changes (``CatalogResource``). Modes are bits; each mode has a mask
-of the modes it conflicts with (PostgreSQL docs, "Explicit Locking", tables 13.2 and 13.3).
+locks (``tuple``) and what DDL changes (``CatalogResource``). Modes are in
+``nodedb.kv.lock_modes``, one resource's holders and waiters in ``nodedb.kv.lock_queue``.
 
 Fair queues: a request waits behind earlier waiters it conflicts with, unless its session already
 holds a lock on the resource (an upgrade goes first, or it would wait for those who wait for
@@ -21,133 +21,64 @@ Losing this table costs aborts, never correctness: commit validates (ARCHITECTUR
 
 from collections import deque
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from sys import getsizeof
-from typing import Final, Protocol
+from typing import Final
 
+from nodedb.kv.lock_modes import (
+    ACCESS_EXCLUSIVE,
+    ACCESS_SHARE,
+    ADVISORY_EXCLUSIVE,
+    ADVISORY_SHARE,
+    CONFLICTS,
+    EXCLUSIVE,
+    MODE_NAMES,
+    ROW_EXCLUSIVE,
+    ROW_KEY_SHARE,
+    ROW_MODES,
+    ROW_NO_KEY_UPDATE,
+    ROW_SHARE,
+    ROW_SHARE_LOCK,
+    ROW_UPDATE,
+    SHARE,
+    SHARE_ROW_EXCLUSIVE,
+    SHARE_UPDATE_EXCLUSIVE,
+)
+from nodedb.kv.lock_queue import CatalogResource, Lock, LockNames, LockOwner, LockRequest
+from nodedb.kv.lock_waits import deadlock_error
 from nodedb.waiter import Waiter
 from sql.errors import QueryCanceled
 
-ROW_KEY_SHARE: Final = 1
-ROW_SHARE_LOCK: Final = 2
-ROW_NO_KEY_UPDATE: Final = 4
-ROW_UPDATE: Final = 8
-ROW_MODES: Final = (ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_NO_KEY_UPDATE, ROW_UPDATE)
-"""From the weakest to the strongest."""
-
-ACCESS_SHARE: Final = 1 << 4
-ROW_SHARE: Final = 1 << 5
-ROW_EXCLUSIVE: Final = 1 << 6
-SHARE_UPDATE_EXCLUSIVE: Final = 1 << 7
-SHARE: Final = 1 << 8
-SHARE_ROW_EXCLUSIVE: Final = 1 << 9
-EXCLUSIVE: Final = 1 << 10
-ACCESS_EXCLUSIVE: Final = 1 << 11
-
-ADVISORY_SHARE: Final = 1 << 12
-ADVISORY_EXCLUSIVE: Final = 1 << 13
-
-CONFLICTS: Final[dict[int, int]] = {
-    ROW_KEY_SHARE: ROW_UPDATE,
-    ROW_SHARE_LOCK: ROW_NO_KEY_UPDATE | ROW_UPDATE,
-    ROW_NO_KEY_UPDATE: ROW_SHARE_LOCK | ROW_NO_KEY_UPDATE | ROW_UPDATE,
-    ROW_UPDATE: ROW_KEY_SHARE | ROW_SHARE_LOCK | ROW_NO_KEY_UPDATE | ROW_UPDATE,
-    ACCESS_SHARE: ACCESS_EXCLUSIVE,
-    ROW_SHARE: EXCLUSIVE | ACCESS_EXCLUSIVE,
-    ROW_EXCLUSIVE: SHARE | SHARE_ROW_EXCLUSIVE | EXCLUSIVE | ACCESS_EXCLUSIVE,
-    SHARE_UPDATE_EXCLUSIVE: SHARE_UPDATE_EXCLUSIVE
-    | SHARE
-    | SHARE_ROW_EXCLUSIVE
-    | EXCLUSIVE
-    | ACCESS_EXCLUSIVE,
-    SHARE: ROW_EXCLUSIVE
-    | SHARE_UPDATE_EXCLUSIVE
-    | SHARE_ROW_EXCLUSIVE
-    | EXCLUSIVE
-    | ACCESS_EXCLUSIVE,
-    SHARE_ROW_EXCLUSIVE: ROW_EXCLUSIVE
-    | SHARE_UPDATE_EXCLUSIVE
-    | SHARE
-    | SHARE_ROW_EXCLUSIVE
-    | EXCLUSIVE
-    | ACCESS_EXCLUSIVE,
-    EXCLUSIVE: ROW_SHARE
-    | ROW_EXCLUSIVE
-    | SHARE_UPDATE_EXCLUSIVE
-    | SHARE
-    | SHARE_ROW_EXCLUSIVE
-    | EXCLUSIVE
-    | ACCESS_EXCLUSIVE,
-    ACCESS_EXCLUSIVE: 0xFF0,
-    ADVISORY_SHARE: ADVISORY_EXCLUSIVE,
-    ADVISORY_EXCLUSIVE: ADVISORY_SHARE | ADVISORY_EXCLUSIVE,
-}
-
-MODE_NAMES: Final[dict[int, str]] = {
-    ROW_KEY_SHARE: "RowKeyShareLock",
-    ROW_SHARE_LOCK: "RowShareLock",
-    ROW_NO_KEY_UPDATE: "RowNoKeyUpdateLock",
-    ROW_UPDATE: "RowUpdateLock",
-    ACCESS_SHARE: "AccessShareLock",
-    ROW_SHARE: "RowShareLock",
-    ROW_EXCLUSIVE: "RowExclusiveLock",
-    SHARE_UPDATE_EXCLUSIVE: "ShareUpdateExclusiveLock",
-    SHARE: "ShareLock",
-    SHARE_ROW_EXCLUSIVE: "ShareRowExclusiveLock",
-    EXCLUSIVE: "ExclusiveLock",
-    ACCESS_EXCLUSIVE: "AccessExclusiveLock",
-    ADVISORY_SHARE: "ShareLock",
-    ADVISORY_EXCLUSIVE: "ExclusiveLock",
-}
-
+# Whoever uses the table finds here what its methods take and give.
+__all__ = [
+    "ACCESS_EXCLUSIVE",
+    "ACCESS_SHARE",
+    "ADVISORY_EXCLUSIVE",
+    "ADVISORY_SHARE",
+    "CONFLICTS",
+    "EXCLUSIVE",
+    "MODE_NAMES",
+    "ROW_EXCLUSIVE",
+    "ROW_KEY_SHARE",
+    "ROW_MODES",
+    "ROW_NO_KEY_UPDATE",
+    "ROW_SHARE",
+    "ROW_SHARE_LOCK",
+    "ROW_UPDATE",
+    "SHARE",
+    "SHARE_ROW_EXCLUSIVE",
+    "SHARE_UPDATE_EXCLUSIVE",
+    "CatalogResource",
+    "Lock",
+    "LockNames",
+    "LockOwner",
+    "LockRequest",
+    "LockTable",
+    "rows_in",
+]
 
 _BULK_KEYS: Final = 1024
 _SPARSE_BYTES: Final = 400
 """A dictionary of so many bytes for each key is mostly empty."""
-
-
-@dataclass(frozen=True, slots=True)
-class CatalogResource:
-    """A name or a descriptor of the catalog, which DDL locks (``nodedb.catalog.claims``).
-
-    ``kind`` "object": ``number`` is the descriptor's id. Else ``name`` is one, of this kind and
-    within the object ``number``.
-    """
-
-    kind: str
-    number: int
-    name: str = ""
-
-
-class LockOwner(Protocol):
-    """Whoever holds locks: a transaction, or a session for session-level advisory locks.
-
-    ``started`` orders owners by age (larger is younger). ``held`` lists what to release at the end,
-    each resource once, and in between when a lock was strengthened. ``waiting`` is set by the table
-    while the owner waits. ``deadlock_name`` is the process id: the same for both owners of a
-    session, of which at most one waits at a time.
-    ``is_expendable``: whatever its age, it is the victim of a deadlock rather than others, because
-    it works on nobody's behalf whose work could be lost.
-    """
-
-    started: int
-    is_expendable: bool
-    held: list[Hashable]
-    waiting: "LockRequest | None"
-    deadlock_name: str
-
-
-class LockNames(Protocol):
-    """What the lock table does not know of what it locks; for messages and pg_locks only."""
-
-    def database_id(self, owner: LockOwner) -> int:
-        """Return the database of the owner's session, 0 when the session is gone."""
-
-    def relation(self, key: bytes) -> tuple[int, str]:
-        """Return (table's OID, table's or unique index's name) of a key; (0, "") if unknown."""
-
-    def is_row(self, key: bytes) -> bool:
-        """Tell whether a key is that of a row that is there."""
 
 
 class _NoNames:
@@ -164,85 +95,6 @@ class _NoNames:
     def is_row(self, key: bytes) -> bool:
         del key
         return True
-
-
-class LockRequest:
-    """One owner's place in a queue.
-
-    ``ticket`` grows with arrival; upgrades stand in front whatever theirs is. ``since_us`` is the
-    wall clock and ``purpose`` what is done to a row that way ("updating"), both for who looks on.
-    """
-
-    __slots__ = ("is_upgrade", "lock", "mode", "owner", "purpose", "since_us", "ticket", "waiter")
-
-    def __init__(
-        self, owner: LockOwner, lock: "Lock", mode: int, ticket: int, *, is_upgrade: bool
-    ) -> None:
-        self.owner = owner
-        self.lock = lock
-        self.mode = mode
-        self.ticket = ticket
-        self.is_upgrade = is_upgrade
-        self.since_us = 0
-        self.purpose = "locking"
-        self.waiter: Waiter[None] = Waiter()
-
-
-class Lock:
-    """Holders (owner to mode bits) and the queue of one contended or shared resource.
-
-    ``modes`` covers every bit held, and maybe some that no longer are: releasing leaves it alone.
-    ``waiting_modes`` is that for the queue, until it is empty.
-    """
-
-    __slots__ = ("holders", "modes", "queue", "resource", "waiting_modes")
-
-    def __init__(self, resource: Hashable) -> None:
-        self.resource = resource
-        self.holders: dict[LockOwner, int] = {}
-        self.modes = 0
-        self.waiting_modes = 0
-        self.queue: list[LockRequest] = []
-
-    def is_held_by(self, name: str) -> bool:
-        """Tell whether an owner of this session holds it in any mode."""
-        for holder in self.holders:  # noqa: SIM110  twice as fast: each wait comes here
-            if holder.deadlock_name == name:
-                return True
-        return False
-
-    def is_free(self, owner: LockOwner, mode: int) -> bool:
-        """Tell whether nobody stands in the way of a request that is not queued."""
-        mask = CONFLICTS[mode]
-        if not self.modes & mask and not self.queue:
-            return True
-        self.modes = 0
-        for held in self.holders.values():
-            self.modes |= held
-        return next(self.blockers(owner, mode, None), None) is None
-
-    def blockers(
-        self, owner: LockOwner, mode: int, before: LockRequest | None
-    ) -> Iterator[LockOwner]:
-        """Yield those ``owner`` has to wait for.
-
-        Conflicting holders, then conflicting earlier waiters.
-        """
-        mask = CONFLICTS[mode]
-        name = owner.deadlock_name
-        is_holder = False
-        for holder, held in self.holders.items():
-            if holder.deadlock_name == name:
-                is_holder = True
-            elif held & mask:
-                yield holder
-        if is_holder:
-            return
-        for request in self.queue:
-            if request is before:
-                return
-            if request.mode & mask and request.owner.deadlock_name != name:
-                yield request.owner
 
 
 class RowLock:
@@ -664,8 +516,6 @@ class LockTable:
 
         Again until there is none.
         """
-        from nodedb.kv.lock_waits import deadlock_error  # noqa: PLC0415  it is made of this module
-
         while owner.waiting is not None and (cycle := self._find_cycle(owner.waiting)) is not None:
             request = max(cycle, key=_age)
             database_id = self.names.database_id(request.owner)
