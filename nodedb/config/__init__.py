@@ -3,6 +3,7 @@
 Every fault is reported at once, with its source.
 """
 
-from nodedb.config.node_config import ConfigFaults, NodeConfig, load_config
+from nodedb.config.loading import ConfigFaults, load_config
+from nodedb.config.node_config import NodeConfig
 
 __all__ = ["ConfigFaults", "NodeConfig", "load_config"]

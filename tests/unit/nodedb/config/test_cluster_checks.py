@@ -12,7 +12,8 @@ from cluster.membership.config import StartSettings
 from cluster.membership.seeds import SeedSettings
 from cluster.membership.tokens import create_token
 from nodedb.config.cluster_checks import idle_flags, read_join_token, read_secret
-from nodedb.config.node_config import ConfigFaults, NodeConfig, load_config
+from nodedb.config.loading import ConfigFaults, load_config
+from nodedb.config.node_config import NodeConfig
 
 SECRET = b"a secret of the cluster"
 LOCAL = {"store": "/s", "join": "127.0.0.1:9400", "insecure": True}

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from nodedb.config.node_config import Address, ConfigFaults, NodeConfig, field_names, load_config
+from nodedb.config.loading import ConfigFaults, load_config
+from nodedb.config.node_config import Address, NodeConfig, field_names
 
 
 def faults_of(
