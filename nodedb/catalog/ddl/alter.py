@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, assert_never
 import msgspec
 
 from nodedb.catalog.ddl import owner
+from nodedb.catalog.ddl.address import Address
 from nodedb.catalog.ddl.column_type import alter_type
 from nodedb.catalog.ddl.columns import (
     add_column,
@@ -22,7 +23,7 @@ from nodedb.catalog.ddl.columns import (
     set_generated,
 )
 from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key, primary_positions
-from nodedb.catalog.ddl.dependency import Address, DropPlan, constraint_name
+from nodedb.catalog.ddl.dependency import DropPlan, constraint_name
 from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.objects import find_any, kind_of, require_owner, require_table
 from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options

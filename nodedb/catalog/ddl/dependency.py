@@ -10,10 +10,11 @@ Source: PostgreSQL docs, "Dependency Tracking", "DROP TABLE".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from nodedb.catalog.ddl.address import Address
 from nodedb.catalog.ddl.objects import describe, qualified, shown_name
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.type_use import type_uses
@@ -45,20 +46,8 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.catalog.snapshot import CatalogSnapshot
 
-PartKind = Literal["object", "column", "default", "constraint", "index"]
 CASCADE_HINT = "Use DROP ... CASCADE to drop the dependent objects too."
 DETAIL_LINES_MAX = 100
-
-
-class Address(NamedTuple):
-    """``kind`` object: ``id`` alone.
-
-    Column, default: ``part`` is the row position. constraint: its OID. index: index_id.
-    """
-
-    kind: PartKind
-    id: int
-    part: int = 0
 
 
 class Dependent(NamedTuple):

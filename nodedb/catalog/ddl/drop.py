@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.catalog.ddl.dependency import Address, DropPlan, constraint_name
+from nodedb.catalog.ddl.address import Address
+from nodedb.catalog.ddl.dependency import DropPlan, constraint_name
 from nodedb.catalog.ddl.drop_foreign import drop_foreign
 from nodedb.catalog.ddl.enums import find_enum
 from nodedb.catalog.ddl.objects import (

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from nodedb.catalog import acl
-from nodedb.catalog.ddl.dependency import Address, DropPlan
+from nodedb.catalog.ddl.address import Address
+from nodedb.catalog.ddl.dependency import DropPlan
 from nodedb.catalog.ddl.objects import describe, named_role, role_id, skip_missing
 from nodedb.catalog.ddl.owner import give, require_create_schema
 from nodedb.catalog.derived import schema_objects

@@ -14,7 +14,7 @@ from sql.catalog.descriptor import Sequence, Table, View, user_type_id
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nodedb.catalog.ddl.dependency import PartKind
+    from nodedb.catalog.ddl.address import PartKind
     from nodedb.catalog.ddl.rewrite import NodeT
     from sql.ast.node import Node
     from sql.ast.query import Expression

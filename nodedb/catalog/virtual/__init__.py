@@ -26,4 +26,4 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, information_schema, privileges, relations, roles, static))
     assert all((statistics, types, views))
-    return VirtualTables((*registry.make_tables(), *cluster_views.internal_views()))
+    return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

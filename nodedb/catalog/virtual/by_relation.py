@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
     from collections.abc import Sequence as SequenceOf
 
-    from nodedb.catalog.virtual.registry import CatalogView
+    from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.catalog.descriptor import Relation
     from sql.types.base import Datum, Row
 

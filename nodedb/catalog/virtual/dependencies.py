@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.rewrite import columns_in
-from nodedb.catalog.virtual.registry import CatalogView, Record, system_table
+from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.relations import (
     PG_ATTRDEF,
     PG_CLASS,
@@ -33,6 +33,8 @@ from sql.catalog.mentions import relations_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from nodedb.catalog.virtual.catalog_view import CatalogView
 
 PG_REWRITE: Final = 2618
 

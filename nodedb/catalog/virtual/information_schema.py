@@ -10,12 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
-from nodedb.catalog.virtual.registry import (
-    CatalogView,
-    Record,
-    live_table,
-    role_table,
-)
+from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, role_table
 from nodedb.catalog.virtual.relations import all_indexes, expression_text
 from sql.catalog.descriptor import Column, Relation, Sequence, Table, View
 from sql.functions.builtin import REGISTRY
@@ -48,6 +43,7 @@ from sql.types.enums import EnumType
 from sql.types.typmod import numeric_precision_and_scale
 
 if TYPE_CHECKING:
+    from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.functions.context import ExecutionContext
     from sql.types.base import SqlType
 
@@ -177,8 +173,6 @@ def _schemata(view: RoleView) -> Iterator[Record]:
 
 @information_table("tables")
 def _tables(view: RoleView) -> Iterator[Record]:
-    from nodedb.catalog.virtual import virtual_tables  # noqa: PLC0415 - made from this module
-
     for table in view.tables():
         yield {
             **view.place("table", table),
@@ -194,7 +188,7 @@ def _tables(view: RoleView) -> Iterator[Record]:
             "is_insertable_into": yes(_writable_columns(view, item)),
             "is_typed": "NO",
         }
-    for system in () if view.catalog.is_part else virtual_tables().listed:
+    for system in () if view.catalog.is_part else listed_tables():
         yield {
             **view.named("table", system.schema_id, system.name),
             "table_type": "VIEW" if system.is_view else "BASE TABLE",
@@ -247,8 +241,6 @@ def type_columns(sql_type: SqlType, typmod: int) -> Record:
 
 @information_table("columns")
 def _columns(view: RoleView) -> Iterator[Record]:
-    from nodedb.catalog.virtual import virtual_tables  # noqa: PLC0415 - made from this module
-
     for table in view.tables():
         for column in view.columns(table):
             yield _column(view, table, column)
@@ -268,7 +260,7 @@ def _columns(view: RoleView) -> Iterator[Record]:
                 if out.default is None
                 else expression_text(view.catalog, out.default),
             }
-    for system in () if view.catalog.is_part else virtual_tables().listed:
+    for system in () if view.catalog.is_part else listed_tables():
         typmods = system.typmods or (NO_TYPMOD,) * len(system.columns)
         columns = zip(system.columns, typmods, strict=True)
         for number, ((name, sql_type), typmod) in enumerate(columns, 1):

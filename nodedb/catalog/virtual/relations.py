@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog.ddl.names import index_column_names
 from nodedb.catalog.ddl.rewrite import columns_in, regclass, transformed
 from nodedb.catalog.virtual.by_relation import MADE_UP_OID_MIN
-from nodedb.catalog.virtual.registry import CatalogView, Record, system_table
+from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.system_columns import system_tables
 from sql.ast.deparse import deparse_expression
 from sql.ast.deparse_names import quote_identifier
@@ -45,6 +45,7 @@ from sql.types.catalog import (
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
+    from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.ast.node import Node
     from sql.types.base import SqlType
 

@@ -7,12 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.catalog.virtual.registry import (
-    CatalogView,
-    Record,
-    live_table,
-    system_table,
-)
+from nodedb.catalog.virtual.registry import Record, live_table, system_table
 from nodedb.catalog.virtual.relations import PG_AUTHID, PG_CLASS, PG_DATABASE, PG_NAMESPACE
 from sql.catalog.descriptor import PUBLIC_SCHEMA_ID, Database, Role
 from sql.types.array import ArrayValue
@@ -20,6 +15,7 @@ from sql.types.array import ArrayValue
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.functions.context import ExecutionContext
 
 UTF8: Final = 6

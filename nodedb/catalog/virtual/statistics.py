@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.catalog.virtual.registry import CatalogView, Record, live_table, system_table
+from nodedb.catalog.virtual.registry import Record, live_table, system_table
 from nodedb.catalog.virtual.relations import vector
 from sql.ast.deparse import deparse_expression
 from sql.catalog.descriptor import GroupStatistics, Role, StatisticsObject, Table
@@ -19,6 +19,7 @@ from sql.types.catalog import type_by_oid
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.functions.context import ExecutionContext
 
 

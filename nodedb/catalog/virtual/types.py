@@ -7,13 +7,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.catalog.virtual.registry import CatalogView, Record, system_table
+from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.static import static_rows
 from sql.types.enums import FIRST_POSITION, GAP
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.catalog.descriptor import Enum, Table, View
 
 _ENUM_IO: Final = {"typinput": 3506, "typoutput": 3507, "typreceive": 3532, "typsend": 3533}

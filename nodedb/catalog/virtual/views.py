@@ -7,12 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.catalog.virtual.registry import (
-    CatalogView,
-    Record,
-    live_table,
-    system_table,
-)
+from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, system_table
 from nodedb.catalog.virtual.relations import all_indexes
 from sql.functions.column_rights import readable_columns
 from sql.functions.implementation import FUNCTIONS
@@ -21,6 +16,7 @@ from sql.types.array import AnyArrayValue, ArrayValue
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.catalog.descriptor import Table, TableStatistics
     from sql.functions.context import ExecutionContext
 
@@ -28,9 +24,7 @@ if TYPE_CHECKING:
 @system_table("pg_tables")
 def pg_tables(view: CatalogView) -> Iterator[Record]:
     """Tables, with the system's."""
-    from nodedb.catalog.virtual import virtual_tables  # noqa: PLC0415 - made from this module
-
-    for item in () if view.is_part else virtual_tables().listed:
+    for item in () if view.is_part else listed_tables():
         if not item.is_view:
             yield _table_row(
                 view.schema_names[item.schema_id], item.name, view.role_name(10), indexed=True
@@ -62,10 +56,8 @@ def _table_row(schema: str, name: str, owner: str, *, indexed: bool) -> Record:
 @live_table("pg_views")
 def pg_views(context: ExecutionContext, view: CatalogView) -> Iterator[Record]:
     """List views; the definitions of the system's are not SQL and stay NULL."""
-    from nodedb.catalog.virtual import virtual_tables  # noqa: PLC0415 - made from this module
-
     define = FUNCTIONS["pg_get_viewdef(oid)"].function
-    for item in () if view.is_part else virtual_tables().listed:
+    for item in () if view.is_part else listed_tables():
         if item.is_view:
             yield {
                 "schemaname": view.schema_names[item.schema_id],

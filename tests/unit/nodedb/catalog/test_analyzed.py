@@ -2,7 +2,7 @@
 
 import pytest
 
-from nodedb.catalog.virtual.registry import catalog_view
+from nodedb.catalog.virtual.catalog_view import catalog_view
 from nodedb.catalog.virtual.relations import pg_attrdef
 from sql.ast.deparse import deparse_expression
 from sql.ast.deparse_pretty import deparse_pretty
