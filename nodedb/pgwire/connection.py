@@ -42,7 +42,8 @@ from nodedb.pgwire.errors import (
     log_unless_expected,
 )
 from nodedb.pgwire.forwarding import Forwarder
-from nodedb.pgwire.io import ConnectionIo, Gate
+from nodedb.pgwire.gate import Gate
+from nodedb.pgwire.io import ConnectionIo
 from nodedb.pgwire.long_input import LongInput
 from nodedb.pgwire.parameters import check_text_parameters, converted, has_binary_parameters
 from nodedb.pgwire.phases import phase_after

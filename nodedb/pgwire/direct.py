@@ -27,7 +27,8 @@ from sql.errors import SqlError
 if TYPE_CHECKING:
     from nodedb.pgwire import message as m
     from nodedb.pgwire.errors import FatalError
-    from nodedb.pgwire.io import ConnectionIo, Gate
+    from nodedb.pgwire.gate import Gate
+    from nodedb.pgwire.io import ConnectionIo
     from nodedb.session.api import FrontEndSession, Step
     from nodedb.waiter import Waiter
 

@@ -36,7 +36,7 @@ from sql.errors import SqlError, StatementCompletionUnknown
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Stream, Transport
     from nodedb.pgwire.config import PgWireSettings
-    from nodedb.pgwire.io import Gate
+    from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.templates import Template
     from nodedb.session.api import CopyIn, FrontEndSession, Step
     from nodedb.session.manager import SessionManager
@@ -337,7 +337,7 @@ class Executor:
         for frame in f.frames(f.END, end, data):
             self._send(frame)
 
-    # nodedb.pgwire.io.Gate
+    # nodedb.pgwire.gate.Gate
 
     @property
     def is_home(self) -> bool:

@@ -44,7 +44,7 @@ from sql.errors import CannotConnectNow, QueryCanceled
 if TYPE_CHECKING:
     from cluster.follower_read import Choice
     from nodedb.gateway.leadership import Leadership
-    from nodedb.pgwire.connection import Connection
+    from nodedb.pgwire.gate import Gated
     from nodedb.schedule import Timer
     from nodedb.session.forwarding import Forwarding
     from nodedb.session.session import Session
@@ -67,9 +67,9 @@ _STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
 
 
 class Forwarder:
-    """See the module. Implements ``nodedb.pgwire.io.Gate``."""
+    """See the module. Implements ``nodedb.pgwire.gate.Gate``."""
 
-    def __init__(self, connection: Connection, session: Session, forwarding: Forwarding) -> None:
+    def __init__(self, connection: Gated, session: Session, forwarding: Forwarding) -> None:
         self._connection = connection
         self._front = session
         self._session = session.context

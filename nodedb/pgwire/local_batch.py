@@ -18,7 +18,7 @@ from sql.ast.utility import Prepare
 from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
 
 if TYPE_CHECKING:
-    from nodedb.pgwire.connection import Connection
+    from nodedb.pgwire.gate import Gated
     from nodedb.schedule import Schedule
     from nodedb.session.session import Session
 
@@ -29,7 +29,7 @@ _LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, Sn
 class LocalBatch:
     """What has to be known of it to take it back."""
 
-    def __init__(self, connection: Connection, session: Session, schedule: Schedule) -> None:
+    def __init__(self, connection: Gated, session: Session, schedule: Schedule) -> None:
         self._connection = connection
         self._session = session
         self._schedule = schedule

@@ -12,14 +12,14 @@ from sql.errors import AdminShutdown, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from nodedb.pgwire.batch import Batch
-    from nodedb.pgwire.connection import Connection
+    from nodedb.pgwire.gate import Gated
     from nodedb.pgwire.link import ExecutorLink
     from nodedb.session.context import SessionContext
     from nodedb.session.session import Session
 
 
 def is_settled_here(
-    connection: Connection, session: Session, batch: Batch, link: ExecutorLink | None
+    connection: Gated, session: Session, batch: Batch, link: ExecutorLink | None
 ) -> bool:
     """Answer a repeated batch at the node that leads by now, this one; False: it may run."""
     request, context = batch.request, session.context

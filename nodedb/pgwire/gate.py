@@ -1,0 +1,84 @@
+"""The seam between a connection and what decides where its batches run."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from nodedb.pgwire.codec import FrontendDecoder
+    from nodedb.pgwire.config import PgWireSettings
+    from nodedb.pgwire.errors import ConnectionLost, FatalError
+    from nodedb.session.api import FrontEndSession
+
+
+class Gate(Protocol):
+    """Decides, batch by batch, whether a connection runs it or another node."""
+
+    @property
+    def is_home(self) -> bool:
+        """Tell whether the next batch may well be run here, so that trying is worth while."""
+
+    async def admit(self) -> None:
+        """Return once the messages that come next are for the connection itself, or run out.
+
+        What is not for it has been answered by then.
+        """
+
+    async def recover(self, error: Exception) -> bool:
+        """Deal with an error by having the batch run elsewhere; False leaves it to be reported."""
+
+    def ends_at_flush(self) -> bool:
+        """Tell whether a Flush that was just taken ends the batch, so that the next is admitted."""
+
+    def wake(self) -> None:
+        """Note that something came, or changed, while the connection does not wait for input."""
+
+    def let_go(self) -> None:
+        """End what is under way elsewhere; the connection is over."""
+
+
+class Gated(Protocol):
+    """What a gate does on its connection's behalf."""
+
+    settings: PgWireSettings
+    decoder: FrontendDecoder
+    out: bytearray
+    is_eof: bool
+    is_lost: bool
+    is_write_paused: bool
+
+    async def wait_input(self) -> None:
+        """Send the output and wait for more input, or only for room in the socket."""
+
+    async def has_much_of_batch(self, bytes_max: int) -> bool:
+        """Tell whether more of a batch has come than that; then its last message is there whole."""
+
+    def resume_input(self, *, is_needed: bool = False) -> None:
+        """Read from the socket again, when what it gave has been used, or is of no use alone."""
+
+    def start_batch(self) -> None:
+        """Note that the next message begins a batch, which may have to be taken back."""
+
+    def take_back_batch(self) -> bool:
+        """Forget what was answered to the batch; False when some of it has left already."""
+
+    def begin_again(self, messages: bytes) -> None:
+        """Take messages of an unanswered batch back into the input, to begin it again."""
+
+    def end_batch(self, session: FrontEndSession, status: bytes) -> None:
+        """Tell the client that it has the turn, with a transaction of this status."""
+
+    def append_ready(self, status: bytes) -> None:
+        """Write ReadyForQuery for what came behind the end of a batch."""
+
+    def flush(self) -> None:
+        """Hand the output buffer to the socket."""
+
+    def flush_if_idle(self) -> None:
+        """Send messages that belong to no batch, if the client reads."""
+
+    async def give_way(self) -> None:
+        """Send what is there; wait while the socket is full. Raises ConnectionLost."""
+
+    def terminate(self, error: FatalError | ConnectionLost) -> None:
+        """End now, even amid a statement; a FatalError is reported to the client."""
