@@ -11,9 +11,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from cluster.follower_read import ReadLevel, Strong
 from nodedb.gateway.message import SettingsState
-from nodedb.session.variable_effects import EFFECTS, RULES, replace_format
+from nodedb.session.variable_effects import EFFECTS, RULES, EffectiveSettings
 from nodedb.session.variable_table import VARIABLES
 from nodedb.session.variable_values import (
     Variable,
@@ -21,20 +20,16 @@ from nodedb.session.variable_values import (
     date_style,
     shown,
 )
-from sql.ast.deparse_names import quoting_all
 from sql.errors import (
     CantChangeRuntimeParam,
     InsufficientPrivilege,
     InvalidName,
     UndefinedObject,
 )
-from sql.parser.rules import STANDARD
-from sql.types.io import FormatContext, RegResolver
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from nodedb.session.client_socket import ClientSocket
 
 REPORTED: Final = (
     "application_name",
@@ -94,7 +89,7 @@ class _Undo(NamedTuple):
     local: str | None
 
 
-class Settings:
+class Settings(EffectiveSettings):
     """The variables of one session."""
 
     __slots__ = (
@@ -105,42 +100,9 @@ class Settings:
         "_reported",
         "_session",
         "_undo",
-        "as_of",
-        "avoided_methods",
-        "client_min_messages",
-        "client_socket",
         "committed_version",
-        "explain_min_duration_ms",
-        "format",
         "has_changes",
-        "idle_in_transaction_timeout_ms",
-        "idle_session_timeout_ms",
-        "injects_errors",
-        "is_read_only",
-        "is_serializable",
-        "is_snapshot",
-        "is_standby",
-        "is_watched",
-        "lock_timeout_ms",
-        "log_duration",
-        "log_errors",
-        "log_min_duration_ms",
-        "log_statement",
-        "log_waits_ms",
-        "logs_statements",
-        "meaning",
-        "on_encoding_change",
-        "on_role_change",
         "on_seed",
-        "query_memory_bytes",
-        "read_level",
-        "reg_resolver",
-        "rules",
-        "search_path",
-        "search_path_version",
-        "statement_timeout_ms",
-        "temporary_bytes_max",
-        "transaction_bytes_max",
         "version",
     )
 
@@ -149,6 +111,7 @@ class Settings:
 
         Node, database, role, start-up packet.
         """
+        super().__init__()
         self._defaults: dict[str, str] = {}
         self._session: dict[str, str] = {}
         self._local: dict[str, str] = {}
@@ -162,52 +125,8 @@ class Settings:
         """Grows whenever anything was set, undone or forgotten."""
         self.committed_version = 0
         """The version at the end of the last transaction that set anything."""
-        self.is_read_only = False
-        self.is_standby = False
-        """The node takes no writes from its clients (``nodedb.session.read_only``)."""
-        self.is_snapshot = False
-        self.is_serializable = False
-        self.injects_errors = False
-        self.on_role_change: Callable[[], None] = lambda: None
-        self.on_encoding_change: Callable[[str], None] = lambda _name: None
         self.on_seed: Callable[[float], None] = lambda _: None
         """Called with the new seed of random()."""
-        self.format = FormatContext()
-        self.reg_resolver: RegResolver | None = None
-        self.rules = STANDARD
-        self.avoided_methods: frozenset[str] = frozenset()
-        """The compatibility settings that change what a statement's text means."""
-        self.meaning: object = ()
-        """The search path and those rules, for the keys of plans."""
-        self.search_path: tuple[str, ...] = ()
-        self.search_path_version = 0
-        self.statement_timeout_ms = 0
-        self.lock_timeout_ms = 0
-        self.log_waits_ms = 0
-        self.idle_in_transaction_timeout_ms = 0
-        self.idle_session_timeout_ms = 0
-        self.log_min_duration_ms = -1
-        self.explain_min_duration_ms = -1
-        """Of what takes so long the plan is logged; -1: of nothing."""
-        self.logs_statements = False
-        """Tell whether statements are logged, or those that take long."""
-        self.log_duration = False
-        self.log_errors = False
-        self.log_statement = 0
-        """Which statements are logged, by their place in ``LOG_STATEMENT``."""
-        self.is_watched = False
-        """Tell whether a statement's time, or the time between two, has to be looked at."""
-        self.query_memory_bytes = 0
-        self.temporary_bytes_max = -1
-        """Of the session's temporary files; -1: no limit."""
-        self.transaction_bytes_max = 0
-        self.client_min_messages = "notice"
-        self.client_socket: ClientSocket | None = None
-        """Where settings about the client's socket go, if it is this node's."""
-        self.as_of = ""
-        """Where all transactions read, as AS OF SYSTEM TIME says it; "" for the present."""
-        self.read_level: ReadLevel = Strong()
-        """How old reads may be."""
         for name, value in defaults.items():
             self.set_default(name, value)
         for name in EFFECTS:
@@ -222,13 +141,6 @@ class Settings:
         self._defaults[key] = self._checked(variable, value, variable.name)
         self.version += 1
         self.refresh(key)
-
-    def set_reg_resolver(self, resolver: RegResolver) -> None:
-        """Give output and input of the reg types the session's catalog."""
-        self.reg_resolver = resolver
-        if self.rules.quotes_all:
-            resolver = _QuotedNames(resolver)
-        replace_format(self, reg_resolver=resolver)
 
     # Reading
 
@@ -291,16 +203,6 @@ class Settings:
         return changes
 
     # Writing
-
-    def set_isolation(self, level: str) -> None:
-        """Take note of the running transaction's isolation level, or the next one's."""
-        self.is_serializable = level == "serializable"
-        self.is_snapshot = self.is_serializable or level == "repeatable read"
-
-    def set_standby(self, is_standby: bool) -> None:  # noqa: FBT001  called from a table
-        """Take note of whether the node takes no writes from its clients."""
-        self.is_standby = is_standby
-        self.refresh("transaction_read_only")
 
     def set(self, name: str, value: str | None, *, local: bool, internal: bool = False) -> None:
         """SET or, with None, SET ... TO DEFAULT.
@@ -521,14 +423,6 @@ class Settings:
         follow = EFFECTS.get(key)
         if follow is not None:
             follow(self, self.get(key))
-
-
-class _QuotedNames:
-    """The names of objects, all in quotes."""
-
-    def __init__(self, resolver: RegResolver) -> None:
-        self.input = resolver.input
-        self.output = quoting_all(resolver.output)
 
 
 _REPORTED_KEYS: Final = frozenset(name.lower() for name in REPORTED)

@@ -2,23 +2,144 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Final
 
-from cluster.follower_read import parse_level
+from cluster.follower_read import ReadLevel, Strong, parse_level
 from nodedb.session.variable_values import split_identifiers
+from sql.ast.deparse_names import quoting_all
 from sql.parser.rules import STANDARD, Rules
-from sql.types.io import FormatContext
+from sql.types.io import FormatContext, RegResolver
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.session.settings import Settings
+    from nodedb.session.client_socket import ClientSocket
 
 LOG_STATEMENT: Final = ("none", "ddl", "mod", "all")
 _ABOVE_ERRORS: Final = ("log", "fatal", "panic")
 
 
-def replace_format(settings: Settings, **changes: object) -> None:
+class EffectiveSettings(ABC):
+    """The variables' values in the form in which statements use them; ``EFFECTS`` keeps them."""
+
+    __slots__ = (
+        "as_of",
+        "avoided_methods",
+        "client_min_messages",
+        "client_socket",
+        "explain_min_duration_ms",
+        "format",
+        "idle_in_transaction_timeout_ms",
+        "idle_session_timeout_ms",
+        "injects_errors",
+        "is_read_only",
+        "is_serializable",
+        "is_snapshot",
+        "is_standby",
+        "is_watched",
+        "lock_timeout_ms",
+        "log_duration",
+        "log_errors",
+        "log_min_duration_ms",
+        "log_statement",
+        "log_waits_ms",
+        "logs_statements",
+        "meaning",
+        "on_encoding_change",
+        "on_role_change",
+        "query_memory_bytes",
+        "read_level",
+        "reg_resolver",
+        "rules",
+        "search_path",
+        "search_path_version",
+        "statement_timeout_ms",
+        "temporary_bytes_max",
+        "transaction_bytes_max",
+    )
+
+    def __init__(self) -> None:
+        self.is_read_only = False
+        self.is_standby = False
+        """The node takes no writes from its clients (``nodedb.session.read_only``)."""
+        self.is_snapshot = False
+        self.is_serializable = False
+        self.injects_errors = False
+        self.on_role_change: Callable[[], None] = lambda: None
+        self.on_encoding_change: Callable[[str], None] = lambda _name: None
+        self.format = FormatContext()
+        self.reg_resolver: RegResolver | None = None
+        self.rules = STANDARD
+        self.avoided_methods: frozenset[str] = frozenset()
+        """The compatibility settings that change what a statement's text means."""
+        self.meaning: object = ()
+        """The search path and those rules, for the keys of plans."""
+        self.search_path: tuple[str, ...] = ()
+        self.search_path_version = 0
+        self.statement_timeout_ms = 0
+        self.lock_timeout_ms = 0
+        self.log_waits_ms = 0
+        self.idle_in_transaction_timeout_ms = 0
+        self.idle_session_timeout_ms = 0
+        self.log_min_duration_ms = -1
+        self.explain_min_duration_ms = -1
+        """Of what takes so long the plan is logged; -1: of nothing."""
+        self.logs_statements = False
+        """Tell whether statements are logged, or those that take long."""
+        self.log_duration = False
+        self.log_errors = False
+        self.log_statement = 0
+        """Which statements are logged, by their place in ``LOG_STATEMENT``."""
+        self.is_watched = False
+        """Tell whether a statement's time, or the time between two, has to be looked at."""
+        self.query_memory_bytes = 0
+        self.temporary_bytes_max = -1
+        """Of the session's temporary files; -1: no limit."""
+        self.transaction_bytes_max = 0
+        self.client_min_messages = "notice"
+        self.client_socket: ClientSocket | None = None
+        """Where settings about the client's socket go, if it is this node's."""
+        self.as_of = ""
+        """Where all transactions read, as AS OF SYSTEM TIME says it; "" for the present."""
+        self.read_level: ReadLevel = Strong()
+        """How old reads may be."""
+
+    @abstractmethod
+    def get(self, name: str) -> str:
+        """Return a variable's SHOW text."""
+
+    @abstractmethod
+    def refresh(self, key: str) -> None:
+        """Follow a variable whose value may be another one."""
+
+    def set_reg_resolver(self, resolver: RegResolver) -> None:
+        """Give output and input of the reg types the session's catalog."""
+        self.reg_resolver = resolver
+        if self.rules.quotes_all:
+            resolver = _QuotedNames(resolver)
+        replace_format(self, reg_resolver=resolver)
+
+    def set_isolation(self, level: str) -> None:
+        """Take note of the running transaction's isolation level, or the next one's."""
+        self.is_serializable = level == "serializable"
+        self.is_snapshot = self.is_serializable or level == "repeatable read"
+
+    def set_standby(self, is_standby: bool) -> None:  # noqa: FBT001  called from a table
+        """Take note of whether the node takes no writes from its clients."""
+        self.is_standby = is_standby
+        self.refresh("transaction_read_only")
+
+
+class _QuotedNames:
+    """The names of objects, all in quotes."""
+
+    def __init__(self, resolver: RegResolver) -> None:
+        self.input = resolver.input
+        self.output = quoting_all(resolver.output)
+
+
+def replace_format(settings: EffectiveSettings, **changes: object) -> None:
     """Give the session a new FormatContext.
 
     Encoders compiled for the old one must not change under their users.
@@ -40,12 +161,12 @@ def replace_format(settings: Settings, **changes: object) -> None:
     settings.format = new
 
 
-def _set_search_path(settings: Settings, value: str) -> None:
+def _set_search_path(settings: EffectiveSettings, value: str) -> None:
     settings.search_path = tuple(split_identifiers(value))
     _renew_meaning(settings)
 
 
-def _renew_meaning(settings: Settings) -> None:
+def _renew_meaning(settings: EffectiveSettings) -> None:
     """Have statements planned again that were planned for another search path, or other rules."""
     rules, avoided = settings.rules, settings.avoided_methods
     is_usual = rules is STANDARD and not avoided
@@ -53,14 +174,14 @@ def _renew_meaning(settings: Settings) -> None:
     settings.search_path_version += 1
 
 
-def _set_methods(settings: Settings, _value: str) -> None:
+def _set_methods(settings: EffectiveSettings, _value: str) -> None:
     """Have statements planned without the methods that are off, where there are others."""
     off = [name for name in _METHODS if settings.get(name) == "off"]
     settings.avoided_methods = frozenset(name.removeprefix("enable_") for name in off)
     _renew_meaning(settings)
 
 
-def _set_rules(settings: Settings, _value: str) -> None:
+def _set_rules(settings: EffectiveSettings, _value: str) -> None:
     get = settings.get
     quote = get("backslash_quote")
     is_safe = get("client_encoding") not in _CLIENT_ONLY_ENCODINGS
@@ -81,25 +202,25 @@ def _set_rules(settings: Settings, _value: str) -> None:
     _watch(settings)
 
 
-def _set_encoding(settings: Settings, value: str) -> None:
+def _set_encoding(settings: EffectiveSettings, value: str) -> None:
     settings.on_encoding_change(value)
     _set_rules(settings, value)
 
 
-def _set_milliseconds(attribute: str) -> Callable[[Settings, str], None]:
-    def change(settings: Settings, value: str) -> None:
+def _set_milliseconds(attribute: str) -> Callable[[EffectiveSettings, str], None]:
+    def change(settings: EffectiveSettings, value: str) -> None:
         setattr(settings, attribute, int(value))
         _watch(settings)
 
     return change
 
 
-def _set_log(settings: Settings, attribute: str, value: int) -> None:
+def _set_log(settings: EffectiveSettings, attribute: str, value: int) -> None:
     setattr(settings, attribute, value)
     _watch(settings)
 
 
-def _watch(settings: Settings) -> None:
+def _watch(settings: EffectiveSettings) -> None:
     """Note whether statements have to be looked at."""
     settings.logs_statements = bool(
         settings.log_min_duration_ms >= 0
@@ -118,22 +239,22 @@ def _watch(settings: Settings) -> None:
     )
 
 
-def _set_injection(settings: Settings, value: str) -> None:
+def _set_injection(settings: EffectiveSettings, value: str) -> None:
     settings.injects_errors = value == "on"
     settings.is_watched |= settings.injects_errors
 
 
-def _set_as_of(settings: Settings, value: str) -> None:
+def _set_as_of(settings: EffectiveSettings, value: str) -> None:
     settings.as_of = value
     settings.is_watched |= bool(value)
 
 
-def _set_client_socket(settings: Settings, _value: str) -> None:
+def _set_client_socket(settings: EffectiveSettings, _value: str) -> None:
     if settings.client_socket is not None:
         settings.client_socket.follow()
 
 
-def _set_log_waits(settings: Settings) -> None:
+def _set_log_waits(settings: EffectiveSettings) -> None:
     is_logged = settings.get("log_lock_waits") == "on"
     settings.log_waits_ms = int(settings.get("deadlock_timeout")) if is_logged else 0
 
@@ -158,7 +279,7 @@ _CLIENT_ONLY_ENCODINGS: Final = frozenset(
     ("BIG5", "GB18030", "GBK", "JOHAB", "SHIFT_JIS_2004", "SJIS", "UHC")
 )
 """In these a backslash may be a part of another character."""
-EFFECTS: Final[dict[str, Callable[[Settings, str], None]]] = {
+EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     **dict.fromkeys(RULES, _set_rules),
     **dict.fromkeys(_METHODS, _set_methods),
     "client_encoding": _set_encoding,
