@@ -20,15 +20,9 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from nodedb.kv.lock_waits import blockers_of, wait_of
+from nodedb.session.gathering import let_others_run, reports
 from nodedb.session.lock_rows import has_transaction_id
-from nodedb.session.reports import (
-    SESSIONS_MAX,
-    SLICE_SESSIONS,
-    Activity,
-    SessionsReport,
-    let_others_run,
-    reports,
-)
+from nodedb.session.reports import SESSIONS_MAX, SLICE_SESSIONS, Activity, SessionsReport
 from nodedb.statement_text import without_passwords
 from sql.catalog.descriptor import Database, Role
 from sql.types.network import socket_inet

@@ -191,7 +191,7 @@ class SessionManager:
         self.collect_garbage = collect_garbage
         self.plans = PlanCache()
         self.sequences = Sequences(transactions)
-        self.notifications = NotificationHub()
+        self.notifications = NotificationHub(clock)
         self.statement_statistics = StatementStatistics()
         self.tracer = tracer
         self.allocate_id = IdAllocator(metadata.catalog)

@@ -25,7 +25,7 @@ the session's arrival at the next one nobody listens for it.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.session.api import Notification
 from sql.errors import InvalidParameterValue, ProgramLimitExceeded
@@ -33,7 +33,8 @@ from sql.errors import InvalidParameterValue, ProgramLimitExceeded
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from nodedb.session.context import SessionContext
+    from nodedb.clock import Clock
+    from nodedb.session.block import TransactionBlock
 
 CHANNEL_BYTES_MAX: Final = 63
 PAYLOAD_BYTES_MAX: Final = 7999
@@ -42,6 +43,25 @@ NOTIFICATION_BYTES: Final = 64
 """What a waiting notification costs besides its text, roughly."""
 WARNING_INTERVAL_SECONDS: Final = 5.0
 _WARNING_SHARE: Final = 0.5
+
+
+class ChannelUser(Protocol):
+    """A session, as far as it listens and notifies."""
+
+    process_id: int
+    database_id: int
+    block: TransactionBlock
+    query_start: int
+    is_closed: bool
+    channels: dict[str, None]
+    channels_version: int
+    notifications: list[Notification]
+
+    def notice(self, severity: str, sqlstate: str, message: str, detail: str, hint: str) -> None:
+        """Queue a notice for the client."""
+
+    def notify_front_end(self) -> None:
+        """Have what is pending sent to the client, which may be idle."""
 
 
 class _Pending:
@@ -58,27 +78,28 @@ class _Pending:
 class NotificationHub:
     """Who listens to what, and what waits for whom."""
 
-    def __init__(self, backlog_bytes_max: int = BACKLOG_BYTES_MAX) -> None:
-        self._listeners: dict[tuple[int, str], dict[int, SessionContext]] = {}
+    def __init__(self, clock: Clock, backlog_bytes_max: int = BACKLOG_BYTES_MAX) -> None:
+        self._clock = clock
+        self._listeners: dict[tuple[int, str], dict[int, ChannelUser]] = {}
         self._pending: dict[int, _Pending] = {}
         self._backlog_bytes_max = backlog_bytes_max
         # Bytes that wait, by session; and what transactions that are committing will add.
-        self._backlogs: dict[SessionContext, int] = {}
+        self._backlogs: dict[ChannelUser, int] = {}
         self._backlog_bytes = 0
         self._reserved_bytes = 0
         self._warned_at = float("-inf")
 
     # What statements do
 
-    def listen(self, session: SessionContext, channel: str) -> None:
+    def listen(self, session: ChannelUser, channel: str) -> None:
         """LISTEN; takes effect at commit."""
         self._act(session, is_listen=True, channel=channel)
 
-    def unlisten(self, session: SessionContext, channel: str) -> None:
+    def unlisten(self, session: ChannelUser, channel: str) -> None:
         """UNLISTEN a channel, or with "" all; takes effect at commit."""
         self._act(session, is_listen=False, channel=channel)
 
-    def notify(self, session: SessionContext, channel: str, payload: str) -> None:
+    def notify(self, session: ChannelUser, channel: str, payload: str) -> None:
         """NOTIFY at commit. InvalidParameterValue (22023) for what is empty or too long."""
         if not channel:
             raise InvalidParameterValue("channel name cannot be empty")
@@ -92,7 +113,7 @@ class NotificationHub:
             pending.notifications[key] = None
             session.block.on_rollback.append(partial(pending.notifications.pop, key))
 
-    def channels(self, session: SessionContext) -> list[str]:
+    def channels(self, session: ChannelUser) -> list[str]:
         """Return the channels a session listens to, here or by its executor."""
         return list(session.channels)
 
@@ -103,7 +124,7 @@ class NotificationHub:
 
     # What becomes of a session
 
-    def taken(self, session: SessionContext, count: int | None = None) -> None:
+    def taken(self, session: ChannelUser, count: int | None = None) -> None:
         """Note that what waited for a session, or the first of it, is on its way to the client."""
         waiting = self._backlogs.pop(session, 0)
         left = 0
@@ -112,30 +133,30 @@ class NotificationHub:
             self._backlogs[session] = left
         self._backlog_bytes -= waiting - left
 
-    def forget(self, session: SessionContext) -> None:
+    def forget(self, session: ChannelUser) -> None:
         """Forget a session that is over."""
         self._drop(session.process_id)
         self.taken(session)
         self.detach(session)
 
-    def attach(self, session: SessionContext) -> None:
+    def attach(self, session: ChannelUser) -> None:
         """Deliver to a session what it listens to: its statements run on this node now."""
         for channel in session.channels:
             self._listen(session, channel)
 
-    def detach(self, session: SessionContext) -> None:
+    def detach(self, session: ChannelUser) -> None:
         """Deliver no more to a session, which goes on elsewhere, or is over."""
         for channel in session.channels:
             self._forget_listener(session, channel)
 
     # The transaction
 
-    def _act(self, session: SessionContext, *, is_listen: bool, channel: str) -> None:
+    def _act(self, session: ChannelUser, *, is_listen: bool, channel: str) -> None:
         actions = self._ensure_pending(session).actions
         actions.append((is_listen, channel))
         session.block.on_rollback.append(_popping(actions))
 
-    def _ensure_pending(self, session: SessionContext) -> _Pending:
+    def _ensure_pending(self, session: ChannelUser) -> _Pending:
         process_id = session.process_id
         pending = self._pending.get(process_id)
         if pending is None:
@@ -153,7 +174,7 @@ class NotificationHub:
         if pending is not None:
             self._reserved_bytes -= pending.reserved_bytes
 
-    def _reserve(self, session: SessionContext, pending: _Pending) -> None:
+    def _reserve(self, session: ChannelUser, pending: _Pending) -> None:
         """Take room for the transaction's notifications. ProgramLimitExceeded (54000)."""
         if not pending.notifications:
             return
@@ -166,8 +187,8 @@ class NotificationHub:
         if used > self._backlog_bytes_max * _WARNING_SHARE and self._backlogs:
             self._warn(session, used / self._backlog_bytes_max)
 
-    def _warn(self, session: SessionContext, share: float) -> None:
-        now = session.node.clock.monotonic()
+    def _warn(self, session: ChannelUser, share: float) -> None:
+        now = self._clock.monotonic()
         if now - self._warned_at < WARNING_INTERVAL_SECONDS:
             return
         self._warned_at = now
@@ -180,7 +201,7 @@ class NotificationHub:
             "The NOTIFY queue cannot be emptied until that process ends its current transaction.",
         )
 
-    def _commit(self, session: SessionContext, pending: _Pending) -> None:
+    def _commit(self, session: ChannelUser, pending: _Pending) -> None:
         self._drop(session.process_id)
         # A session may have ended while its commit was made durable; the others still hear of it.
         for is_listen, channel in () if session.is_closed else pending.actions:
@@ -194,11 +215,11 @@ class NotificationHub:
                     self._forget_listener(session, each)
         self._deliver(session, pending.notifications)
 
-    def _listen(self, session: SessionContext, channel: str) -> None:
+    def _listen(self, session: ChannelUser, channel: str) -> None:
         key = (session.database_id, channel)
         self._listeners.setdefault(key, {})[session.process_id] = session
 
-    def _forget_listener(self, session: SessionContext, channel: str) -> None:
+    def _forget_listener(self, session: ChannelUser, channel: str) -> None:
         key = (session.database_id, channel)
         listeners = self._listeners.get(key)
         if listeners is None or listeners.get(session.process_id) is not session:
@@ -207,8 +228,8 @@ class NotificationHub:
         if not listeners:
             del self._listeners[key]
 
-    def _deliver(self, session: SessionContext, notifications: Iterable[tuple[str, str]]) -> None:
-        reached: dict[int, SessionContext] = {}
+    def _deliver(self, session: ChannelUser, notifications: Iterable[tuple[str, str]]) -> None:
+        reached: dict[int, ChannelUser] = {}
         for key in notifications:
             listeners = self._listeners.get((session.database_id, key[0]))
             if not listeners:

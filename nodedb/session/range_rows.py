@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.group import DataGroup
-from nodedb.session.reports import LoadReport, Stored, reports
+from nodedb.session.gathering import reports
+from nodedb.session.reports import LoadReport, Stored
 from nodedb.session.vshard_load import by_vshard, quantile_ms
 
 if TYPE_CHECKING:

@@ -22,8 +22,9 @@ from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
 from nodedb.kv.group import DataGroup
 from nodedb.session.api import Result, ResultColumn
 from nodedb.session.cluster_settings import require_version
+from nodedb.session.gathering import reports
 from nodedb.session.range_rows import report_load, rows_of
-from nodedb.session.reports import LoadReport, reports
+from nodedb.session.reports import LoadReport
 from nodedb.waiter import Interrupts, Runner
 from sql.errors import (
     ActiveSqlTransaction,

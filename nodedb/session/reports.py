@@ -1,26 +1,17 @@
 """What a node tells the others of itself when they ask: its sessions, transactions and load.
 
-A statement that shows the whole cluster puts together what this node knows and what the others
-answer within a short deadline (``Colleagues``). Whoever does not answer is left out, and a warning
-names it: looking at the cluster must work best when the cluster does not.
-
 Reports are bounded: ``SESSIONS_MAX`` sessions, with ``TEXTS_BYTES_MAX`` bytes of statements.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
 from nodedb.txn.written_rows import Written
-from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
     from nodedb.waiter import Interrupts
 
 SESSIONS_MAX: Final = 10_000
@@ -119,41 +110,6 @@ class Colleagues(Protocol):
         """Ask all of them at once; an answer for each, after ``DEADLINE_SECONDS`` at the latest."""
 
 
-Report = TypeVar("Report")
-_MISSING: Final[dict[Subject, str]] = {
-    "sessions": "its sessions are not shown",
-    "databases": "what it has counted is not included",
-    "load": "its requests are not included",
-    "written": "the rows it has written are not included",
-}
-
-
-async def reports(
-    session: SessionContext, subject: Subject, own: Callable[[SessionManager], Awaitable[Report]]
-) -> list[Report]:
-    """Return the reports of all nodes, this one's first; warns of those that are missing."""
-    node = session.node
-    found = [await own(node)]
-    colleagues = node.colleagues
-    if colleagues is None:
-        return found
-    for answer in await colleagues.ask(subject, session.interrupts):
-        reason = answer.reason
-        if answer.payload is not None:
-            try:
-                found.append(msgspec.msgpack.decode(answer.payload, type=type_of(subject)))
-                continue
-            except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-                reason = f"its report cannot be read: {error}"
-        session.notice(
-            "WARNING",
-            "01000",
-            f"node {answer.node_id} at {answer.address} does not answer: {_MISSING[subject]}",
-            detail=f"{reason}.",
-        )
-    return found
-
-
 def type_of(subject: Subject) -> Any:
     """Return what a report about a subject is decoded as."""
     return _TYPES[subject]
@@ -165,14 +121,3 @@ _TYPES: Final[dict[Subject, Any]] = {
     "load": LoadReport,
     "written": dict[int, Written],
 }
-
-
-async def let_others_run(node: SessionManager) -> None:
-    """Go on in the next turn of the loop."""
-    turn: Waiter[None] = Waiter()
-    node.schedule.soon(lambda: _wake(turn))
-    await turn
-
-
-def _wake(waiter: Waiter[None]) -> None:
-    waiter.set_result(None)

@@ -10,7 +10,7 @@ have more than ``TEXTS_LENGTH_MAX`` characters together. A long text is cut. Pas
 from __future__ import annotations
 
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from zlib import crc32
 
 from nodedb.latency import BUCKET_COUNT
@@ -21,7 +21,7 @@ from sql.functions.system_acl import PG_READ_ALL_STATS
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.session.context import SessionContext
+    from nodedb.catalog.session_catalog import SessionCatalog
     from sql.types.base import Row
 
 ENTRIES_MAX: Final = 5000
@@ -31,6 +31,16 @@ _SHARE: Final = 0.99
 Key = tuple[int, int, str]
 """Role, database, text."""
 Measure = Literal["total_ms", "max_ms"]
+
+
+class Actor(Protocol):
+    """A session, as far as it says for whom is counted, and who may see the texts."""
+
+    user_id: int
+    database_id: int
+
+    def catalog(self) -> SessionCatalog:
+        """Return the catalog as its role sees it."""
 
 
 class Entry:
@@ -94,7 +104,7 @@ class StatementStatistics:
         self._entries: dict[Key, Entry] = {}
         self._texts_length = 0
 
-    def entry(self, session: SessionContext, text: str) -> Entry:
+    def entry(self, session: Actor, text: str) -> Entry:
         """Return the counts of a text as this session runs it."""
         if len(text) > TEXT_LENGTH_MAX:
             text = text[:TEXT_LENGTH_MAX]
@@ -142,9 +152,7 @@ class StatementStatistics:
             if value(entry) >= bound and not (without and key[2].startswith(without))
         ]
 
-    def rows(
-        self, session: SessionContext, entries: Iterable[tuple[Key, Entry]] | None = None
-    ) -> list[Row]:
+    def rows(self, session: Actor, entries: Iterable[tuple[Key, Entry]] | None = None) -> list[Row]:
         """Return the view's rows, or some; other roles' texts are hidden from ordinary roles."""
         catalog = session.catalog()
         may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)

@@ -17,9 +17,10 @@ from nodedb.clock import sql_timestamp
 from nodedb.session.activity_rows import activity_rows
 from nodedb.session.assignment import may_examine
 from nodedb.session.cluster_rows import SYSTEM_ROWS, view_rows
+from nodedb.session.gathering import reports
 from nodedb.session.lock_rows import lock_rows
 from nodedb.session.preparing import plan_restored
-from nodedb.session.reports import DatabaseCounts, reports
+from nodedb.session.reports import DatabaseCounts
 from nodedb.session.settings import BY_NAME
 from nodedb.session.tls_rows import tls_rows
 from sql.catalog.descriptor import Database

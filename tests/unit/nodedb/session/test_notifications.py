@@ -50,9 +50,8 @@ class FakeBlock:
 class FakeSession:
     """As much of a session as the hub looks at."""
 
-    def __init__(self, world: "World", process_id: int, database_id: int = 1) -> None:
+    def __init__(self, process_id: int, database_id: int = 1) -> None:
         self.process_id, self.database_id, self.query_start = process_id, database_id, 0
-        self.node = SimpleNamespace(clock=SimpleNamespace(monotonic=lambda: world.now))
         self.block = FakeBlock()
         self.notifications: list[tuple[int, str, str]] = []
         self.notices: list[tuple[str, ...]] = []
@@ -73,7 +72,7 @@ class World:
 
     def __init__(self) -> None:
         self.now = 100.0
-        self.hub = NotificationHub(ROOM)
+        self.hub = NotificationHub(SimpleNamespace(monotonic=lambda: self.now), ROOM)
         self.first, self.second = self.session(1), self.session(2)
         self.notifier = self.session(3)
         for listener in (self.first, self.second):
@@ -81,7 +80,7 @@ class World:
             self.commit(listener)
 
     def session(self, process_id: int) -> FakeSession:
-        return FakeSession(self, process_id)
+        return FakeSession(process_id)
 
     def commit(self, session: FakeSession) -> None:
         session.block.prepare()
