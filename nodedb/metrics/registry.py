@@ -23,7 +23,7 @@ from nodedb.metrics.storage import collect_storage
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext
 
 Collect = Callable[[], Iterable[Metric]]
 _LOGGER: Final = logging.getLogger("nodedb.metrics")
@@ -82,7 +82,7 @@ class MetricsRegistry(Collector):
 class NodeMetrics(MetricsRegistry):
     """The registry of a node, with what every node has: sessions, transactions, log and engine."""
 
-    def __init__(self, sessions: SessionManager) -> None:
+    def __init__(self, sessions: NodeContext) -> None:
         super().__init__()
         self.add("sql", lambda: collect_sql(sessions))
         self.add("storage", lambda: collect_storage(sessions.transactions))

@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 
     from nodedb.gateway.stale_reads import StaleReads
     from nodedb.latency import Latency
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext
 
 
-def collect_sql(sessions: SessionManager) -> Iterator[Metric]:
+def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
     """Yield the families of the SQL side."""
     transactions = sessions.transactions
     yield GaugeMetricFamily("nodedb_connections", "Open SQL sessions", value=len(sessions.sessions))

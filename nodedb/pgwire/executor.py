@@ -380,7 +380,7 @@ class Executor:
     def let_go(self) -> None:
         """Executors have nothing elsewhere."""
 
-    # nodedb.session.manager.FrontEnd
+    # nodedb.session.node_services.FrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Send what the session has pending if its client is idle."""

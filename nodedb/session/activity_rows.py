@@ -30,8 +30,7 @@ from sql.types.network import socket_inet
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.types.base import Datum, Row
 
 READ_ALL_STATS: Final = 3375
@@ -77,9 +76,7 @@ def merged(found: Iterable[SessionsReport]) -> list[Activity]:
     ]
 
 
-async def report_sessions(
-    node: SessionManager, text_bytes_max: int | None = None
-) -> SessionsReport:
+async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) -> SessionsReport:
     """Describe the sessions that a node knows, with so much of each statement at most."""
     client_waits = node.client_waits()
     sessions = node.all_sessions()
@@ -208,7 +205,7 @@ def _clipped(session: SessionContext, bytes_max: int | None) -> str:
     return text.encode()[:limit].decode(errors="ignore")
 
 
-def blocking_process_ids(node: SessionManager, process_id: int) -> list[int]:
+def blocking_process_ids(node: NodeContext, process_id: int) -> list[int]:
     """Return the sessions that keep one waiting: who has the lock, and who is in line before it."""
     locks = node.transactions.locks
     request = locks.request_of(str(process_id))

@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.schedule import Timer
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext
     from nodedb.txn.written_rows import Written
     from sql.types.base import Row
 
@@ -102,7 +102,7 @@ class _Turn(NamedTuple):
 class AutoAnalyze:
     """The rounds of one node. ``setting`` returns a setting of the node in its own unit."""
 
-    def __init__(self, node: SessionManager, setting: Callable[[str], str]) -> None:
+    def __init__(self, node: NodeContext, setting: Callable[[str], str]) -> None:
         self._node = node
         self._setting = setting
         self._random = random.Random()

@@ -19,8 +19,7 @@ from sql.errors import InsufficientPrivilege
 
 if TYPE_CHECKING:
     from nodedb.gateway.signals import Outcome
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.catalog.snapshot import CatalogSnapshot
 
 SIGNAL_BACKEND: Final = 4200
@@ -118,7 +117,7 @@ def _check_may_act(
         )
 
 
-async def deliver_signal(node: SessionManager, signal: Signal) -> Outcome:
+async def deliver_signal(node: NodeContext, signal: Signal) -> Outcome:
     """Do what another node asks for. Raises InsufficientPrivilege (42501)."""
     if not signal.role_id:
         node.cancel(signal.process_id, signal.secret_key)

@@ -33,8 +33,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.ast.utility import AlterCluster
 
 
@@ -97,7 +96,7 @@ def _next_version(session: SessionContext, statement: AlterCluster) -> ClusterVe
     return ClusterVersionBump(session.node.metadata.cluster.cluster_version, int(text))
 
 
-def require_version(node: SessionManager, version: int, what: str) -> None:
+def require_version(node: NodeContext, version: int, what: str) -> None:
     """Raise 55000 while nodes may run that would not know what to make of it.
 
     A node that never was in a cluster has no version, and needs none.

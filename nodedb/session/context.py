@@ -17,6 +17,7 @@ from nodedb.clock import sql_timestamp
 from nodedb.session.advisory_locks import AdvisoryLocks
 from nodedb.session.api import Notice, ResultColumn
 from nodedb.session.block import TransactionBlock
+from nodedb.session.node_services import NodeServices
 from nodedb.session.portals import Portals
 from nodedb.session.prepared import PreparedNames, PreparedStatement
 from nodedb.session.sequence_values import SequenceValues
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
     from nodedb.session.block import Outcomes
     from nodedb.session.client import Client
     from nodedb.session.forwarding import Forwarding
-    from nodedb.session.manager import FrontEnd, SessionManager
+    from nodedb.session.node_services import FrontEnd
     from nodedb.session.prepared import OpenedPlan
     from nodedb.tracing import Span
     from nodedb.waiter import Waiter
@@ -103,7 +104,7 @@ class SessionContext:
 
     def __init__(
         self,
-        node: SessionManager,
+        node: NodeContext,
         client: Client,
         defaults: dict[str, str],
         *,
@@ -382,6 +383,9 @@ class SessionContext:
         name = role.name if role is not None else str(client.user_id)
         return Author(name, client.process_id, client.address, self.now())
 
+
+NodeContext = NodeServices[SessionContext]
+"""What runs statements knows of its node."""
 
 _NOTICE_RANK: Final = {
     "DEBUG5": 0,

@@ -17,8 +17,7 @@ from nodedb.waiter import Waiter
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
 
 Report = TypeVar("Report")
 _MISSING: Final[dict[Subject, str]] = {
@@ -30,7 +29,7 @@ _MISSING: Final[dict[Subject, str]] = {
 
 
 async def reports(
-    session: SessionContext, subject: Subject, own: Callable[[SessionManager], Awaitable[Report]]
+    session: SessionContext, subject: Subject, own: Callable[[NodeContext], Awaitable[Report]]
 ) -> list[Report]:
     """Return the reports of all nodes, this one's first; warns of those that are missing."""
     node = session.node
@@ -55,7 +54,7 @@ async def reports(
     return found
 
 
-async def let_others_run(node: SessionManager) -> None:
+async def let_others_run(node: NodeContext) -> None:
     """Go on in the next turn of the loop."""
     turn: Waiter[None] = Waiter()
     node.schedule.soon(lambda: _wake(turn))

@@ -24,8 +24,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.ast.utility import MoveNode
 
 _GONE: Final = ("dead", "left")
@@ -56,7 +55,7 @@ async def move_node(
     return Result(_TAG)
 
 
-async def go_or_stay(node: SessionManager, statement: MoveNode) -> str:
+async def go_or_stay(node: NodeContext, statement: MoveNode) -> str:
     """Begin a decommission, take it back, or say what it would do. Errors: 42704, 55000."""
     node_id = statement.node_id
     cluster = node.metadata.cluster
@@ -101,9 +100,7 @@ async def _forget(session: SessionContext, node_id: int) -> None:
     await _order(node, NodeLeave(node_id, lost=True))
 
 
-async def _order(
-    node: SessionManager, command: StartDecommission | Recommission | NodeLeave
-) -> None:
+async def _order(node: NodeContext, command: StartDecommission | Recommission | NodeLeave) -> None:
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
     if refusal:

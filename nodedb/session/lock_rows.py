@@ -24,8 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator
 
     from nodedb.kv.locks import LockOwner, LockRequest
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import Row
 
@@ -48,7 +47,7 @@ class _Place(NamedTuple):
 class SessionLockNames:
     """Says what locked keys mean, by the newest catalog. Implements ``kv.locks.LockNames``."""
 
-    def __init__(self, node: SessionManager) -> None:
+    def __init__(self, node: NodeContext) -> None:
         self._node = node
 
     def database_id(self, owner: LockOwner) -> int:
@@ -157,7 +156,7 @@ def _place(resource: Hashable, database_id: int) -> _Place | None:
     return None  # A name: in PostgreSQL that is a row of a catalog.
 
 
-def _waiting_rows(node: SessionManager, request: LockRequest) -> Iterator[Row]:
+def _waiting_rows(node: NodeContext, request: LockRequest) -> Iterator[Row]:
     names = node.transactions.locks.names
     wait = wait_of(request, names)
     resource, owner = request.lock.resource, request.owner
@@ -180,7 +179,7 @@ def _waiting_rows(node: SessionManager, request: LockRequest) -> Iterator[Row]:
 
 
 def _row(
-    node: SessionManager,
+    node: NodeContext,
     place: _Place,
     owner: LockOwner,
     mode: str,

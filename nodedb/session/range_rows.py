@@ -21,8 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from nodedb.session.cluster_view import ClusterView
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.types.base import Row
 
 _SHARE: Final = 0.99
@@ -83,7 +82,7 @@ def _times(found: Iterable[LoadReport]) -> dict[int, float]:
     return {vshard: quantile_ms(each, _SHARE) for vshard, each in by_vshard(cells).items()}
 
 
-async def report_load(node: SessionManager) -> LoadReport:
+async def report_load(node: NodeContext) -> LoadReport:
     """Return what a node has served, and what it stores."""
     seconds, recent = node.load.recent()
     stored = [

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.metadata.settings import value_of
 
 if TYPE_CHECKING:
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext
 
 STANDBY: Final = "in_hot_standby"
 REPEAT_SECONDS: Final = 1.0
@@ -21,7 +21,7 @@ REPEAT_SECONDS: Final = 1.0
 class ReadOnlySetting:
     """Follows the setting for the sessions of one node."""
 
-    def __init__(self, node: SessionManager) -> None:
+    def __init__(self, node: NodeContext) -> None:
         self._node = node
         self._is_on = False
         node.metadata.on_cluster_change.append(lambda _: self._follow())

@@ -36,8 +36,7 @@ from sql.types.catalog import INT8, TEXT
 
 if TYPE_CHECKING:
     from nodedb.session.cluster_view import ClusterView
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.ast import utility as u
     from sql.types.base import Row
 
@@ -105,7 +104,7 @@ async def resize_group(
     return Result(tag)
 
 
-async def split(node: SessionManager, group_id: int, found: list[LoadReport]) -> None:
+async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> None:
     """Give half of a group's load to an empty one, founding that if need be. Raises 55000."""
     cluster = node.metadata.cluster
     if not node.transactions.is_spread:
@@ -127,7 +126,7 @@ async def split(node: SessionManager, group_id: int, found: list[LoadReport]) ->
     await _order(node, WantVshards(target, chosen))
 
 
-def _check_first_split(node: SessionManager) -> None:
+def _check_first_split(node: NodeContext) -> None:
     """Refuse to give a second data group to who cannot go on with two. Raises 55000."""
     if not node.transactions.is_replicated:
         raise ObjectNotInPrerequisiteState(
@@ -137,7 +136,7 @@ def _check_first_split(node: SessionManager) -> None:
     require_version(node, FIRST_SPLIT_VERSION, "splitting the only data group")
 
 
-def _vshards_of(node: SessionManager, group_id: int) -> tuple[int, ...]:
+def _vshards_of(node: NodeContext, group_id: int) -> tuple[int, ...]:
     groups = node.metadata.cluster.vshard_groups()
     return tuple(vshard for vshard, owner in enumerate(groups) if owner == group_id)
 
@@ -172,7 +171,7 @@ async def rebalance(
 class Rebalancer:
     """Plans a round from time to time, where and while this node coordinates the transactions."""
 
-    def __init__(self, node: SessionManager) -> None:
+    def __init__(self, node: NodeContext) -> None:
         self._node = node
         self._due_at = -math.inf
         self._noted = ""
@@ -221,7 +220,7 @@ class Rebalancer:
             await split(node, planned.split, found)
 
 
-def _make_plan(node: SessionManager, found: list[LoadReport]) -> Plan:
+def _make_plan(node: NodeContext, found: list[LoadReport]) -> Plan:
     """Plan a round from the nodes' reports."""
     cluster = node.metadata.cluster
     cpu = {report.node_id: report.cpu_share for report in found}
@@ -232,7 +231,7 @@ def _make_plan(node: SessionManager, found: list[LoadReport]) -> Plan:
     return plan(_loads(node, found), leaders, cpu, len(cluster.wanted), limits)
 
 
-def _loads(node: SessionManager, found: list[LoadReport]) -> list[VshardLoad]:
+def _loads(node: NodeContext, found: list[LoadReport]) -> list[VshardLoad]:
     rows = rows_of(node.cluster, found)
     return [VshardLoad(row[0], row[1], row[4], row[8] or 0) for row in rows]
 
@@ -254,7 +253,7 @@ def _check(session: SessionContext, tag: str, *, in_multi_statement: bool) -> No
         raise InsufficientPrivilege(f"must be superuser to execute {tag} command")
 
 
-async def _order(node: SessionManager, command: FoundGroup | WantVshards | Batch) -> None:
+async def _order(node: NodeContext, command: FoundGroup | WantVshards | Batch) -> None:
     require_version(node, GROUPS_CHANGE_VERSION, "moving vshards")
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)

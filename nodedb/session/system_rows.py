@@ -30,8 +30,7 @@ from sql.types.array import ArrayValue
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.types.base import Row
 
 
@@ -162,7 +161,7 @@ async def _databases(session: SessionContext) -> list[Row]:
     return result
 
 
-async def report_databases(node: SessionManager) -> list[DatabaseCounts]:
+async def report_databases(node: NodeContext) -> list[DatabaseCounts]:
     """Return what a node has counted of each database; number 0 is of none."""
     backends = Counter(session.database_id for session in node.sessions.values())
     deadlocks = node.transactions.locks.deadlocks

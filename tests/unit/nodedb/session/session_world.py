@@ -57,7 +57,7 @@ class Sessions:
     def user(self, name: str = "nodedb", **parameters: str) -> User:
         return User(self, name, parameters)
 
-    # nodedb.session.manager.FrontEnd
+    # nodedb.session.node_services.FrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Nothing: tests ask for what is there."""
