@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from nodedb.kv.keys import TIMESTAMP_MAX
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.catalog.metadata import MetadataState
+    from cluster.metadata.state import ClusterState
+
+
+class ClusterSource(Protocol):
+    """Has the metadata group's newest state; a snapshot replaces it by another object."""
+
+    cluster: ClusterState
 
 
 class Routing:
     """Follows the metadata group."""
 
-    def __init__(self, metadata: MetadataState) -> None:
+    def __init__(self, metadata: ClusterSource) -> None:
         self._metadata = metadata
         self._version = -1
         self._groups: list[int] = []
