@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 STAGING_DATABASE: Final = "nodedb_restore"
-"""Where a restore loads its rows (``nodedb.catalog.transplant``)."""
+"""Where a restore loads its rows (``nodedb.catalog.restored_catalog``)."""
 
 
 class SequenceValue(msgspec.Struct, frozen=True, array_like=True):

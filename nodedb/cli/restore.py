@@ -2,7 +2,7 @@
 
 The backup is checked before the server hears of it. Then the rows go into staging tables, piece by
 piece, each piece a transaction; what they have become there is compared with the backup, and only
-then does one catalog change make the databases (``nodedb.catalog.transplant``).
+then does one catalog change make the databases (``nodedb.catalog.restored_catalog``).
 
 A piece whose fate is unknown is sent again. A restore that was interrupted goes on where it was
 when the same command is run again: tables that agree with the backup already are not sent.

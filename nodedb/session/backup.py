@@ -16,8 +16,8 @@ import hashlib
 from importlib.metadata import version
 from typing import TYPE_CHECKING, Final
 
+from nodedb.catalog.restored_catalog import staged_tables
 from nodedb.catalog.saved import SequenceValue, encode_saved, kept
-from nodedb.catalog.transplant import staged_tables
 from nodedb.kv.locks import ACCESS_SHARE
 from nodedb.session import admission
 from nodedb.session.api import Result

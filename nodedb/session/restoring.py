@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.catalog import transplant
+from nodedb.catalog import restored_catalog
+from nodedb.catalog.restored_catalog import RestoredCatalog, staged_tables
 from nodedb.catalog.saved import decode_saved
-from nodedb.catalog.transplant import Transplant, staged_tables
 from nodedb.kv.locks import ACCESS_EXCLUSIVE
 from nodedb.session import admission, committing
 from nodedb.session.api import CopyIn, Result
@@ -99,11 +99,13 @@ class _RequestIn(CopyIn):
 
 
 async def _begin(env: SessionDdlEnvironment, request: BeginRestore) -> str:
-    """Make the staging tables. Errors: those of ``Transplant``, 55006, 22023."""
+    """Make the staging tables. Errors: those of ``RestoredCatalog``, 55006, 22023."""
     overlay = env.overlay
     if staged_tables(overlay.snapshot, request.name) is None:
         saved = decode_saved(request.catalog)
-        plan = Transplant(saved.snapshot, overlay.snapshot, request.databases, overlay.allocate_id)
+        plan = RestoredCatalog(
+            saved.snapshot, overlay.snapshot, request.databases, overlay.allocate_id
+        )
         for descriptor in plan.staging(request.name):
             overlay.put(descriptor)
         overlay.statements.append("BEGIN RESTORE")
@@ -142,9 +144,9 @@ async def _finish(env: SessionDdlEnvironment, request: FinishRestore) -> str:
     if staged is None:
         raise _not_begun()
     saved = decode_saved(request.catalog)
-    plan = Transplant(saved.snapshot, target, request.databases, overlay.allocate_id)
+    plan = RestoredCatalog(saved.snapshot, target, request.databases, overlay.allocate_id)
     plan.adopt(staged)
-    for gone in (*transplant.staging_ids(target), *plan.surplus()):
+    for gone in (*restored_catalog.staging_ids(target), *plan.surplus()):
         overlay.delete(gone)
     values = {plan.id_of(value.id): value for value in saved.sequences}
     for descriptor in plan.descriptors():

@@ -57,7 +57,7 @@ DescriptorT = TypeVar("DescriptorT", Database, Schema, Role, Table, View, Sequen
 NodeT = TypeVar("NodeT", bound="Node")
 
 
-class Transplant:
+class RestoredCatalog:
     """One restore: which descriptors of the backup go where in the target.
 
     ``databases`` gives the chosen ones their new names; None are all, and then the target must be

@@ -6,12 +6,12 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from nodedb.catalog import restored_catalog
 from nodedb.catalog import saved as saved_catalog
-from nodedb.catalog import transplant
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.changes import CatalogOverlay, apply_change
+from nodedb.catalog.restored_catalog import RestoredCatalog
 from nodedb.catalog.saved import STAGING_DATABASE, SequenceValue
-from nodedb.catalog.transplant import Transplant
 from sql.catalog.descriptor import FIRST_USER_ID, Sequence, Table
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import (
@@ -53,14 +53,14 @@ def target():
 def restored(saved, target, databases=None):
     """Run both changes of a restore; returns the catalog after each."""
     first = CatalogOverlay(target)
-    plan = Transplant(saved, target, databases, first.allocate_id)
+    plan = RestoredCatalog(saved, target, databases, first.allocate_id)
     for descriptor in plan.staging("a restore"):
         first.put(descriptor)
     between = apply_change(target, first.changes(), 2)
     second = CatalogOverlay(between)
-    plan = Transplant(saved, between, databases, second.allocate_id)
-    plan.adopt(transplant.staged_tables(between, "a restore"))
-    for gone in (*transplant.staging_ids(between), *plan.surplus()):
+    plan = RestoredCatalog(saved, between, databases, second.allocate_id)
+    plan.adopt(restored_catalog.staged_tables(between, "a restore"))
+    for gone in (*restored_catalog.staging_ids(between), *plan.surplus()):
         second.delete(gone)
     for descriptor in plan.descriptors():
         second.put(descriptor)
@@ -126,7 +126,7 @@ def numbered(descriptor):
 
 def test_staging_tables_hold_rows_and_nothing_else(saved, target):
     between, after = restored(saved, target)
-    staged = transplant.staged_tables(between, "a restore")
+    staged = restored_catalog.staged_tables(between, "a restore")
     assert set(staged) == {table.id for table in saved.all(Table)}
     for old_id, table in staged.items():
         old = saved.table(old_id)
@@ -164,17 +164,17 @@ def test_roles_that_are_there_stay_as_they_are(saved, env, target):
 def test_what_is_refused(saved, target):
     allocate = iter(range(2 * 10**6, 3 * 10**6)).__next__
     with pytest.raises(ObjectNotInPrerequisiteState) as found:
-        Transplant(saved, saved, None, allocate)
+        RestoredCatalog(saved, saved, None, allocate)
     assert found.value.detail == 'It has schema "s" in database "nodedb".'
     with pytest.raises(InvalidCatalogName):
-        Transplant(saved, target, {"nosuch": "x"}, allocate)
+        RestoredCatalog(saved, target, {"nosuch": "x"}, allocate)
     with pytest.raises(DuplicateDatabase):
-        Transplant(saved, saved, {"nodedb": "nodedb"}, allocate)
+        RestoredCatalog(saved, saved, {"nodedb": "nodedb"}, allocate)
     with pytest.raises(DuplicateDatabase):
-        Transplant(saved, target, {"nodedb": "x", "postgres": "x"}, allocate)
+        RestoredCatalog(saved, target, {"nodedb": "x", "postgres": "x"}, allocate)
     between, _ = restored(saved, target)
     with pytest.raises(ObjectInUse) as busy:
-        transplant.staged_tables(between, "another")
+        restored_catalog.staged_tables(between, "another")
     assert busy.value.hint == "Finish it, or give it up: DROP DATABASE nodedb_restore."
 
 
