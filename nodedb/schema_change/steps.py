@@ -59,7 +59,7 @@ def next_step(seen: Observed) -> Step:
     if not seen.is_recorded:
         return Step.DONE
     match seen.state:
-        case None | "public" | "young":
+        case None | "public" | "invisible":
             return Step.FORGET
         case "delete_only" | "write_only" if seen.has_failed:
             return Step.FORGET if seen.keeps_invalid else Step.REMOVE

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.gateway.plan_cache import as_dml, is_dml
-from nodedb.schema_change import young
+from nodedb.schema_change import index_visibility
 from nodedb.session.prepared import PreparedStatement
 from nodedb.session.result_shape import changed_result_type, has_same_shape
 from sql.ast import utility as u
@@ -55,7 +55,7 @@ def _readable_catalog(session: SessionContext) -> SessionCatalog:
     catalog, transaction = session.catalog(), session.block.transaction
     if transaction is None or not transaction.is_snapshot or not transaction.snapshot:
         return catalog
-    readable = young.readable_catalog(catalog.snapshot, session.block.first_catalog)
+    readable = index_visibility.readable_catalog(catalog.snapshot, session.block.first_catalog)
     return catalog if readable is catalog.snapshot else catalog.over(readable)
 
 

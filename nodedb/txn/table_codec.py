@@ -152,7 +152,7 @@ class IndexCodec:
         # While an index is being built (``nodedb.schema_change``): the first state of the two takes
         # no new entries, and in both a unique entry may be missing, or be that of another row.
         self.is_filled = index.state != "delete_only"
-        self.is_public = index.state in ("public", "young")
+        self.is_public = index.state in ("public", "invisible")
         self.is_unique = index.unique and not index.deferrable
         self.is_deferrable = index.unique and index.deferrable
         self.nulls_distinct = not index.nulls_not_distinct

@@ -135,7 +135,7 @@ def _infer(
         found.append(PRIMARY_INDEX_ID)
     conditions: dict[int, BoundExpr] = {}
     for index in table.indexes:
-        is_usable = index.unique and index.state in ("public", "young")
+        is_usable = index.unique and index.state in ("public", "invisible")
         if not is_usable or not _matches(index, target, positions, keys):
             continue
         predicate = target.index_predicates.get(index.index_id)

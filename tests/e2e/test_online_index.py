@@ -229,7 +229,7 @@ def test_a_second_build_of_the_same_table_waits(
     assert index_names(connection) == {"t_pkey", "t_v", "t_note"}
 
 
-def test_an_old_snapshot_does_not_read_a_young_index(
+def test_an_old_snapshot_does_not_read_an_index_built_after_it(
     node: NodeProcess, connection: psycopg.Connection
 ) -> None:
     make_table(connection, 1000)

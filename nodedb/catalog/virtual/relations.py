@@ -414,7 +414,7 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                 "indisexclusion": False,
                 "indimmediate": not index.deferrable,
                 "indisclustered": False,
-                "indisvalid": index.state in ("public", "young"),
+                "indisvalid": index.state in ("public", "invisible"),
                 "indcheckxmin": False,
                 "indisready": index.state != "delete_only",
                 "indislive": True,

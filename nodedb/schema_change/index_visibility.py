@@ -3,7 +3,7 @@
 An index's entries are versions like any others: a transaction that reads at a timestamp from before
 the index was built finds none of them. So it must not read it, though the catalog, which is always
 the newest, has it as ``public`` (PostgreSQL's ``indcheckxmin``). In the catalog that such a
-transaction's statements are planned with, these indexes are ``young``: writers treat them as
+transaction's statements are planned with, these indexes are ``invisible``: writers treat them as
 public, queries do not use them.
 """
 
@@ -37,7 +37,7 @@ def _readable(newest: CatalogSnapshot, seen: CatalogSnapshot) -> CatalogSnapshot
         if old is not table:
             known = _public_indexes(old)
             indexes = tuple(
-                msgspec.structs.replace(index, state="young")
+                msgspec.structs.replace(index, state="invisible")
                 if index.state == "public" and (table.storage_id, index.index_id) not in known
                 else index
                 for index in table.indexes
