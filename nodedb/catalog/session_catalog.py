@@ -21,7 +21,6 @@ from nodedb.catalog.derived import derived
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import (
-    INTERNAL_SCHEMA_ID,
     PG_CATALOG_ID,
     Database,
     Descriptor,
@@ -44,17 +43,13 @@ DEFAULT_SEARCH_PATH: Final = ("$user", "public")
 
 
 class VirtualTables:
-    """The system tables of a node, by name and by OID.
+    """The system tables of a node, by name and by OID."""
 
-    ``listed`` are those that pg_catalog and information_schema tell of: not nodedb's own views.
-    """
-
-    __slots__ = ("by_name", "by_oid", "listed")
+    __slots__ = ("by_name", "by_oid")
 
     def __init__(self, tables: tuple[VirtualTable, ...] = ()) -> None:
         self.by_name = {(table.schema_id, table.name): table for table in tables}
         self.by_oid = {table.oid: table for table in tables}
-        self.listed = tuple(table for table in tables if table.schema_id != INTERNAL_SCHEMA_ID)
 
 
 class SessionCatalog:
