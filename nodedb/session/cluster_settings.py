@@ -22,6 +22,7 @@ from cluster.metadata.settings import (
 )
 from cluster.transport.config import WIRE_VERSION
 from nodedb.session.api import Result
+from nodedb.session.cluster_version import require_version
 from nodedb.session.variable_values import join_values
 from sql.errors import (
     ActiveSqlTransaction,
@@ -33,7 +34,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from nodedb.session.context import NodeContext, SessionContext
+    from nodedb.session.context import SessionContext
     from sql.ast.utility import AlterCluster
 
 
@@ -94,19 +95,6 @@ def _next_version(session: SessionContext, statement: AlterCluster) -> ClusterVe
             hint=f"This node knows the versions 1 to {WIRE_VERSION}.",
         )
     return ClusterVersionBump(session.node.metadata.cluster.cluster_version, int(text))
-
-
-def require_version(node: NodeContext, version: int, what: str) -> None:
-    """Raise 55000 while nodes may run that would not know what to make of it.
-
-    A node that never was in a cluster has no version, and needs none.
-    """
-    cluster = node.metadata.cluster
-    if cluster.cluster_id and cluster.cluster_version < version:
-        raise ObjectNotInPrerequisiteState(
-            f"{what} needs cluster version {version}",
-            hint=f"When all nodes run this release: ALTER CLUSTER SET version = {version}",
-        )
 
 
 def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:

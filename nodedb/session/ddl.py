@@ -20,7 +20,7 @@ from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.catalog.ddl.newer import STATISTICS_VERSION, TYPES_VERSION, newer_feature
 from nodedb.kv.locks import ROW_EXCLUSIVE
 from nodedb.session import constraints, online_index
-from nodedb.session.cluster_settings import require_version
+from nodedb.session.cluster_version import require_version
 from nodedb.session.command_names import command_name
 from nodedb.session.ddl_environment import LookAgain, SessionDdlEnvironment
 from sql.catalog.descriptor import Sequence, Table

@@ -21,7 +21,7 @@ from cluster.metadata.settings import value_of
 from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
 from nodedb.kv.group import DataGroup
 from nodedb.session.api import Result, ResultColumn
-from nodedb.session.cluster_settings import require_version
+from nodedb.session.cluster_version import require_version
 from nodedb.session.gathering import reports
 from nodedb.session.range_rows import report_load, rows_of
 from nodedb.session.reports import LoadReport
