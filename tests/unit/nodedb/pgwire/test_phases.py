@@ -1,4 +1,4 @@
-"""What becomes of a batch in which a message of each kind fails, on a session over a store in memory."""
+"""What becomes of a batch in which a message of each kind fails, on a session in memory."""
 
 from __future__ import annotations
 
