@@ -20,15 +20,9 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from nodedb.kv.lock_waits import blockers_of, wait_of
+from nodedb.session.gathering import let_others_run, reports
 from nodedb.session.lock_rows import has_transaction_id
-from nodedb.session.reports import (
-    SESSIONS_MAX,
-    SLICE_SESSIONS,
-    Activity,
-    SessionsReport,
-    let_others_run,
-    reports,
-)
+from nodedb.session.reports import SESSIONS_MAX, SLICE_SESSIONS, Activity, SessionsReport
 from nodedb.statement_text import without_passwords
 from sql.catalog.descriptor import Database, Role
 from sql.types.network import socket_inet
@@ -36,8 +30,7 @@ from sql.types.network import socket_inet
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.types.base import Datum, Row
 
 READ_ALL_STATS: Final = 3375
@@ -83,9 +76,7 @@ def merged(found: Iterable[SessionsReport]) -> list[Activity]:
     ]
 
 
-async def report_sessions(
-    node: SessionManager, text_bytes_max: int | None = None
-) -> SessionsReport:
+async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) -> SessionsReport:
     """Describe the sessions that a node knows, with so much of each statement at most."""
     client_waits = node.client_waits()
     sessions = node.all_sessions()
@@ -214,7 +205,7 @@ def _clipped(session: SessionContext, bytes_max: int | None) -> str:
     return text.encode()[:limit].decode(errors="ignore")
 
 
-def blocking_process_ids(node: SessionManager, process_id: int) -> list[int]:
+def blocking_process_ids(node: NodeContext, process_id: int) -> list[int]:
     """Return the sessions that keep one waiting: who has the lock, and who is in line before it."""
     locks = node.transactions.locks
     request = locks.request_of(str(process_id))

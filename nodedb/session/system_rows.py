@@ -17,9 +17,10 @@ from nodedb.clock import sql_timestamp
 from nodedb.session.activity_rows import activity_rows
 from nodedb.session.assignment import may_examine
 from nodedb.session.cluster_rows import SYSTEM_ROWS, view_rows
+from nodedb.session.gathering import reports
 from nodedb.session.lock_rows import lock_rows
 from nodedb.session.preparing import plan_restored
-from nodedb.session.reports import DatabaseCounts, reports
+from nodedb.session.reports import DatabaseCounts
 from nodedb.session.settings import BY_NAME
 from nodedb.session.tls_rows import tls_rows
 from sql.catalog.descriptor import Database
@@ -29,8 +30,7 @@ from sql.types.array import ArrayValue
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from nodedb.session.context import SessionContext
-    from nodedb.session.manager import SessionManager
+    from nodedb.session.context import NodeContext, SessionContext
     from sql.types.base import Row
 
 
@@ -161,7 +161,7 @@ async def _databases(session: SessionContext) -> list[Row]:
     return result
 
 
-async def report_databases(node: SessionManager) -> list[DatabaseCounts]:
+async def report_databases(node: NodeContext) -> list[DatabaseCounts]:
     """Return what a node has counted of each database; number 0 is of none."""
     backends = Counter(session.database_id for session in node.sessions.values())
     deadlocks = node.transactions.locks.deadlocks
