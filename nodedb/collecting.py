@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.errors import StorageError
 from nodedb.kv.effects import CollectGarbage, encode_effects
-from nodedb.txn.manager import REMOVED_BYTES
+from nodedb.txn.running import REMOVED_BYTES
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 BATCH: Final = 2000
 ROUNDS_PER_TTL: Final = 4
 PAUSE_SECONDS: Final = 0.05
-SPREAD_TTL_SECONDS_MIN: Final = 10
+REPLICATED_TTL_SECONDS_MIN: Final = 10
 """Where readers run at another node than the leader, that is told only of snapshots of some age."""
 HURRIED_TTL_SECONDS: Final = 1
 """How long replaced versions are kept while the disk is short of room, if only this node reads."""
@@ -49,7 +49,7 @@ class Versions(Protocol):
         """Remove some of what the watermark allows."""
 
 
-class SpreadVersions:
+class LeaderVersions:
     """The versions of a group whose transactions run elsewhere (``nodedb.kv.leaseholder``)."""
 
     is_replicated = True
@@ -107,8 +107,10 @@ class Collection:
     def _ttl(self) -> int:
         if not self._is_hurried:
             return self._ttl_seconds
-        is_spread = self._transactions.is_replicated
-        return min(SPREAD_TTL_SECONDS_MIN if is_spread else HURRIED_TTL_SECONDS, self._ttl_seconds)
+        is_replicated = self._transactions.is_replicated
+        return min(
+            REPLICATED_TTL_SECONDS_MIN if is_replicated else HURRIED_TTL_SECONDS, self._ttl_seconds
+        )
 
     def schedule_rounds(self) -> None:
         """Collect again and again, ``ROUNDS_PER_TTL`` times in each ``ttl_seconds``."""

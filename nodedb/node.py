@@ -43,7 +43,7 @@ from nodedb.clock import (
     boot_seconds,
     processor_seconds,
 )
-from nodedb.collecting import SPREAD_TTL_SECONDS_MIN, Collection, SpreadVersions
+from nodedb.collecting import REPLICATED_TTL_SECONDS_MIN, Collection, LeaderVersions
 from nodedb.config.node_config import RELOADED_SETTINGS, Address, changed_settings
 from nodedb.config.node_facts import node_facts
 from nodedb.console.console import Console
@@ -59,13 +59,12 @@ from nodedb.http.services import HttpServices, MoveRefused
 from nodedb.http.starting import StartingResponder, listen
 from nodedb.http.tokens import TokenIssuer
 from nodedb.kv.fault_log import FaultDirectory, FaultFlusher
-from nodedb.kv.fault_points import PassPlace, fault_points, pass_none
+from nodedb.kv.fault_points import PassPlace, fault_points, pass_no_step, pass_none
 from nodedb.kv.group import DataGroup
 from nodedb.kv.replicator import Replicator
 from nodedb.log import set_node
 from nodedb.member.activity import TRY_PERIOD_SECONDS, Activity
 from nodedb.member.data_groups import DataGroups
-from nodedb.member.first_split import LOOK_SECONDS, FirstSplit
 from nodedb.member.joining import Entrance
 from nodedb.member.key_change import change_key, is_new_key
 from nodedb.member.links import RaftLinks
@@ -117,7 +116,6 @@ from nodedb.temporary_files import TemporaryFiles
 from nodedb.tracing import Tracer
 from nodedb.txn.checks import ALL_CHECKS, checks_of
 from nodedb.txn.manager import TransactionManager
-from nodedb.txn.spread_manager import SpreadManager
 from sql.ast.utility import MoveNode
 from sql.errors import SqlError
 
@@ -347,9 +345,8 @@ class Node:
         oracle = TimestampOracle(
             max(self.metadata.timestamp_window, self.group.last_timestamp, pack_timestamp(1))
         )
-        kind = SpreadManager if len(self.groups) > 1 else TransactionManager
         memory = node_memory(self._config.memory_bytes)
-        self.transactions = kind(
+        self.transactions = TransactionManager(
             group=self.group,
             replicator=self.replicator,
             oracle=oracle,
@@ -396,10 +393,10 @@ class Node:
         if leader.group.group_id == FIRST_DATA_GROUP:
             return
         collection = Collection(
-            SpreadVersions(leader.group, self.replicator, leader.readable_from),
+            LeaderVersions(leader.group, self.replicator, leader.readable_from),
             self._clock,
             schedule,
-            max(self._config.gc_ttl_seconds, SPREAD_TTL_SECONDS_MIN),
+            max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),
             line_at=self._line_at,
         )
         self._collections.append(collection)
@@ -475,13 +472,19 @@ class Node:
         )
         leadership = member.leadership
         sessions.stale_reads.source = member.follower_reads
-        sessions.stale_reads.newest = member.newest_reads
-        reach_groups = partial(self._reach_groups, member, schedule)
-        if isinstance(self.transactions, SpreadManager):
-            reach_groups(self.transactions)
-        first_split = FirstSplit(self.transactions, self.metadata, reach_groups)
-        if not self.transactions.is_spread:
-            member.supervisor.repeat("first split", LOOK_SECONDS, first_split.step)
+        sessions.stale_reads.reach_newest_by(member.newest_reads)
+        DataGroups(
+            member,
+            self.groups,
+            self.transactions,
+            self.metadata,
+            schedule,
+            self._open_group,
+            partial(self._collect_in, schedule),
+            sessions.stale_reads.reach_newest_by,
+            member.follower_reads.closed_in,
+            pass_no_step if self._faults is None else self._faults.pass_step,
+        ).start()
         leadership.on_begin.append(timekeeping.step)
         leadership.on_begin.append(sessions.sequences.forget_all)
         leadership.on_begin.append(sessions.schema_changes.resume)
@@ -489,7 +492,7 @@ class Node:
         member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer
-            member.placing.pass_step = first_split.pass_step = self._faults.pass_step
+            member.placing.pass_step = self._faults.pass_step
         sessions.cluster = self._services.cluster = member.view
         sessions.propose_metadata = member.propose_metadata
 
@@ -514,24 +517,6 @@ class Node:
         await member.start()
         self._phases.enter("health_loop_start")
         await member.catalog_is_there()
-
-    def _reach_groups(
-        self, member: Member, schedule: LoopSchedule, transactions: SpreadManager
-    ) -> None:
-        """Connect transactions to the leaders of several data groups."""
-        data_groups = DataGroups(
-            member,
-            self.groups,
-            transactions,
-            self.metadata,
-            schedule,
-            self._open_group,
-            partial(self._collect_in, schedule),
-        )
-        data_groups.start()
-        self.sessions.stale_reads.newest = data_groups.guest_statements
-        if self._faults is not None:
-            transactions.relocation.pass_step = self._faults.pass_step
 
     async def _move_node(
         self,

@@ -17,13 +17,14 @@ PART_BYTES_MAX: Final = 64 * 1024
 PART_COST_BYTES_MIN: Final = 256
 """What the smallest part takes of the window, so that empty chunks are bounded too."""
 SECRET_BYTES_MIN: Final = 16
-WIRE_VERSION: Final = 6
+WIRE_VERSION: Final = 7
 """The newest wire version this build speaks.
 
 2: metadata commands 27 to 29, of groups that change. 3: data groups' leaders know guests.
 4: the catalog has enum types, materialized views, and columns of more built-in types.
 5: voters tell their leader for how long they follow it, so the election window may change.
 6: tables have statistics of several columns together (CREATE STATISTICS).
+7: with several data groups, long transactions come in pieces and timestamps are closed.
 
 What a version has brought is used once all members speak it and the cluster's version says so
 (``cluster.metadata.command.ClusterVersionBump``).

@@ -115,13 +115,6 @@ class MetadataState:
         for on_cluster in self.on_cluster_change:
             on_cluster(self.cluster)
 
-    def renew_catalog(self) -> None:
-        """Have everything that was planned be planned anew, though no definition has changed."""
-        old = self.catalog
-        self.catalog = old.with_changes(
-            (), (), schema_version=old.schema_version, next_id=old.next_id
-        )
-
     def save(self) -> None:
         """Write the small state into the engine's open transaction."""
         state = _State(

@@ -7,7 +7,7 @@ are. A node by itself leads everything, so nothing of this is asked there.
 Nobody closes timestamps any more when a group has no leader. An ``eventual`` read then goes on at
 the last state that the replica has applied. That is one state of one group, which is right as long
 as all rows lie in one; its definitions are those that this node has, for a leader that could know
-newer ones is what is missing.
+newer ones is what is missing. With several groups it goes on at the last timestamp closed in all.
 """
 
 from __future__ import annotations
@@ -84,6 +84,10 @@ class StaleReads:
         self._group = group
         self._metadata = metadata
 
+    def reach_newest_by(self, source: NewestSource) -> None:
+        """Say how this node comes to the newest rows from now on."""
+        self.newest = source
+
     def choose(
         self,
         wanted: ReadLevel | AsOf,
@@ -155,7 +159,9 @@ class StaleReads:
         group = self._group
         closed = 0 if self.source is None else min(self.source.usable(), default=0)
         timestamp = max(group.last_timestamp, closed)
-        if group.prepared or group.records.is_used:
+        if group.records.is_used or self._metadata.cluster.has_several_groups:
+            timestamp = closed
+        if group.prepared or not timestamp:
             return Choice(0, refusal=Refusal.NOTHING_CLOSED)
         if timestamp < seen:
             return Choice(0, refusal=Refusal.BEHIND_SESSION)

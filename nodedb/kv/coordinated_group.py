@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import request as r
 from nodedb.kv.effects import Fenced
-from nodedb.kv.leaseholder import WAIT_SECONDS_MAX, Leaseholder
-from nodedb.kv.served_group import Refusal
+from nodedb.kv.leaseholder import Leaseholder
+from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -171,5 +171,5 @@ class CoordinatedGroup(Leaseholder):
             self._free(name)
 
 
-_TAKING: Final = (r.Lock, r.Commit, r.Prepare, r.Decide)
+_TAKING: Final = (r.Lock, r.Commit, r.Stage, r.Prepare, r.Decide)
 _OF_GUESTS: Final = (r.Lock, r.Commit)

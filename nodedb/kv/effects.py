@@ -152,7 +152,7 @@ class RowsPiece(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
     """Some of the rows of a transaction that has too many for one entry, kept aside.
 
     ``slices`` are arrays of their own (``encode_slice``), ``first`` is the number of the first one.
-    They belong to the transaction's ``PreparedRows``, which follows, or are dropped without it.
+    They belong to the ``PreparedRows`` or ``LongIntent`` that follows, or are dropped without it.
     """
 
     transaction_id: int
@@ -160,7 +160,16 @@ class RowsPiece(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
     slices: tuple[bytes, ...]
 
 
-TransactionEffects = Union[Intent, OneGroupCommit, Outcome, ForgetOutcomes, Fenced]
+class LongIntent(Intent, frozen=True, gc=False, array_like=True, tag=13):
+    """An intent whose writes have come before it, as ``RowsPiece``.
+
+    All that it writes or has locked lies in ``spans``. Written from cluster version 7 on.
+    """
+
+    spans: tuple[tuple[bytes, bytes], ...] = ()
+
+
+TransactionEffects = Union[Intent, LongIntent, OneGroupCommit, Outcome, ForgetOutcomes, Fenced]
 Effects = Union[
     RowWrites,
     ClearStorage,

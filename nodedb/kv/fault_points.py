@@ -32,8 +32,8 @@ OperationStep = Literal[
     "relocation/decided",
     "placement/change",
     "placement/record",
-    "first_split/begin",
-    "first_split/end",
+    "second_group/begin",
+    "second_group/end",
 ]
 """Steps of operations on a cluster, at which ``POST /debug/fault`` has a node die.
 

@@ -146,7 +146,9 @@ class DataGroup:
         """Transactions whose rows wait for the decision on their catalog change."""
         self.pieces = RowPieces(self._meta)
         self.completions = CompletionTable()
-        self.records = TransactionRecords(self._meta, self._apply_timestamped)
+        self.records = TransactionRecords(
+            self._meta, self._apply_timestamped, self.pieces, self._run_slices
+        )
         """Of transactions that concern several groups."""
         self.vshard_keys = array("q", bytes(8 * VSHARD_COUNT))
         self.vshard_bytes = array("q", bytes(8 * VSHARD_COUNT))
@@ -279,7 +281,8 @@ class DataGroup:
         stored = self._meta.get(_prepared_key(transaction_id))
         if stored is None:
             assert not timestamp or transaction_id not in self.pieces.counts, "not prepared yet"
-            self.pieces.forget(transaction_id)
+            if transaction_id not in self.records.intents:
+                self.pieces.forget(transaction_id)
             return None
         assert not timestamp or timestamp > self.last_timestamp, "timestamps grow along the log"
         prepared = decode_effects(stored)
@@ -352,7 +355,7 @@ class DataGroup:
                         byte_count = 0
             yield byte_count
         self.amid_timestamp = 0
-        self.last_timestamp = timestamp
+        self.last_timestamp = max(self.last_timestamp, timestamp)
 
     def _apply_run(self, timestamp: int, writes: list[Write]) -> int:
         """Apply writes to one index in key order; returns their bytes, with what they replace.

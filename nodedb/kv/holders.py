@@ -15,10 +15,11 @@ from nodedb.kv.locks import ROW_MODES, LockTable
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
+    from collections.abc import Callable, Hashable
 
     from nodedb.kv.locks import LockRequest
     from nodedb.kv.replicator import Schedule
+    from nodedb.kv.request import Unlock
     from nodedb.waiter import Waiter
 
 SILENCE_SECONDS: Final = 5.0
@@ -48,6 +49,7 @@ class Holder:
         "is_expendable",
         "is_guest",
         "modes",
+        "numbers",
         "seen_at",
         "started",
         "tenure",
@@ -63,6 +65,8 @@ class Holder:
         self.tenure = tenure
         self.modes: dict[bytes, int] = {}
         """What it has locked, and in which strongest mode."""
+        self.numbers: dict[bytes, int] = {}
+        """The number of the last request for each key."""
         self.seen_at = now
         self.is_busy = False
         """A request of it is waiting."""
@@ -129,21 +133,25 @@ class Holders:
             raise TenureOver
         holder.modes[key] = max(mode, holder.modes.get(key, 0))
 
-    def unlock(self, transaction_id: int, keys: Sequence[bytes]) -> None:
-        """Free some keys of a transaction that goes on."""
-        holder = self._all[transaction_id]
-        for key in keys:
-            holder.modes.pop(key, None)
-        self.locks.release_rows(holder, keys)
+    def unlock(self, request: Unlock) -> None:
+        """Free or weaken locks of a transaction that goes on; none asked for since (rule 75)."""
+        holder = self._all[request.transaction_id]
 
-    def weaken(self, transaction_id: int, kept: Sequence[tuple[bytes, int]]) -> None:
-        """Let go of all modes in which a transaction has locked keys but these (bits)."""
-        holder = self._all[transaction_id]
-        for key, modes in kept:
-            for mode in ROW_MODES:
-                if not mode & modes:
-                    self.locks.release(holder, key, mode)
-            holder.modes[key] = max(mode for mode in ROW_MODES if mode & modes)
+        def is_meant(key: bytes) -> bool:
+            return key in holder.modes and holder.numbers.get(key, 0) <= request.last_number
+
+        keys = list(filter(is_meant, request.keys))
+        for key in keys:
+            del holder.modes[key]
+        self.locks.release_rows(holder, keys)
+        for key, modes in request.weakened:
+            if is_meant(key):
+                holder.modes[key] = kept = max(mode for mode in ROW_MODES if mode & modes)
+                # It may have been locked so by a plain call, of which nothing is written here.
+                self.locks.try_acquire(holder, key, kept)
+                for mode in ROW_MODES:
+                    if not mode & modes:
+                        self.locks.release(holder, key, mode)
 
     def free(self, transaction_id: int) -> None:
         """End a transaction's tenure."""

@@ -67,3 +67,17 @@ def history_timestamp(stored_key: bytes) -> int:
     """Return the commit timestamp in a history key."""
     inverted: int = _INVERTED.unpack_from(stored_key, len(stored_key) - 8)[0]
     return TIMESTAMP_MAX - inverted
+
+
+def widen_spans(spans: dict[bytes, tuple[bytes, bytes]], keys: list[bytes]) -> None:
+    """Widen the first and last key of each index by more keys."""
+    groups = [keys]
+    if min(keys)[: PREFIX.size] != max(keys)[: PREFIX.size]:
+        prefixes = {key[: PREFIX.size] for key in keys}
+        groups = [[key for key in keys if key.startswith(prefix)] for prefix in prefixes]
+    for ours in groups:
+        first, last = min(ours), max(ours)
+        prefix = first[: PREFIX.size]
+        if prefix in spans:
+            first, last = min(first, spans[prefix][0]), max(last, spans[prefix][1])
+        spans[prefix] = first, last

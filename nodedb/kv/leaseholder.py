@@ -29,43 +29,40 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.kv import request as r
 from nodedb.kv.effects import (
     ClearStorage,
+    FinishPrepared,
     ForgetOutcomes,
     Intent,
+    LongIntent,
     OneGroupCommit,
     Outcome,
+    RowsPiece,
     encode_effects,
+    encode_slice,
 )
 from nodedb.kv.holders import Blocked, TenureOver
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.pending import Pending
-from nodedb.kv.recent_writes import ReadSet
-from nodedb.kv.served_group import NewestTimestamp, Refusal, ServedGroup, wake
-from nodedb.kv.sieves import Sieves, SievingFailed
+from nodedb.kv.recent_writes import Range, ReadSet
+from nodedb.kv.served_group import WAIT_SECONDS_MAX, NewestTimestamp, Refusal, wake
+from nodedb.kv.served_reads import ServedReads
 from nodedb.waiter import Runner, Waiter
 from sql.errors import DeadlockDetected, SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Sequence
 
-    from nodedb.kv.effects import Write
-    from nodedb.kv.group import DataGroup, Item
+    from nodedb.kv.group import DataGroup
     from nodedb.kv.holders import Holder
     from nodedb.kv.replicator import Replicator, Schedule
 
 __all__ = ["Leaseholder", "NewestTimestamp"]
-WAIT_SECONDS_MAX: Final = 5.0
-"""How long a request waits for others' outcomes in all."""
 ENTRY_SECONDS: Final = 1.0
 """How long a prepare waits for who writes the same entry of an index: its row was free already, so
 that one is decided, and only has to be told here."""
 MARKS_KEPT_MS: Final = 60_000
 """Abort marks are kept for longer than any request is under way."""
 CHECKED_KEYS: Final = 1000
-SIFTED_ROWS: Final = 1024
-SIFTED_BATCHES_MAX: Final = 64
-GROUPS_MAX: Final = 4096
-"""An answer has at most so many groups, and those of the last batch."""
 BEHIND_SECONDS: Final = 0.01
 """How often an oracle is asked again that gives timestamps of the past."""
 READER_SECONDS: Final = 30.0
@@ -73,7 +70,7 @@ READER_SECONDS: Final = 30.0
 _COUNTER_BITS: Final = 18
 
 
-class Leaseholder(ServedGroup):
+class Leaseholder(ServedReads):
     """One group on this node: answers while the node leads it, and says who does otherwise.
 
     ``allocate`` gives a fresh timestamp of the oracle; ``ask(group, request)`` reaches the leader
@@ -91,7 +88,6 @@ class Leaseholder(ServedGroup):
     ) -> None:
         super().__init__(group, replicator, schedule, newest, allocate)
         self._ask = ask
-        self._sieves = Sieves()
         self._repairing: set[int] = set()
         """Transactions that are being finished without their coordinator."""
         self._told_at: dict[int, float] = {}
@@ -107,6 +103,7 @@ class Leaseholder(ServedGroup):
             r.Unlock: self._unlock,
             r.Touch: self._touch,
             r.Commit: self._commit,
+            r.Stage: self._stage,
             r.Prepare: self._prepare,
             r.Decide: self._decide,
             r.Finish: self._finish,
@@ -133,112 +130,6 @@ class Leaseholder(ServedGroup):
         self._told_at = {}
         super()._begin(term)
 
-    # Reads
-
-    async def _read(self, request: r.Read) -> r.Values:
-        timestamp = request.timestamp
-        self._newest.observe(timestamp)
-        await self._enter()
-        deadline = self._now() + WAIT_SECONDS_MAX
-        while (writer := self.pending.writer_of(request.keys, timestamp)) is not None:
-            await self._wait_for(writer, deadline)
-        read = self.group.read
-        return r.Values([read(key, timestamp) for key in request.keys])
-
-    async def _look(self, request: r.Look) -> r.Locked:
-        await self._enter()
-        deadline = self._now() + WAIT_SECONDS_MAX
-        while (writer := self.pending.writer_of(request.keys)) is not None:
-            await self._wait_for(writer, deadline)
-        newest = self.group.newest_version
-        return r.Locked(0, [newest(key) for key in request.keys])
-
-    async def _scan(self, request: r.Scan) -> r.Items:
-        await self._settle_range(request)
-        sieve = self._sieves.find(request.sieve) if request.sieve else None
-        if sieve is None:
-            items, bound = self.group.scan(
-                request.start,
-                request.end,
-                request.timestamp,
-                request.limit,
-                reverse=request.reverse,
-            )
-            return r.Items(items, bound)
-        sifting = sieve.sifting(request.values, request.first)
-
-        def take(items: list[Item]) -> bool:
-            return sifting.add(items) >= request.limit and not request.first
-
-        scan = partial(self.group.scan, reverse=request.reverse)
-        bound = await self._pass_over(request, take, scan, reverse=request.reverse)
-        return r.Items(sifting.found, bound)
-
-    async def _aggregate(self, request: r.Aggregate) -> r.Groups:
-        await self._settle_range(request)
-        sieve = self._sieves.find(request.sieve)
-        if sieve is None:
-            raise Refusal(r.NOT_SIFTED)
-        groups = sieve.grouping(request.values)
-
-        def take(items: list[Item]) -> bool:
-            return groups.add(items) >= GROUPS_MAX
-
-        try:
-            bound = await self._pass_over(request, take, self.group.scan)
-        except SievingFailed as error:
-            raise Refusal(r.NOT_SIFTED) from error
-        return r.Groups(groups.packed(), bound)
-
-    async def _extract(self, request: r.Extract) -> r.Extracted:
-        await self._settle_range(request)
-        scan = partial(
-            self.group.scan_vshards, frozenset(v.to_bytes(2, "big") for v in request.vshards)
-        )
-        found: list[Write] = []
-
-        def take(rows: list[Write]) -> bool:
-            found.extend(rows)
-            return len(found) >= SIFTED_ROWS
-
-        bound = await self._pass_over(request, take, scan)
-        return r.Extracted(found, bound)
-
-    async def _settle_range(self, request: r.Scan | r.Aggregate | r.Extract) -> None:
-        """Wait until nothing can commit in a range at or below a timestamp any more."""
-        start, end, timestamp = request.start, request.end, request.timestamp
-        self._newest.observe(timestamp)
-        await self._enter()
-        deadline = self._now() + WAIT_SECONDS_MAX
-        while (writer := self.pending.writer_in(start, end, timestamp)) is not None:
-            await self._wait_for(writer, deadline)
-
-    async def _pass_over(
-        self,
-        request: r.Scan | r.Aggregate | r.Extract,
-        take: Callable[[list[Any]], bool],
-        scan: Callable[[bytes, bytes, int, int], tuple[list[Any], bytes | None]],
-        *,
-        reverse: bool = False,
-    ) -> bytes | None:
-        """Give a range's rows to ``take`` until it has enough, or for as long as one may ask.
-
-        Others get their turn after each batch. Returns where to go on, None at the end.
-        """
-        start, end, term = request.start, request.end, self._term
-        bound: bytes | None = None
-        for _ in range(SIFTED_BATCHES_MAX):
-            items, bound = scan(start, end, request.timestamp, SIFTED_ROWS)
-            if take(items) or bound is None:
-                break
-            start, end = (start, bound) if reverse else (bound, end)
-            pause: Waiter[None] = Waiter()
-            self._schedule.soon(partial(wake, pause))
-            await pause
-            if self._serve() != term:
-                raise Refusal(r.NOT_SERVED)
-        return bound
-
     # Locks
 
     async def _lock(self, request: r.Lock) -> r.Locked:
@@ -251,6 +142,9 @@ class Leaseholder(ServedGroup):
         holder.is_busy = True
         try:
             for key, mode in request.keys:
+                if request.is_guest and self._is_locked_plainly(key, mode):
+                    raise Refusal(r.LOCK_TIMEOUT)
+                holder.numbers[key] = max(request.number, holder.numbers.get(key, 0))
                 if not holders.take(holder, key, mode):
                     await holders.wait(holder, key, mode, deadline - self._now())
                     self._serve()
@@ -274,6 +168,11 @@ class Leaseholder(ServedGroup):
             raise Refusal(r.TENURE_OVER)
         newest = self.group.newest_version
         return r.Locked(holder.tenure, [newest(key) for key in keys])
+
+    def _is_locked_plainly(self, key: bytes, mode: int) -> bool:
+        """Tell whether a transaction of this process is in the way (``nodedb.kv.local_leader``)."""
+        del key, mode
+        return False
 
     def _holder(self, transaction_id: int, tenure: int) -> Holder:
         """Return a transaction's locks; a first request makes them."""
@@ -300,8 +199,7 @@ class Leaseholder(ServedGroup):
     async def _unlock(self, request: r.Unlock) -> r.Done:
         await self._enter()
         if self._holders.has_tenure(request.transaction_id, request.tenure):
-            self._holders.unlock(request.transaction_id, request.keys)
-            self._holders.weaken(request.transaction_id, request.weakened)
+            self._holders.unlock(request)
         return r.Done()
 
     async def _touch(self, request: r.Touch) -> r.Done:
@@ -325,11 +223,16 @@ class Leaseholder(ServedGroup):
             raise Refusal(r.ABORTED, detail="the request is too old")
         keys = [key for _, key, _ in request.writes]
         self._check_tenure(request, keys)
-        self._check_reads(request)
+        self._check_reads(request.reads, request.ranges, request.snapshot)
         if self._relying_on(request, keys) is not None:
             raise Refusal(r.CONFLICT)
         holds = ReadSet.of(request.reads, request.ranges)
-        marked = Pending(transaction_id, self._newest.value, keys, holds, self._now())
+        spans = (
+            ReadSet.of((), request.spans)
+            if isinstance(request, r.Prepare) and request.spans
+            else None
+        )
+        marked = Pending(transaction_id, self._newest.value, keys, holds, self._now(), spans)
         self.pending.add(marked)
         return marked
 
@@ -353,20 +256,24 @@ class Leaseholder(ServedGroup):
 
     def _relying_on(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> Pending | None:
         """Return who relies on what it is to write, whatever its own level (rule 9)."""
+        if isinstance(request, r.Prepare) and request.spans:
+            return self.pending.holder_in(request.spans)
         return self.pending.holder_of(keys, request.transaction_id)
 
-    def _check_reads(self, request: r.Commit | r.Prepare) -> None:
+    def _check_reads(
+        self, keys: Collection[bytes], ranges: Collection[Range], snapshot: int
+    ) -> None:
         """Nothing it has read was written since its snapshot, or is about to be."""
-        group, pending, snapshot = self.group, self.pending, request.snapshot
-        if not request.reads and not request.ranges:
+        group, pending = self.group, self.pending
+        if not keys and not ranges:
             return
         if snapshot < group.watermark:
             raise Refusal(r.TOO_OLD)
-        if pending.writer_of(request.reads) is not None or any(
-            group.newest_version(key)[0] > snapshot for key in request.reads
+        if pending.writer_of(keys) is not None or any(
+            group.newest_version(key)[0] > snapshot for key in keys
         ):
             raise Refusal(r.CONFLICT)
-        for start, end in request.ranges:
+        for start, end in ranges:
             is_written = pending.writer_in(start, end) is not None
             if is_written or group.has_newer(start, end, snapshot):
                 raise Refusal(r.CONFLICT)
@@ -405,14 +312,12 @@ class Leaseholder(ServedGroup):
         ):
             return r.Ended(r.FORGOTTEN)  # An earlier leader may have committed it.
         pending = self._validate(request)
-        timestamp = request.timestamp
-        if not self._is_news(timestamp):
-            try:
-                timestamp = await self._allocate_above(pending.bound, deadline)
-            except r.Unanswered as error:
-                if self._term == term:
-                    self.pending.remove(transaction_id)
-                raise Refusal(r.NOT_SERVED, detail="no timestamps are to be had") from error
+        try:
+            timestamp = await self._commit_timestamp(pending, deadline)
+        except r.Unanswered as error:
+            if self._term == term:
+                self.pending.remove(transaction_id)
+            raise Refusal(r.NOT_SERVED, detail="no timestamps are to be had") from error
         self._newest.observe(timestamp)
         self._check_term(term)
         pending.bound = timestamp - 1
@@ -425,25 +330,17 @@ class Leaseholder(ServedGroup):
         self._end(transaction_id, term)
         return r.Ended(outcome)
 
-    async def _allocate_above(self, bound: int, deadline: float) -> int:
-        """Ask the oracle for a timestamp above what readers take a mark's commit to be above.
+    async def _commit_timestamp(self, pending: Pending, deadline: float) -> int:
+        """Ask the oracle, now that the keys are marked (rule 72), for one above the marks' bound.
 
         It gives lower ones for a moment if this node has heard of some that an oracle gave which
         was lost before its window was durable. Raises Unanswered.
         """
-        while (timestamp := await self._allocate()) <= bound:
+        while (timestamp := await self._allocate()) <= pending.bound:
             if self._now() > deadline:
                 raise r.Unanswered("the oracle is behind")
             await self._pause(BEHIND_SECONDS)
         return timestamp
-
-    def _is_news(self, timestamp: int) -> bool:
-        """Tell whether a timestamp that was taken before the validation does as well as one after.
-
-        It does if nobody has read or committed here at a newer one. This leader would have heard of
-        that; and it is from after all earlier ones, for so is what ``_check_tenure`` has let pass.
-        """
-        return timestamp > self._newest.value
 
     def _check_term(self, term: int) -> None:
         """Refuse to propose what was validated in another term (rule 3)."""
@@ -457,6 +354,33 @@ class Leaseholder(ServedGroup):
         assert all(newest(key)[0] < timestamp for key in tried), "a timestamp of the past"
 
     # Several groups
+
+    async def _stage(self, request: r.Stage) -> r.Locked:
+        """Check a piece of a long transaction's writes as a prepare would, and keep it (rule 78).
+
+        Their locks keep others from these keys until the prepare, which so need not look at them.
+        """
+        await self._enter()
+        transaction_id, keys = request.transaction_id, [key for _, key, _ in request.writes]
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (writer := self.pending.writer_of(keys)) is not None:
+            await self._wait_for(writer, deadline)
+        holder = self._holder(transaction_id, request.tenure)
+        if holder.is_busy:
+            raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
+        count = self.group.pieces.counts.get(transaction_id, 0)
+        if count < request.number or self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
+            raise Refusal(r.TENURE_OVER)
+        if count == request.number:
+            piece = RowsPiece(transaction_id, count, (encode_slice(request.writes),))
+            holder.is_busy = True
+            try:
+                if not await self._propose(piece, self._term, transaction_id):
+                    raise Refusal(r.TENURE_OVER)
+            finally:
+                holder.is_busy = False
+                holder.seen_at = self._now()
+        return r.Locked(holder.tenure, [])
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
         transaction_id = request.transaction_id
@@ -472,12 +396,13 @@ class Leaseholder(ServedGroup):
                 raise Refusal(r.ABORTED)
             if self.pending.get(transaction_id) is not None:
                 raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
-            writer = self.pending.writer_of(keys)
-            if writer is None:
+            other = self.pending.writer_of(keys) or self.pending.holder_in(request.spans)
+            if other is None:
                 break
-            if self._now() > deadline:
+            # A long transaction waits for no short one for longer than this, so it can be awaited.
+            if self._now() > deadline and (request.spans or not other.spans):
                 raise Refusal(r.CONFLICT)
-            await self._settled(writer)
+            await self._wait_for(other, deadline)
         term = self._serve()
         pending = self._validate(request)
         intent = self._intent(request, pending)
@@ -493,6 +418,17 @@ class Leaseholder(ServedGroup):
 
     def _intent(self, request: r.Prepare, pending: Pending) -> Intent:
         """Return what outlives this leader: also the locks, but those that follow from writes."""
+        if request.spans:
+            assert request.transaction_id in self.group.pieces.counts, "kept under its tenure"
+            return LongIntent(
+                request.transaction_id,
+                pending.bound,
+                request.primary,
+                [],
+                request.reads,
+                request.ranges,
+                spans=request.spans,
+            )
         holder = self._holders.get(request.transaction_id)
         modes = {} if holder is None else holder.modes
         written = set(pending.keys)
@@ -614,6 +550,7 @@ class Leaseholder(ServedGroup):
             core.is_quiescent
             and (bool(has_begun) or not core.is_leader)
             and not (records.intents or records.decisions or len(self.pending) or self._holders)
+            and not self.group.pieces.counts
         )
 
     def tick(self) -> None:
@@ -624,7 +561,8 @@ class Leaseholder(ServedGroup):
         try:
             self._serve()
         except Refusal as refusal:
-            if not refusal.answer.leader_id and (records.intents or records.decisions):
+            has_work = records.intents or records.decisions or self.group.pieces.counts
+            if has_work and not refusal.answer.leader_id:
                 # Asleep with work to do, or electing: being asked is what renews a lease.
                 self._replicator.read_index(self.group.group_id)
             return
@@ -642,6 +580,16 @@ class Leaseholder(ServedGroup):
                 if now - told_at > self.overdue_seconds:
                     self._repair(transaction_id)
         self._forget_marks()
+        self._drop_pieces()
+
+    def _drop_pieces(self) -> None:
+        """Drop what was staged under a tenure that is over: it cannot be prepared any more."""
+        group = self.group
+        for transaction_id in sorted(group.pieces.counts.keys() - group.prepared):
+            if self._holders.get(transaction_id) is None:
+                self._records.note_refused(transaction_id)
+                effects = FinishPrepared(transaction_id, 0)
+                self._replicator.propose(group.group_id, encode_effects(effects), effects)
 
     def _repair(self, transaction_id: int) -> None:
         if transaction_id in self._repairing:

@@ -24,6 +24,7 @@ from nodedb.kv.effects import (
     Fenced,
     ForgetOutcomes,
     Intent,
+    LongIntent,
     OneGroupCommit,
     Outcome,
     decode_effects,
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.kv.effects import TransactionEffects, Write
+    from nodedb.kv.pieces import RowPieces
     from nodedb.storage.engine import Space
 
 _INTENT: Final = b"intent/"
@@ -60,11 +62,20 @@ def _key(prefix: bytes, transaction_id: int) -> bytes:
 
 
 class TransactionRecords:
-    """One group's intents and decisions. ``apply_writes(timestamp, writes)`` makes rows of them."""
+    """One group's intents and decisions. ``apply_writes(timestamp, writes)`` makes rows of them.
+
+    ``apply_slices`` does that for those of a long intent, which are in ``pieces``.
+    """
 
     def __init__(
-        self, meta: Space, apply_writes: Callable[[int, list[Write]], Iterator[int] | None]
+        self,
+        meta: Space,
+        apply_writes: Callable[[int, list[Write]], Iterator[int] | None],
+        pieces: RowPieces,
+        apply_slices: Callable[[int, Iterator[list[Write]]], Iterator[int]],
     ) -> None:
+        self._pieces = pieces
+        self._apply_slices = apply_slices
         self._meta = meta
         self._apply_writes = apply_writes
         self.intents: dict[int, Intent] = {}
@@ -171,7 +182,11 @@ class TransactionRecords:
             return None  # Decided already, and maybe forgotten since.
         # One below the bound was in effect before this intent came, which did so too late.
         if intent is not None and timestamp > intent.bound:
-            slices = self._apply_writes(timestamp, intent.writes)
+            slices = (
+                self._apply_slices(timestamp, self._pieces.slices(transaction_id))
+                if isinstance(intent, LongIntent)
+                else self._apply_writes(timestamp, intent.writes)
+            )
             if slices is not None:
                 return self._settle_after(slices, outcome)
         self._settle(outcome)
@@ -187,6 +202,8 @@ class TransactionRecords:
         was_prepared = self.intents.pop(transaction_id, None) is not None
         if was_prepared:
             self._meta.delete(_key(_INTENT, transaction_id))
+            if transaction_id in self._pieces.counts:
+                self._pieces.forget(transaction_id)
         if outcome.is_decision:
             decision = Decision(
                 outcome.commit_timestamp, outcome.groups, outcome.marked, was_prepared

@@ -9,31 +9,41 @@ Its commit timestamp will be above ``bound``. So (PROTOCOL, by rule):
 * whoever wants to write what is held waits, or fails, whatever its isolation level (rules 1, 9);
 * nothing is closed at or above the lowest bound (rule 44).
 
+A long transaction marks *spans* in place of keys: in each index from its first key to its last.
+
 Memory only; a new leader makes it of the intents in its group (``nodedb.kv.outcomes``).
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from typing import TYPE_CHECKING, Final
-
-from sortedcontainers import SortedDict  # type: ignore[import-untyped]  # ships no types
 
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Collection, Iterator, Sequence
 
-    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.kv.recent_writes import Range, ReadSet
 
 
 NOT_PREPARED: Final = -1
-_BULK_KEYS: Final = 1000
 
 
 class Pending:
     """One transaction; ``since`` is when it was last heard of, on the leader's monotonic clock."""
 
-    __slots__ = ("_followers", "bound", "holds", "keys", "primary", "since", "transaction_id")
+    __slots__ = (
+        "_followers",
+        "_sorted",
+        "bound",
+        "holds",
+        "keys",
+        "primary",
+        "since",
+        "spans",
+        "transaction_id",
+    )
 
     def __init__(
         self,
@@ -42,10 +52,13 @@ class Pending:
         keys: Sequence[bytes],
         holds: ReadSet | None,
         since: float,
+        spans: ReadSet | None = None,
     ) -> None:
         self.transaction_id = transaction_id
         self.bound = bound
         self.keys = keys
+        self._sorted: list[bytes] | None = None
+        self.spans = spans
         self.holds = holds
         self.since = since
         self.primary = NOT_PREPARED
@@ -56,6 +69,15 @@ class Pending:
     def is_prepared(self) -> bool:
         """Tell whether it waits for a decision; otherwise its entry is on its way."""
         return self.primary != NOT_PREPARED
+
+    def writes_in(self, start: bytes, end: bytes) -> bool:
+        """Tell whether it may write a key of [start, end)."""
+        if self.spans is not None:
+            return any(first < end and start < last for first, last in self.spans.ranges)
+        if self._sorted is None:
+            self._sorted = sorted(self.keys)
+        at = bisect_left(self._sorted, start)
+        return at < len(self._sorted) and self._sorted[at] < end
 
     def settled(self) -> Waiter[None]:
         """Return a waiter that is done when the outcome is applied, or the leader changes."""
@@ -75,14 +97,15 @@ class PendingTable:
 
     def __init__(self) -> None:
         self._all: dict[int, Pending] = {}
-        self._marks: SortedDict[bytes, Pending] = SortedDict()
+        self._marks: dict[bytes, Pending] = {}
+        self._long: dict[int, Pending] = {}
         self._holding: dict[int, Pending] = {}
 
     def __len__(self) -> int:
         """Return how many there are."""
         return len(self._all)
 
-    def __iter__(self):  # type: ignore[no-untyped-def]  # of Pending
+    def __iter__(self) -> Iterator[Pending]:
         """Iterate over them, a copy, in the order in which they came."""
         return iter(list(self._all.values()))
 
@@ -93,12 +116,11 @@ class PendingTable:
     def add(self, pending: Pending) -> None:
         """Mark its keys and hold its reads."""
         marks, keys = self._marks, pending.keys
-        assert not any(map(marks.__contains__, keys)), "two transactions are about to write one key"
-        if len(keys) > _BULK_KEYS:
-            marks.update(dict.fromkeys(keys, pending))  # Sorted once, not key by key.
-        else:
-            for key in keys:
-                marks[key] = pending
+        for key in keys:
+            assert key not in marks, "two transactions are about to write one key"
+            marks[key] = pending
+        if pending.spans is not None:
+            self._long[pending.transaction_id] = pending
         self._all[pending.transaction_id] = pending
         if pending.holds:
             self._holding[pending.transaction_id] = pending
@@ -108,13 +130,9 @@ class PendingTable:
         pending = self._all.pop(transaction_id, None)
         if pending is None:
             return
-        if len(pending.keys) > _BULK_KEYS:
-            rest = {key: other for key, other in self._marks.items() if other is not pending}
-            self._marks.clear()
-            self._marks.update(rest)
-        else:
-            for key in pending.keys:
-                del self._marks[key]
+        for key in pending.keys:
+            del self._marks[key]
+        self._long.pop(transaction_id, None)
         self._holding.pop(transaction_id, None)
         pending.settle()
 
@@ -123,6 +141,7 @@ class PendingTable:
         everybody = list(self._all.values())
         self._all.clear()
         self._marks.clear()
+        self._long.clear()
         self._holding.clear()
         for pending in prepared:
             self.add(pending)
@@ -131,23 +150,31 @@ class PendingTable:
 
     def writer_of(self, keys: Collection[bytes], above: int = -1) -> Pending | None:
         """Return who may write one of the keys and commit at ``above`` or below; -1: at all."""
-        if not self._marks:
-            return None
-        for key in keys:
-            pending = self._marks.get(key)
-            if pending is not None and (above < 0 or pending.bound < above):
-                return pending  # type: ignore[no-any-return]
+        if self._marks:
+            for key in keys:
+                pending = self._marks.get(key)
+                if pending is not None and (above < 0 or pending.bound < above):
+                    return pending
+        if self._long:
+            for pending in self._long.values():
+                assert pending.spans is not None
+                if (above < 0 or pending.bound < above) and pending.spans.find(keys) is not None:
+                    return pending
         return None
 
     def writer_in(self, start: bytes, end: bytes, above: int = -1) -> Pending | None:
         """Return the same for a key in [start, end)."""
-        marks = self._marks
-        if not marks:
-            return None
-        for key in marks.irange(start, end, inclusive=(True, False)):
-            pending = marks[key]
-            if above < 0 or pending.bound < above:
-                return pending  # type: ignore[no-any-return]
+        for pending in self._all.values():
+            if (above < 0 or pending.bound < above) and pending.writes_in(start, end):
+                return pending
+        return None
+
+    def holder_in(self, spans: Collection[Range]) -> Pending | None:
+        """Return a transaction that relies on what some key of these ranges was."""
+        for pending in self._holding.values():
+            assert pending.holds is not None
+            if any(pending.holds.overlaps(start, end) for start, end in spans):
+                return pending
         return None
 
     def holder_of(self, keys: Collection[bytes], but: int) -> Pending | None:

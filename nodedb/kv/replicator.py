@@ -116,6 +116,8 @@ class Replicator:
         self.raft = MultiRaft(node_id, self.config, now())
         self.replicas: dict[int, Replica] = {}
         self._pending: list[_Proposal] = []
+        self._bundles: list[list[_Proposal]] = []
+        """Those of them that were proposed together."""
         self._is_turn_due = False
         self._is_retry_due = False
         self._stopped = False
@@ -216,6 +218,15 @@ class Replicator:
             self._schedule.soon(self.flush)
         self._pending.append(_Proposal(group_id, payload, value, waiter))
         return waiter
+
+    def propose_together(self, entries: Sequence[tuple[int, bytes, Any]]) -> list[Waiter[int]]:
+        """Queue entries of several groups for one batch of the log: all get in, or none does."""
+        for _, payload, _ in entries:
+            self.check_size(payload)
+        waiters = [self.propose(*entry) for entry in entries]
+        if len(entries) > 1:
+            self._bundles.append(self._pending[-len(entries) :])
+        return waiters
 
     def check_size(self, payload: bytes) -> None:
         """Raise ConfigurationLimitExceeded (53400) for what does not fit into one entry.
@@ -426,6 +437,15 @@ class Replicator:
     def _append(self, proposals: list[_Proposal]) -> list[Waiter[int]]:
         """Put proposals into the log; returns who proposed to a group that takes none here."""
         refused: list[Waiter[int]] = []
+        if self._bundles:
+            bundles, self._bundles = self._bundles, []
+            for bundle in bundles:
+                for proposal in bundle:
+                    core = self.replicas[proposal.group_id].core
+                    if not core.is_leader or core.transferring_to:
+                        refused += [each.waiter for each in bundle]
+                        break
+            proposals = [each for each in proposals if each.waiter not in refused]
         propose = self.raft.propose
         for group_id, payload, value, waiter in proposals:
             try:

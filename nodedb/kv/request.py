@@ -84,6 +84,8 @@ class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     wait_ms: int
     is_guest: bool = False
     """Another node than the coordinator runs the transaction (``nodedb.txn.guests``)."""
+    number: int = 0
+    """Counts the transaction's requests for locks (rule 75)."""
 
 
 class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
@@ -100,13 +102,15 @@ class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
 class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
     """Keys that a transaction has locked and not written are free again.
 
-    Those of ``weakened`` stay locked, but in no other than these modes (bits).
+    Those of ``weakened`` stay locked, but in no other than these modes (bits). What was asked for
+    by a request with a number above ``last_number`` stays as it is: that has overtaken this one.
     """
 
     transaction_id: int
     tenure: int
     keys: tuple[bytes, ...]
     weakened: tuple[tuple[bytes, int], ...] = ()
+    last_number: int = 0
 
 
 class Touch(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=5):
@@ -124,8 +128,7 @@ class Touch(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=5):
 class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """Validate and commit a transaction that concerns this group alone; answer ``Ended``.
 
-    ``timestamp``, if there is one, is fresh when this is sent. It is taken if it is newer than all
-    that the leader has heard of when it has validated; else that asks the oracle for another.
+    ``timestamp`` is sent by nodes of wire versions up to 6, and never used (rule 72).
     """
 
     transaction_id: int
@@ -151,6 +154,20 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     writes: list[Write]
     reads: tuple[bytes, ...] = ()
     ranges: tuple[Range, ...] = ()
+    spans: tuple[Range, ...] = ()
+    """Where its writes were staged: they, and its locks, lie within these."""
+
+
+class Stage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=19):
+    """Keep some of a long transaction's writes aside, for its ``Prepare``; answer ``Locked``.
+
+    Pieces come one after the other, numbered from 0. They last as long as the tenure does.
+    """
+
+    transaction_id: int
+    tenure: int
+    number: int
+    writes: list[Write]
 
 
 class Decide(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=8):
@@ -226,6 +243,7 @@ Request = Union[
     Unlock,
     Touch,
     Commit,
+    Stage,
     Prepare,
     Decide,
     Finish,
@@ -297,7 +315,8 @@ class Refused(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     leader_id: int = 0
     detail: str = ""
     blockers: tuple[int, ...] = ()
-    """Of a lock that is not to be had yet: the transactions in the way."""
+    """Of a lock that is not to be had yet: the transactions in the way. With ``NOT_SERVED``: a
+    long one whose commit is going on, and worth waiting for."""
 
 
 UNDECIDED: Final = -1

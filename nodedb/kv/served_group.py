@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
-from nodedb.kv.effects import encode_effects
-from nodedb.kv.holders import Holders
+from nodedb.kv.effects import LongIntent, RowsPiece, encode_effects
+from nodedb.kv.holders import SILENCE_SECONDS, Holders
 from nodedb.kv.locks import ROW_UPDATE
 from nodedb.kv.pending import Pending, PendingTable
 from nodedb.kv.recent_writes import ReadSet
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from nodedb.kv.replicator import Replicator, Schedule
     from nodedb.waiter import Waiter
 
+WAIT_SECONDS_MAX: Final = 5.0
+"""How long a request waits for others' outcomes in all."""
 SETTLE_SECONDS: Final = 0.5
 """How long a reader waits for one outcome before it looks again whether this node still leads."""
 OVERDUE_SECONDS: Final = 3.0
@@ -143,7 +145,8 @@ class ServedGroup:
             is_free = self._holders.take(holder, key, mode)
             assert is_free, "two prepared transactions have locked one key"
         holds = ReadSet.of(intent.reads, intent.ranges)
-        pending = Pending(intent.transaction_id, intent.bound, keys, holds, self._now())
+        spans = ReadSet.of((), intent.spans) if isinstance(intent, LongIntent) else None
+        pending = Pending(intent.transaction_id, intent.bound, keys, holds, self._now(), spans)
         pending.primary = intent.primary
         return pending
 
@@ -162,7 +165,9 @@ class ServedGroup:
     async def _wait_for(self, pending: Pending, deadline: float) -> None:
         if self._now() > deadline:
             detail = f"transaction {pending.transaction_id} has no outcome yet"
-            raise Refusal(r.NOT_SERVED, detail=detail)
+            is_alive = self._now() - pending.since <= SILENCE_SECONDS
+            blockers = (pending.transaction_id,) if pending.spans and is_alive else ()
+            raise Refusal(r.NOT_SERVED, detail=detail, blockers=blockers)
         await self._settled(pending)
 
     def _repair(self, transaction_id: int) -> None:
@@ -172,7 +177,10 @@ class ServedGroup:
     # Ending
 
     async def _propose(
-        self, effects: TransactionEffects | ClearStorage, term: int, transaction_id: int = 0
+        self,
+        effects: TransactionEffects | ClearStorage | RowsPiece,
+        term: int,
+        transaction_id: int = 0,
     ) -> bool:
         """Have an entry applied; False: nobody knows. Refuses, and unmarks, what surely is not."""
         try:

@@ -1,9 +1,13 @@
-"""The data groups of a cluster that has several: who leads them here, and the way to the others.
+"""A cluster's data groups: who leads them here, and the way to the others.
 
 A request for a group goes to its leader as this node's replica knows it: in process where that is
 this node, else by a call. The node that leads the metadata group and the first data group gives the
 timestamps (PROTOCOL rule 39), and after taking over finishes what its predecessor had decided (rule
 20). Each node keeps its transactions alive at the leaders.
+
+None of this is needed while there is one group. The entry that founds a second one ends the tenure,
+and nobody leads who has not applied it: so to clients it is a change of leader, and transactions
+that take all keys for the first group's never meet those that route them.
 """
 
 from __future__ import annotations
@@ -18,13 +22,15 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
 from cluster.transport.methods import DATA_GROUP, TIMESTAMPS
 from nodedb.kv import request as r
-from nodedb.kv.coordinated_group import CoordinatedGroup
+from nodedb.kv.fault_points import OperationStep, pass_no_step
 from nodedb.kv.leaseholder import NewestTimestamp
+from nodedb.kv.local_leader import LocalLeader
 from nodedb.member.guest_statements import GuestStatements
-from nodedb.txn.catalog_commit import forget_decisions
 from nodedb.txn.distributed import Coordinator, gather
+from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.relocation import next_step
 from nodedb.txn.requests import forget_old
+from nodedb.txn.router import Router
 from nodedb.txn.routing import Routing
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Runner
@@ -38,7 +44,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replicator import Schedule
     from nodedb.member.member import Member
-    from nodedb.txn.spread_manager import SpreadManager
+    from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")
 CALL_SECONDS: Final = 8.0
@@ -51,6 +57,7 @@ TOUCH_TICKS: Final = 4
 FORGET_TICKS: Final = 40
 FENCE_SECONDS: Final = 10.0
 FINISH_SECONDS: Final = 60.0
+_FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare
 _ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
 """(group, tenure of the coordinator or 0, request)."""
 
@@ -59,19 +66,25 @@ class DataGroups:
     """All data groups, from this node.
 
     ``open_group`` starts this node's replica of one that was founded since; ``on_open`` is told of
-    each leaseholder, those of the beginning included.
+    each leaseholder, those of the beginning included, ``on_guests`` of the way in for statements
+    once there are several groups. ``closed(group)`` is up to where a replica here serves.
     """
 
     def __init__(
         self,
         member: Member,
         groups: dict[int, DataGroup],
-        transactions: SpreadManager,
+        transactions: TransactionManager,
         metadata: MetadataState,
         schedule: Schedule,
         open_group: Callable[[int], DataGroup],
-        on_open: Callable[[CoordinatedGroup], None],
+        on_open: Callable[[LocalLeader], None],
+        on_guests: Callable[[GuestStatements], None],
+        closed: Callable[[int], int],
+        pass_step: Callable[[OperationStep], None] = pass_no_step,
     ) -> None:
+        self._on_guests = on_guests
+        self._pass_step = pass_step
         self._member = member
         self._transactions = transactions
         self._metadata = metadata
@@ -82,22 +95,19 @@ class DataGroups:
         self._on_open = on_open
         self._tick_count = 0
         self._newest = NewestTimestamp()
-        self.leaseholders: dict[int, CoordinatedGroup] = {}
-        for group in groups.values():
-            self._lead(group)
-        now = self._replicator.now
-        coordinator = Coordinator(
-            self.ask, self.allocate, self._newest, schedule, now, self._allocate_now
-        )
+        local = LocalGroups(self._newest, closed)
+        self.leaseholders = local.leaders
         self._routing = Routing(metadata)
-        transactions.connect(
-            coordinator,
+        self.router = Router(
+            transactions,
+            Coordinator(self.ask, self.allocate, self._newest, schedule, self._replicator.now),
             self._routing,
-            lambda: self._routing.groups,
+            local,
             self.fence_groups,
-            lambda: metadata.cluster.cluster_version,
+            lambda: member.leadership.has_lease,
         )
-        self.guest_statements = GuestStatements(transactions, member.leadership, member.transport)
+        self.router.relocation.pass_step = pass_step
+        self.guest_statements = GuestStatements(self.router, member.leadership, member.transport)
         self._groups = groups
         self._is_moving = False
         self._move_at = 0.0
@@ -106,18 +116,43 @@ class DataGroups:
         """In which tenure of this node a group has refused its predecessors."""
 
     def start(self) -> None:
-        """Begin to answer, and to look after what is left behind."""
+        """Begin to look after the groups."""
+        self._member.supervisor.repeat("data groups", TICK_SECONDS, self._tick)
+        if len(self._groups) > 1:
+            self._begin_routing()
+
+    def _await_second_group(self) -> None:
+        """Begin to route once there is one, and nothing of the last tenure is on its way."""
+        manager = self._transactions
+        if self._metadata.cluster.has_several_groups and not (
+            manager.tenure or manager.is_committing
+        ):
+            self._pass_step("second_group/begin")
+            self._begin_routing()
+            _LOGGER.info("there are several data groups now")
+            self._pass_step("second_group/end")
+
+    def _begin_routing(self) -> None:
+        for group in self._groups.values():
+            self._lead(group)
+        self._transactions.route_by(self.router)
+        self._on_guests(self.guest_statements)
         self._transport.on_call(DATA_GROUP, self._on_request)
         self._transport.on_call(TIMESTAMPS, self._on_timestamps)
         self.guest_statements.attach()
-        self._member.supervisor.repeat("data groups", TICK_SECONDS, self._tick)
         self._member.leadership.before_begin = self._fence_first
         self._member.leadership.on_begin.append(self._finish_changes)
 
     def _lead(self, group: DataGroup) -> None:
         """Be ready to lead a group."""
-        leaseholder = self.leaseholders[group.group_id] = CoordinatedGroup(
-            group, self._replicator, self._schedule, self._newest, self.allocate, self.ask
+        leaseholder = self.leaseholders[group.group_id] = LocalLeader(
+            group,
+            self._replicator,
+            self._schedule,
+            self._newest,
+            self.allocate,
+            self.ask,
+            self.router.is_locked_plainly,
         )
         self._on_open(leaseholder)
 
@@ -135,7 +170,7 @@ class DataGroups:
         Those that changed a definition are only prepared there: the metadata group has decided.
         """
         await self._fence(FIRST_DATA_GROUP, tenure)
-        ask = self._transactions.coordinator.until_served
+        ask = self.router.coordinator.until_served
         for transaction_id, timestamp in list(self._metadata.cluster.decisions.items()):
             await ask(FIRST_DATA_GROUP, r.Finish(transaction_id, timestamp), FENCE_SECONDS)
 
@@ -145,7 +180,7 @@ class DataGroups:
 
     async def _fence(self, group_id: int, tenure: int) -> None:
         if self._fenced.get(group_id, 0) < tenure:
-            coordinator = self._transactions.coordinator
+            coordinator = self.router.coordinator
             answer, _ = await coordinator.until_served(group_id, r.Fence(tenure), FENCE_SECONDS)
             if not isinstance(answer, r.Done):
                 raise leader_has_changed()
@@ -156,8 +191,11 @@ class DataGroups:
     async def ask(self, group_id: int, request: r.Request) -> r.Answer:
         """Have a group's leader answer. Raises Unanswered."""
         tenure = self._transactions.tenure
-        if isinstance(request, r.Lock) and self._fenced.get(group_id, 0) < tenure:
-            await self._fence(group_id, tenure)
+        if isinstance(request, _FENCING) and self._fenced.get(group_id, 0) < tenure:
+            try:
+                await self._fence(group_id, tenure)
+            except SqlError as error:  # It says nothing of what an earlier try has done.
+                return r.Refused(r.NOT_SERVED, detail=error.message)
         replica = self._replicator.replicas.get(group_id)
         if replica is None:
             return r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
@@ -195,7 +233,7 @@ class DataGroups:
         if not self._member.leadership.may_serve:
             return r.Refused(r.NOT_SERVED)
         decisions = self._metadata.cluster.decisions
-        outcome = self._transactions.outcome_of_change(request.transaction_id, decisions)
+        outcome = self.router.decisions.outcome_of_change(request.transaction_id, decisions)
         return r.Ended(outcome)
 
     # Timestamps
@@ -206,7 +244,7 @@ class DataGroups:
         if leadership.tenure:
             if not leadership.may_serve:
                 raise r.Unanswered("this node does not lead for sure")
-            return await self._transactions.allocate_for_groups()
+            return await self.router.allocate()
         address = leadership.leader_address
         if address is None:
             raise r.Unanswered("the metadata group has no leader")
@@ -215,13 +253,6 @@ class DataGroups:
         except TransportError as error:
             raise r.Unanswered(str(error)) from error
         return int.from_bytes(answer, "big")
-
-    def _allocate_now(self) -> int:
-        """Return a fresh timestamp if this node gives them and need not wait for it, else 0."""
-        transactions = self._transactions
-        if not self._member.leadership.has_lease or transactions.timestamps.is_ahead:
-            return 0
-        return transactions.fresh_timestamp()
 
     async def _on_timestamps(self, peer: Peer, payload: bytes) -> bytes:
         del peer, payload
@@ -235,6 +266,10 @@ class DataGroups:
     # What goes on by itself
 
     def _tick(self) -> None:
+        if self._transactions.router is None:
+            self._await_second_group()
+        if self._transactions.router is None:
+            return
         if len(self._metadata.cluster.groups) > len(self._replicator.replicas):
             self._follow_groups()
         for leaseholder in self.leaseholders.values():
@@ -252,7 +287,7 @@ class DataGroups:
         now = self._replicator.now
         if now() < self._move_at or not self._member.leadership.may_serve:
             return
-        relocation = self._transactions.relocation
+        relocation = self.router.relocation
         wanted, replicas = self._metadata.cluster.wanted, self._replicator.replicas
         # One that was founded a moment ago may have no leader yet.
         led = {g for g in wanted.values() if g in replicas and replicas[g].core.leader_id}
@@ -276,8 +311,8 @@ class DataGroups:
 
     def _touch_all(self) -> None:
         """Tell the leaders which transactions are alive, and which old snapshots are read."""
-        names = self._transactions.names_by_group()
-        oldest = self._transactions.oldest_long_snapshot()
+        names = self.router.names_by_group()
+        oldest = self.router.oldest_long_snapshot()
         for group_id in self._routing.groups if oldest else names:
             request = r.Touch(names.get(group_id, ()), oldest, self._replicator.node_id)
             Runner(self._touch(group_id, request), _heard).step()
@@ -292,7 +327,7 @@ class DataGroups:
             Runner(self._finish_all(dict(self._metadata.cluster.decisions)), _heard).step()
 
     async def _finish_all(self, decisions: dict[int, int]) -> None:
-        ask = self._transactions.coordinator.until_served
+        ask = self.router.coordinator.until_served
         confirmed = []
         for transaction_id, timestamp in decisions.items():
             request = r.Finish(transaction_id, timestamp)
@@ -301,7 +336,7 @@ class DataGroups:
             if all(answer == r.Ended(timestamp) for answer, _ in answers):
                 confirmed.append(transaction_id)
         if confirmed:
-            forget_decisions(self._transactions, confirmed)
+            self._transactions.forget_decisions(confirmed)
 
 
 def _heard(error: BaseException | None) -> None:

@@ -9,8 +9,7 @@ A leader whose group was asleep has no lease. It renews that first, by asking a 
 a moment later (``on_turn``). One that does not host the oracle closes at the newest timestamp that
 it has itself been told, so it asks too, for as long as it is asked.
 
-Left to others: groups in which transactions over several groups run put the bound of what their
-leader has in memory into ``pending_bounds``.
+A read concerns the metadata group and every data group, so it is at what all of them have closed.
 """
 
 from __future__ import annotations
@@ -36,9 +35,10 @@ from nodedb.kv.closing import commit_bounds
 from nodedb.kv.group import DataGroup
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
     from cluster.transport.api import Peer, Transport
+    from nodedb.catalog.metadata import MetadataState
     from nodedb.gateway.leadership import Leadership
     from nodedb.kv.replicator import Replicator, Schedule
     from nodedb.txn.manager import TransactionManager
@@ -50,10 +50,8 @@ INTEREST_SECONDS: Final = 10.0
 """So long after the last stale read a node goes on asking."""
 OWED_SECONDS: Final = 1.0
 """An ask that could not be answered within this is forgotten: it is asked again by then."""
-GROUPS: Final = (METADATA_GROUP, FIRST_DATA_GROUP)
-"""The groups that a read concerns: definitions, and all rows until they are spread over more."""
-
-_ALL: Final = frozenset(GROUPS)
+ALL_GROUPS_VERSION: Final = 7
+"""Below this cluster version a member may take what the first data group has closed for all."""
 
 
 class FollowerReads:
@@ -63,17 +61,17 @@ class FollowerReads:
         self,
         replicator: Replicator,
         transactions: TransactionManager,
+        metadata: MetadataState,
         leadership: Leadership,
         transport: Transport,
         schedule: Schedule,
         address_of: Callable[[int], str | None],
     ) -> None:
-        self.pending_bounds: dict[int, Callable[[], int]] = {}
-        """By group: what all that its leader has marked or prepared commits above."""
         self.ask_count = 0
         self.answer_count = 0
         self._replicator = replicator
         self._transactions = transactions
+        self._metadata = metadata
         self._leadership = leadership
         self._transport = transport
         self._schedule = schedule
@@ -82,9 +80,11 @@ class FollowerReads:
         self._now = replicator.now
         self._closed = ClosedTimestamps()
         self._samples = OracleSamples()
-        self._closers: dict[int, GroupCloser] = {g: GroupCloser(g) for g in GROUPS}
-        self._wanted_until = -math.inf
+        self._closers: dict[int, GroupCloser] = {}
+        self._wanted_until = self._sampled_until = -math.inf
         self._is_asking = False
+        self._waking: set[int] = set()
+        """Groups led here whose leases are being renewed."""
         self._heard: set[int] = set()
         """Groups whose leaders have answered since this node began to ask."""
         self._owed: dict[int, tuple[int, float]] = {}
@@ -99,20 +99,43 @@ class FollowerReads:
     @property
     def is_following(self) -> bool:
         """Tell whether the leaders have answered since this node began to ask."""
-        return self._is_asking and self._heard >= _ALL
+        return self._is_asking and self._heard >= set(self._groups())
 
     def want(self) -> None:
         """Ask the leaders for a while from now on."""
-        self._wanted_until = self._now() + INTEREST_SECONDS
+        now = self._now()
+        if now >= self._wanted_until:
+            self._heard = set()
+        self._wanted_until = now + INTEREST_SECONDS
+        self._begin_asking()
+
+    def _sample_for_others(self) -> None:
+        """Ask the oracle alone: two leaders that asked each other would never stop."""
+        self._sampled_until = self._now() + OWED_SECONDS
+        self._begin_asking()
+
+    def _begin_asking(self) -> None:
         if not self._is_asking:
             self._is_asking = True
-            self._heard = set()
             self._ask()
 
     def usable(self) -> list[int]:
         """Return up to which timestamp this node's replica of each group serves; 0: none."""
-        replicas, usable = self._replicator.replicas, self._closed.usable
-        return [usable(group_id, replicas[group_id].applied_index) for group_id in GROUPS]
+        return list(map(self.closed_in, self._groups()))
+
+    def closed_in(self, group_id: int) -> int:
+        """Return the same of one group (PROTOCOL rules 46, 51)."""
+        replica = self._replicator.replicas.get(group_id)
+        if replica is None or replica.is_installing:
+            return 0
+        return self._closed.usable(group_id, replica.applied_index)
+
+    def _groups(self) -> Sequence[int]:
+        router = self._transactions.router
+        if router is not None:
+            return sorted({METADATA_GROUP, FIRST_DATA_GROUP, *router.routing.groups})
+        # A second data group has no replica here, and so nothing closed, until keys are routed.
+        return sorted({METADATA_GROUP, FIRST_DATA_GROUP, *self._metadata.cluster.groups})
 
     def age(self, timestamp: int) -> float:
         """Return how many seconds ago a read at a timestamp was up to date, at the most."""
@@ -122,16 +145,15 @@ class FollowerReads:
 
     def _ask(self) -> None:
         now = self._now()
-        if now >= self._wanted_until:
+        if now >= max(self._wanted_until, self._sampled_until):
             self._is_asking = False
             return
         replicas = self._replicator.replicas
-        leaders = {replicas[group_id].core.leader_id for group_id in GROUPS}
-        message = encode_message(Ask(self._node_id, self._samples.ask(now)))
-        for leader in sorted(leaders - {0, self._node_id}):
-            address = self._address_of(leader)
-            if address is not None:
-                self._transport.send(address, CLOSED_TIMESTAMPS, message)
+        groups = self._groups() if now < self._wanted_until else (METADATA_GROUP,)
+        leaders = {replicas[g].core.leader_id for g in groups if g in replicas}
+        ask = Ask(self._node_id, self._samples.ask(now))
+        for leader in sorted(leaders - {0}):
+            self._send(leader, ask)
         self.ask_count += 1
         self._schedule.later(ASK_SECONDS, self._ask)
 
@@ -141,8 +163,16 @@ class FollowerReads:
         except BadMessage as error:
             _LOGGER.warning("node %d at %s: %s", peer.node_id, peer.address, error)
             return
-        if message.sender != peer.node_id:
-            return
+        if message.sender == peer.node_id:
+            self._take(message)
+
+    def _send(self, node_id: int, message: Ask | Closed) -> None:
+        if node_id == self._node_id:
+            self._take(message)
+        elif (address := self._address_of(node_id)) is not None:
+            self._transport.send(address, CLOSED_TIMESTAMPS, encode_message(message))
+
+    def _take(self, message: Ask | Closed) -> None:
         if isinstance(message, Ask):
             self._owed[message.sender] = message.number, self._now()
             self.on_turn()
@@ -150,9 +180,8 @@ class FollowerReads:
         if message.oracle_timestamp:
             self._samples.answer(message.number, message.oracle_timestamp)
         for pair in message.pairs:
-            if pair.group_id in self._closers:
-                self._closed.add(pair)
-                self._heard.add(pair.group_id)
+            self._closed.add(pair)
+            self._heard.add(pair.group_id)
 
     # Answering
 
@@ -160,13 +189,14 @@ class FollowerReads:
         """Answer what could not be answered when it was asked."""
         if not self._owed:
             return
-        if self._transactions.is_spread:
-            self._owed.clear()  # By a node that has not heard yet of the second data group.
+        cluster = self._metadata.cluster
+        if cluster.has_several_groups and cluster.cluster_version < ALL_GROUPS_VERSION:
+            self._owed.clear()
             return
         now = self._now()
         self._owed = {n: owed for n, owed in self._owed.items() if owed[1] > now - OWED_SECONDS}
         replicas = self._replicator.replicas
-        led = [group_id for group_id in GROUPS if replicas[group_id].core.is_leader]
+        led = [g for g in self._groups() if g in replicas and replicas[g].core.is_leader]
         if not led or not self._owed:
             self._owed.clear()
             return
@@ -180,11 +210,8 @@ class FollowerReads:
         owed, self._owed = self._owed, {}
         for node_id, (number, _) in owed.items():
             told = timestamp if hosts_oracle else 0
-            message = encode_message(Closed(self._node_id, number, told, tuple(pairs)))
-            address = self._address_of(node_id)
-            if address is not None:
-                self._transport.send(address, CLOSED_TIMESTAMPS, message)
-                self.answer_count += 1
+            self._send(node_id, Closed(self._node_id, number, told, tuple(pairs)))
+            self.answer_count += 1
 
     def _oracle_timestamp(self, *, hosts_oracle: bool) -> int:
         """Return a value that the oracle has handed out, 0 for none now.
@@ -192,7 +219,8 @@ class FollowerReads:
         From the oracle itself it is above everything acknowledged before (PROTOCOL rules 39, 47).
         """
         if not hosts_oracle:
-            self.want()
+            if self._owed.keys() - {self._node_id}:
+                self._sample_for_others()
             return self._samples.newest
         # Asking renews the leases of groups that slept.
         return self._transactions.timestamps.sample() if self._leadership.may_serve else 0
@@ -200,9 +228,17 @@ class FollowerReads:
     def _close(self, group_id: int, timestamp: int) -> Pair | None:
         """Close what may be closed of a group, in this very step (PROTOCOL rules 44, 45)."""
         replica = self._replicator.replicas[group_id]
-        return self._closers[group_id].close(
+        has_lease = replica.core.may_serve(self._now())
+        if not has_lease and group_id not in self._waking:
+            renewed = self._replicator.read_index(group_id)
+            if not renewed.done:
+                self._waking.add(group_id)
+                renewed.on_done(lambda: self._waking.discard(group_id))
+        if self._transactions.router is not None:
+            self._transactions.router.coordinator.newest.observe(timestamp)
+        return self._closers.setdefault(group_id, GroupCloser(group_id)).close(
             term=replica.core.term,
-            has_lease=replica.core.may_serve(self._now()),
+            has_lease=has_lease,
             oracle_timestamp=timestamp,
             bounds=self._bounds(group_id),
             last_index=replica.log.last_index(),
@@ -211,9 +247,12 @@ class FollowerReads:
     def _bounds(self, group_id: int) -> Iterator[int]:
         machine = self._replicator.replicas[group_id].machine
         in_flight = self._replicator.in_flight(group_id)
+        router = self._transactions.router
         if isinstance(machine, DataGroup):
             yield from commit_bounds(machine, in_flight)
-            if group_id in self.pending_bounds:
-                yield self.pending_bounds[group_id]()
+            if router is not None:
+                yield from router.local.leaders[group_id].bounds()
+        elif router is not None and router.decisions.is_changing:
+            yield 0  # Rows may get their timestamp before the entry that decides is proposed.
         elif any(isinstance(command, (CatalogChange, Batch)) for command in in_flight):
             yield 0  # It has a timestamp already, which is not looked up: this takes but a moment.

@@ -27,7 +27,7 @@ from nodedb.waiter import Runner
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Transport
     from nodedb.gateway.leadership import Leadership
-    from nodedb.txn.spread_manager import SpreadManager
+    from nodedb.txn.router import Router
 
 ENTRY_SECONDS: Final = 0.2
 PAUSE_SECONDS: Final = 0.5
@@ -58,12 +58,12 @@ class GuestStatements:
 
     def __init__(
         self,
-        transactions: SpreadManager,
+        router: Router,
         leadership: Leadership,
         transport: Transport,
     ) -> None:
-        self._transactions = transactions
-        self._replicator = transactions.replicator
+        self._router = router
+        self._replicator = router.running.replicator
         self._leadership = leadership
         self._transport = transport
         self._now = self._replicator.now
@@ -98,7 +98,7 @@ class GuestStatements:
         while self._replicator.applied_index(METADATA_GROUP) < index:
             if self._now() > deadline:
                 return 0
-            await self._transactions.pause(POLL_SECONDS)
+            await self._router.running.pause(POLL_SECONDS)
         return timestamp
 
     def _send(self, number: int, count: int) -> None:
@@ -140,9 +140,9 @@ class GuestStatements:
         Not while rows are about to show whose definitions, or places, are not known yet: a guest
         that reads above their timestamp would take them for something else.
         """
-        manager = self._transactions
-        if manager.is_changing or not self._leadership.may_serve:
+        router = self._router
+        if router.decisions.is_changing or not self._leadership.may_serve:
             return _NO_ENTRY
-        timestamp = manager.timestamps.sample(count)
+        timestamp = router.running.timestamps.sample(count)
         index = self._replicator.applied_index(METADATA_GROUP)
-        return Entry(timestamp, index, manager.guests.are_welcome)
+        return Entry(timestamp, index, router.guests.are_welcome)

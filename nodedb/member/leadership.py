@@ -22,7 +22,7 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import Fence, encode_command
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.metadata.outcome import Refused
-from nodedb.txn.catalog_commit import finish_orphans, forget_decisions
+from nodedb.txn.catalog_commit import finish_orphans
 from nodedb.waiter import Interrupts, Runner, Waiter
 from sql.errors import SqlError
 
@@ -187,8 +187,11 @@ class DataLeadership:
         return (
             self._data.is_leader
             and self._meta.is_leader
-            # Else its transactions know of one data group only (``nodedb.member.first_split``).
-            and (self._transactions.is_spread or not self._metadata.cluster.has_several_groups)
+            # Else its transactions know of one data group only (``nodedb.member.data_groups``).
+            and (
+                self._transactions.router is not None
+                or not self._metadata.cluster.has_several_groups
+            )
         )
 
     def followed_leader(self) -> int:
@@ -279,8 +282,8 @@ class DataLeadership:
             callback()
         self._notify()
         # Nothing is left prepared: whatever was decided has taken effect (PROTOCOL rule 20).
-        if metadata.cluster.decisions and not manager.is_spread:
-            forget_decisions(manager, metadata.cluster.decisions)
+        if metadata.cluster.decisions and manager.router is None:
+            manager.forget_decisions(metadata.cluster.decisions)
 
     def _leads_in(self, term: int) -> bool:
         return self._leads() and self._data.term == term

@@ -135,7 +135,13 @@ class Member:
         self.supervisor = Supervisor("member")
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
         self.follower_reads = FollowerReads(
-            replicator, transactions, self.leadership, self.transport, schedule, self.address_of
+            replicator,
+            transactions,
+            metadata,
+            self.leadership,
+            self.transport,
+            schedule,
+            self.address_of,
         )
         self.newest_reads = NewestReads(
             replicator, transactions, self.leadership, self.transport, schedule, self.supervisor

@@ -101,8 +101,10 @@ class NewestReads:
 
         With one data group its leader alone writes.
         """
-        assert not to_write
         waiter: Waiter[int] = Waiter()
+        if to_write:
+            waiter.set_result(0)
+            return waiter
         self._coming.append(waiter)
         if not self._is_asking:
             self._is_asking = True
@@ -180,7 +182,7 @@ class NewestReads:
         acknowledged is applied here, and must not be above (PROTOCOL rules 37, 39, 44).
         """
         manager = self._transactions
-        if manager.is_spread or not self._leadership.may_serve:
+        if manager.router is not None or not self._leadership.may_serve:
             return _NO_POINT
         timestamp = manager.timestamps.sample()
         group = manager.group

@@ -331,7 +331,7 @@ class Executor:
             self.session.transaction_status.decode(),
             without_texts(self._sync.export_changes(is_in_block=not is_idle)),
             session.block.catalog_index,
-            self._node.transactions.group.last_timestamp,
+            self._node.transactions.shown_timestamp(),
             pinned_by(session),
         )
         for frame in f.frames(f.END, end, data):

@@ -182,7 +182,7 @@ class Forwarder:
         session = self._session
         if self._has_seen_newest:
             # While this node led. A closed timestamp may be below what it had applied then.
-            here = session.node.transactions.group.last_timestamp
+            here = session.node.transactions.shown_timestamp()
             session.seen_timestamp = max(session.seen_timestamp, here)
             self._has_seen_newest = False
         self._pinned = pinned_by(session)
@@ -233,8 +233,6 @@ class Forwarder:
     def _reads_here(self, batch: Batch) -> bool:
         """Have a batch read from this node's replicas, if its session allows it and they may."""
         session = self._session
-        if session.node.transactions.is_spread:
-            return False  # This node's replicas of several groups are not read together yet.
         choice = self._choose(batch)
         if choice is None:
             return False

@@ -39,6 +39,11 @@ def choose_past(session: Session, batch: Batch, *, has_leader: bool) -> Choice |
             return None
     if wanted == _STRONG:
         return None
+    if session.block.was_guest:
+        # Its commit is above the timestamp that it was let in with.
+        shown = session.node.transactions.shown_timestamp()
+        session.seen_timestamp = max(session.seen_timestamp, shown)
+        session.block.was_guest = False
     return session.node.stale_reads.choose(
         wanted,
         relations=batch.relations,
@@ -53,7 +58,7 @@ async def enter_newest(session: Session, batch: Batch) -> bool:
 
     The session is at home or has nothing that lasts at another node.
     """
-    if batch.may_be_guest and session.node.transactions.is_spread:
+    if batch.may_be_guest:
         timestamp = await session.node.stale_reads.reach_newest(
             batch.relations, session.leadership, to_write=True
         )

@@ -24,7 +24,7 @@ from nodedb.catalog.claims import object_resource
 from nodedb.errors import LeaderChanged
 from nodedb.kv.locks import SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change import progress as phases
-from nodedb.schema_change.backfill import Batch, fill_batch, fill_spread_batch, is_duplicated
+from nodedb.schema_change.backfill import Batch, fill_batch, is_duplicated
 from nodedb.schema_change.lockers import pause_for, wait_for_lockers
 from nodedb.schema_change.progress import Progress
 from nodedb.schema_change.records import (
@@ -37,7 +37,6 @@ from nodedb.schema_change.records import (
     write_record,
 )
 from nodedb.schema_change.steps import Observed, Step, next_step
-from nodedb.txn.spread_manager import SpreadManager
 from nodedb.waiter import Interrupts, Waiter
 from sql.catalog.descriptor import Index, Schema, Table
 from sql.errors import DiskFull, SqlError, StatementCompletionUnknown, UniqueViolation
@@ -340,9 +339,7 @@ class IndexBuild:
             self._access = self._services.access_of(table)
         asked = transaction, self._access, index.index_id, position, BATCH_ROWS
         try:
-            if isinstance(self._manager, SpreadManager):
-                return await fill_spread_batch(self._manager, *asked)
-            return fill_batch(self._manager, *asked)
+            return await fill_batch(self._manager.statement_store(transaction), *asked)
         except UniqueViolation as error:
             schema = self._services.metadata.catalog.get(table.schema_id)
             assert isinstance(schema, Schema)

@@ -39,7 +39,6 @@ from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.sampling import Reservoir, sample_range
 from nodedb.schema_change.lockers import pause_for
 from nodedb.session.reports import type_of
-from nodedb.txn.spread_manager import SpreadManager
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.transaction import Transaction
 from nodedb.waiter import Interrupts
@@ -168,7 +167,7 @@ class AutoAnalyze:
     async def _hear_of_others(self) -> None:
         """Learn what other nodes have written, where they run statements on rows themselves."""
         node = self._node
-        if node.colleagues is None or not node.transactions.is_spread:
+        if node.colleagues is None or not node.metadata.cluster.has_several_groups:
             return
         for answer in await node.colleagues.ask("written", self._interrupts):
             if answer.payload is not None:
@@ -312,12 +311,12 @@ class AutoAnalyze:
 
     def _vshards_of(self, group: DataGroup) -> frozenset[int]:
         """Return the vshards whose rows a group has; those it had before may still lie there."""
-        manager = self._node.transactions
-        every = range(VSHARD_COUNT)
-        if not isinstance(manager, SpreadManager):
-            return frozenset(every)
-        routing = manager.routing
-        return frozenset(v for v in every if routing.group_at(v) == group.group_id)
+        cluster = self._node.metadata.cluster
+        if not cluster.has_several_groups:
+            return frozenset(range(VSHARD_COUNT))
+        return frozenset(
+            v for v, owner in enumerate(cluster.vshard_groups()) if owner == group.group_id
+        )
 
     async def _let_others_run(self) -> None:
         """Pause if it has worked for long enough. Raises Stopped."""

@@ -103,6 +103,7 @@ class TransactionBlock:
         "started_at",
         "state",
         "transaction",
+        "was_guest",
     )
 
     def __init__(
@@ -159,6 +160,8 @@ class TransactionBlock:
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
         self.guest_timestamp = 0
         """Its name and snapshot if it may write though another node coordinates; 0: it may not."""
+        self.was_guest = False
+        """A transaction has had such a timestamp since the session's last stale read."""
         self.catalog_index = 0
         """The newest catalog change that it has committed."""
         self.lasting_count = 0
@@ -214,6 +217,7 @@ class TransactionBlock:
         """
         assert self.transaction is None
         self.guest_timestamp = timestamp
+        self.was_guest = True
 
     def enter_present(self) -> None:
         """Take back where the next transaction was to begin, if none has."""
@@ -280,7 +284,7 @@ class TransactionBlock:
         self.fail()
 
     def abandon(self) -> None:
-        """Go idle without an outcome: the block that this one stood for has ended elsewhere."""
+        """Go idle without an outcome: what this block stood for ends elsewhere."""
         if self.transaction is not None:
             self._manager.rollback(self.transaction)
             self.transaction = None
@@ -359,7 +363,7 @@ class TransactionBlock:
                 change = None
                 if overlay is not None and overlay.is_changed:
                     change = partial(self._catalog_change, overlay)
-                has_rows = transaction.writes or transaction.encoded or transaction.cleared
+                has_rows = transaction.has_rows
                 is_numbered_here = (has_rows or change is not None) and not transaction.is_guest
                 if is_numbered_here and self._manager.timestamps.is_ahead:
                     await self._manager.timestamps.ready(self._interrupts)
@@ -385,7 +389,6 @@ class TransactionBlock:
         transaction, overlay = self.transaction, self.overlay
         return (
             transaction is not None
-            and not self._manager.is_spread
             and not transaction.cleared
             and not self.has_waiting_checks
             and len(transaction.writes) <= PLAIN_WRITES_MAX

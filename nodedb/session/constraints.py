@@ -125,9 +125,9 @@ async def forget_settled(session: SessionContext) -> None:
     With rows in several groups nobody knows that when they are written, so all have to wait.
     """
     transaction, manager = session.block.transaction, session.node.transactions
-    if transaction is None or not manager.is_spread:
+    if transaction is None:
         return
-    keys = keys_to_check(transaction)
+    keys = keys_to_check(transaction, lambda check: check.is_presumed)
     for start in range(0, len(keys), _KEYS_PER_SLICE):
         part = keys[start : start + _KEYS_PER_SLICE]
         await manager.load_keys(transaction, part)

@@ -12,7 +12,6 @@ from nodedb.session import admission, past, plan_log, preparing
 from nodedb.session.api import Result
 from nodedb.session.arguments import evaluate_arguments, explain_columns
 from nodedb.session.prepared import Portal, PreparedStatement
-from nodedb.txn.spread_part import Part, Traffic
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
 from sql.errors import InvalidParameterValue, SqlSyntaxError
@@ -24,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from nodedb.session.context import SessionContext
+    from nodedb.txn.part import Traffic
     from sql.types.base import Datum
 
 _TRUE: Final = (None, True, 1, "on", "true", "1")
@@ -125,7 +125,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     transaction = session.block.transaction
     part = None if transaction is None else transaction.part
     traffic: dict[int, Traffic] = {}
-    if isinstance(part, Part) and options.analyze:
+    if part is not None and options.analyze:
         part.traffic = traffic
     suited = preparing.suited_plan(session, plan, context)
     if options.analyze and session.settings.explain_min_duration_ms >= 0:
@@ -137,7 +137,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         lines = ["\n".join(lines)]
     elif options.analyze and (where := _replica_line(session)):
         lines.append(where)
-    if isinstance(part, Part):
+    if part is not None:
         part.traffic = None
         if options.format == "text":
             lines += _group_lines(session, traffic, timing=options.timing)

@@ -55,8 +55,6 @@ async def run_step(
     settings = session.settings
     if settings.statement_timeout_ms or settings.injects_errors or settings.logs_statements:
         return None
-    if session.node.transactions.is_spread:
-        return None
     if past.text_of(session, prepared.statement):
         return None
     plan = prepared.plan

@@ -20,7 +20,7 @@ from nodedb.session.read_only import ReadOnlySetting
 from nodedb.session.services import Services
 from nodedb.session.session import Session
 from nodedb.session.settings import node_setting_text
-from nodedb.txn.manager import young_snapshot
+from nodedb.txn.running import young_snapshot
 from sql.errors import (
     CannotConnectNow,
     InsufficientPrivilege,

@@ -19,7 +19,6 @@ from cluster.follower_read import BoundedStaleness
 from cluster.metadata.oracle import LEAD_MS_MAX, WINDOW_MS, pack_timestamp, physical_ms
 from cluster.metadata.time_line import time_line_of
 from nodedb.gateway.stale_reads import AsOf
-from nodedb.kv.closing import is_settled
 from nodedb.session import admission
 from nodedb.session.written_times import read_time
 from sql.ast import utility as u
@@ -36,7 +35,6 @@ if TYPE_CHECKING:
     from nodedb.session.context import SessionContext
     from sql.ast.utility import Statement
 
-SETTLE_SECONDS: Final = 0.001
 CLOCKS_AGREE_MS: Final = LEAD_MS_MAX + WINDOW_MS + 2_000
 """The timestamps' window is at most so far ahead of the clock that they follow."""
 FOR_THE_LEADER: Final = pack_timestamp(1 << 45)
@@ -119,13 +117,7 @@ async def _settle(session: SessionContext, timestamp: int) -> None:
         raise InvalidParameterValue(
             f"AS OF SYSTEM TIME: cannot specify timestamp in the future ({asked} > {now})"
         )
-    if manager.is_spread:
-        return  # Each group's leader sees to it.
-    manager.group.check_readable(timestamp)
-    group, replicator = manager.group, manager.replicator
-    while not is_settled(group, replicator.in_flight(group.group_id), timestamp):
-        await manager.pause(SETTLE_SECONDS)
-        session.interrupts.check()
+    await manager.settle_at(timestamp, session.interrupts)
 
 
 def _shown(session: SessionContext, timestamp: int) -> str:

@@ -2,40 +2,36 @@
 
 The planner compiled the key, the condition and the new row into plain functions (``PointPlan``). A
 read outside any transaction needs none: it sees the newest applied state in one turn of the loop,
-which is a snapshot (PROTOCOL rules 6, 11).
+which is a snapshot (PROTOCOL rules 6, 11). A row whose group another process leads is read by one
+request, and changed by one that also locks it.
 """
 
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_UPDATE
-from nodedb.session import admission, spread_point
+from nodedb.session import admission
 from nodedb.session.api import Result
-from nodedb.txn.table_codec import codec_of
+from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.table_codec import TableCodec, codec_of
 from sql.errors import SqlError
 from sql.functions.long_calls import gives_up
 
 if TYPE_CHECKING:
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.session.context import SessionContext as Session
+    from nodedb.txn.store import StatementStore
     from nodedb.txn.transaction import Transaction
     from sql.types.base import Datum, Row
-
-_EMPTY: Final = ()
 
 
 async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...]) -> Result | None:
     """Run a point plan; None when it has to be planned again or to take the general path."""
     point = plan.plan.point
     assert point is not None
-    if session.node.transactions.is_spread:
-        result = await spread_point.run(session, plan, parameters)
-        if result is None:
-            _note_unrun(session, point, parameters)
-        return result
-    if not session.leadership.may_serve:
+    if not session.block.is_placed and not session.leadership.may_serve:
         await admission.wait_until_served(session)
         # Definitions may have changed, and who changed them waits for no newcomer.
         _note_unrun(session, point, parameters)
@@ -47,7 +43,7 @@ async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...
         plan.check_privileges(session.catalog())
     if point.kind == "get":
         return await _get(session, plan, point, parameters)
-    if point.needs_foreign_keys:
+    if point.needs_foreign_keys or point.make_row_async is not None:
         _note_unrun(session, point, parameters)
         return None
     if session.settings.is_read_only and not point.table.temporary_session:
@@ -68,6 +64,15 @@ def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any
     return context
 
 
+def _store(session: Session) -> StatementStore:
+    """Return the rows as the statement sees them, in a transaction of its own if there is none."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    store = session.node.transactions.statement_store(transaction)
+    if session.trace is not None:
+        session.trace_transaction()
+    return store
+
+
 @gives_up()
 async def _get(
     session: Session, plan: PreparedPlan, point: Any, parameters: tuple[Datum, ...]
@@ -75,37 +80,34 @@ async def _get(
     manager = session.node.transactions
     transaction = session.block.transaction
     locks, table_id = manager.locks, point.table.id
-    if transaction is None and not locks.is_free(table_id, ACCESS_SHARE):
+    if transaction is None and (
+        session.block.is_placed or not locks.is_free(table_id, ACCESS_SHARE)
+    ):
         transaction = session.block.ensure_transaction(session.query_start)
     if transaction is not None and not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
         await manager.wait_for_lock(transaction, table_id, ACCESS_SHARE)
         return None
-    if transaction is None:
-        session.block.outcomes.commits += 1
-    elif transaction.writes:
-        manager.validate(transaction)
-    store = None if transaction is None else manager.statement_store(transaction)
-    read_timestamp = session.block.read_timestamp
-    if transaction is None:
-        # Without a transaction there is no end of it: the next one must not read there too.
-        session.block.read_timestamp = 0
-    context = _context(session, parameters, store)
+    is_snapshot = transaction is not None and transaction.is_snapshot
+    context = _context(session, parameters, _store(session) if is_snapshot else None)
     result = Result("SELECT 0", session.result_columns(plan))
-    key = point.make_key(context)
-    if key is None:
+    key, row = point.make_key(context), None
+    if key is not None:
+        codec = codec_of(point.table)
+        encoded = codec.rows.key(key)
+        session.point_vshard = codec.vshard(encoded, key)
+        try:
+            payload = manager.read_row(transaction, codec, encoded, key)
+            row = None if payload is None else codec.decode(payload)
+        except NotAtHand:
+            store = _store(session)
+            assert session.block.transaction is not None
+            if not locks.try_acquire(session.block.transaction, table_id, ACCESS_SHARE):
+                return None
+            row = await store.get(point.table, key)
+    if session.block.transaction is None:
+        session.block.outcomes.commits += 1
+    if row is None:
         return result
-    codec = codec_of(point.table)
-    encoded = codec.rows.key(key)
-    session.point_vshard = codec.vshard(encoded, key)
-    if store is not None:
-        payload = store.read_payload(encoded)
-    elif read_timestamp:
-        payload = manager.group.read(encoded, read_timestamp)
-    else:
-        payload = manager.group.newest(encoded)
-    if payload is None:
-        return result
-    row = codec.decode(payload)
     condition = point.condition
     if condition is None or condition(row, context):
         result.rows = (point.project(row, context),)
@@ -125,7 +127,7 @@ async def _write(
     if not locks.try_acquire(transaction, point.table.id, ROW_EXCLUSIVE):
         await manager.wait_for_lock(transaction, point.table.id, ROW_EXCLUSIVE)
         return None
-    store = manager.statement_store(transaction)
+    store = _store(session)
     context = _context(session, parameters, store)
     kind: str = point.kind
     result = Result("INSERT 0 1", session.result_columns(plan))
@@ -136,8 +138,12 @@ async def _write(
             _note_vshard(session, point, codec_of(point.table).clustering_of(row))
     else:
         result.tag = f"{kind.upper()} 1"
-        _note_vshard(session, point, point.make_key(context))
-        row = await _change(manager, transaction, store, point, context)
+        key = point.make_key(context)
+        _note_vshard(session, point, key)
+        try:
+            row = None if key is None else await _change(store, point, key, context)
+        except NotAtHand:
+            return None
         if row is None:
             result.tag = f"{kind.upper()} 0"
             return result
@@ -189,42 +195,71 @@ def lock_mode(point: Any, row: Row, context: Any) -> int:
     return ROW_NO_KEY_UPDATE if point.make_keys(row, context) == old else ROW_UPDATE
 
 
-@gives_up()
-async def _change(manager: Any, transaction: Any, store: Any, point: Any, context: Any) -> Any:
-    """Update or delete one row.
+def purpose_of(point: Any) -> str:
+    """Return what is done to the row, as errors call it."""
+    return "deleting" if point.kind == "delete" else "updating"
 
-    Returns the new (deleted: the old) row, None when there was none.
+
+@gives_up()
+def lock_row(
+    store: StatementStore, point: Any, codec: TableCodec, encoded: bytes, key: Row, context: Any
+) -> Row | None:
+    """Find and lock the row of an UPDATE or DELETE; () if there is none to change.
+
+    None: ``store.contended`` has to be waited for. After that it is asked again, for the newest
+    version counts, which may need a stronger lock. Raises NotAtHand, SerializationFailure (40001).
     """
-    key = point.make_key(context)
-    if key is None:
+    try:
+        payload = store.read_now(codec, encoded, key)
+    except NotAtHand:
+        mode = _blind_mode(point)
+        if mode and store.is_being_committed(encoded) and not store.try_lock(encoded, mode):
+            return None
+        raise
+    if payload is None:
+        return ()
+    old = codec.decode(payload)
+    if point.condition is not None and not point.condition(old, context):
+        return ()
+    if not store.try_lock(encoded, lock_mode(point, old, context)):
         return None
-    codec = codec_of(point.table)
+    store.check_serializable(encoded)
+    return old
+
+
+def _blind_mode(point: Any) -> int:
+    """Return how a row is locked whatever it holds; 0: it has to be looked at first."""
+    if point.condition is not None or point.key_columns:
+        return 0
+    return ROW_UPDATE if point.kind == "delete" else ROW_NO_KEY_UPDATE
+
+
+@gives_up()
+async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> Row | None:
+    """Update or delete one row; returns the new (deleted: the old) one, None if there was none.
+
+    Raises NotAtHand where operators have to do it: nothing but locks has been taken then.
+    """
+    codec, purpose = codec_of(point.table), purpose_of(point)
     encoded = codec.rows.key(key)
-    payload = store.read_payload(encoded)
-    locked = 0
-    while True:
-        if payload is None:
-            return None
-        old = codec.decode(payload)
-        if point.condition is not None and not point.condition(old, context):
-            return None
-        mode = lock_mode(point, old, context)
-        if mode <= locked:
-            break
-        # The row as the statement sees it is worth a lock; then the newest one counts, which may
-        # need a stronger lock than that.
-        purpose = "deleting" if point.kind == "delete" else "updating"
-        if not manager.locks.try_acquire(transaction, encoded, mode):
-            await manager.wait_for_lock(transaction, encoded, mode, purpose)
-        locked = mode
-        if manager.moves and store.where_now(encoded, purpose) != encoded:
-            return None
-        store.check_serializable(encoded)
-        if manager.checks.looks_again:
-            payload = store.newest_payload(encoded)
+    old = None
+    while old is None:
+        try:
+            old = lock_row(store, point, codec, encoded, key, context)
+        except NotAtHand:
+            mode = _blind_mode(point)
+            if not mode or not await store.fetch_locked(codec, key, mode):
+                raise
+            continue
+        if old is None:
+            await store.acquire(*store.contended, purpose)
+            if store.where_now(encoded, purpose) != encoded:
+                return None
+    if not old:
+        return None
     if point.kind == "delete":
         await store.delete(point.access, (old,))
         return old
-    new = point.make_row(old, context)
+    new: Row = point.make_row(old, context)
     await store.update(point.access, (old,), (new,))
     return new

@@ -46,8 +46,8 @@ LEADER_SECONDS: Final = 10.0
 PAUSE_SECONDS: Final = 0.05
 GROUPS_CHANGE_VERSION: Final = 2
 """Since then nodes know the metadata commands that this takes."""
-FIRST_SPLIT_VERSION: Final = 3
-"""Since then nodes with one data group can go on with several (``nodedb.member.first_split``)."""
+SECOND_GROUP_VERSION: Final = 3
+"""Since then nodes with one data group can go on with several (``nodedb.member.data_groups``)."""
 COLUMNS: Final = (
     ResultColumn("vshards", INT8),
     ResultColumn("source_group", INT8),
@@ -107,8 +107,8 @@ async def resize_group(
 async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> None:
     """Give half of a group's load to an empty one, founding that if need be. Raises 55000."""
     cluster = node.metadata.cluster
-    if not node.transactions.is_spread:
-        _check_first_split(node)
+    if not cluster.has_several_groups:
+        _check_second_group(node)
     chosen = half([each for each in _loads(node, found) if each.group_id == group_id])
     if not chosen or len(_vshards_of(node, group_id)) < 2:
         raise ObjectNotInPrerequisiteState(f"group {group_id} has no two vshards to part")
@@ -126,14 +126,14 @@ async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> No
     await _order(node, WantVshards(target, chosen))
 
 
-def _check_first_split(node: NodeContext) -> None:
+def _check_second_group(node: NodeContext) -> None:
     """Refuse to give a second data group to who cannot go on with two. Raises 55000."""
     if not node.transactions.is_replicated:
         raise ObjectNotInPrerequisiteState(
             "a node by itself has one data group",
             hint="Start it as a member of a cluster, with --join.",
         )
-    require_version(node, FIRST_SPLIT_VERSION, "splitting the only data group")
+    require_version(node, SECOND_GROUP_VERSION, "splitting the only data group")
 
 
 def _vshards_of(node: NodeContext, group_id: int) -> tuple[int, ...]:

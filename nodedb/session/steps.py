@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.clock import POSTGRES_EPOCH_US
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.session import past, transactions
-from nodedb.session.point import lock_mode
+from nodedb.session.point import lock_row, purpose_of
+from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import codec_of
-from nodedb.txn.transaction import PAYLOAD
 from sql.ast.utility import Begin, Commit, Rollback, TransactionModes
 from sql.errors import SerializationFailure, SqlError
 from sql.functions.long_calls import gives_up
@@ -55,7 +55,7 @@ def step_of(session: Session, prepared: PreparedStatement) -> Step | None:
     stay what they are.
     """
     node = session.node
-    if session.settings.is_watched or node.transactions.is_spread or node.tracer is not None:
+    if session.settings.is_watched or node.tracer is not None:
         return None
     if past.text_of(session, prepared.statement):
         return None
@@ -308,7 +308,7 @@ class _CommitStep(_ControlStep):
 class _PointStep(Step):
     """A statement on one row of a known key."""
 
-    __slots__ = ("_codec", "_encode_key", "_group", "_manager", "_point", "_table_id")
+    __slots__ = ("_codec", "_encode_key", "_manager", "_point", "_table_id")
 
     def __init__(
         self,
@@ -323,7 +323,6 @@ class _PointStep(Step):
         self._codec = codec_of(point.table)
         self._encode_key = self._codec.rows.key
         self._manager = session.node.transactions
-        self._group = session.node.transactions.group
         self._table_id = point.table.id
 
     def _vshard(self) -> int:
@@ -367,7 +366,7 @@ class _ReadStep(_PointStep):
             row = self._read(context, transaction)
         except SerializationFailure:
             raise  # Only in a block, which has failed.
-        except SqlError:
+        except (SqlError, NotAtHand):
             return None
         if transaction is not None:
             block.has_snapshot = True
@@ -387,17 +386,7 @@ class _ReadStep(_PointStep):
         key = self._key = point.make_key(context)
         if key is None:
             return None
-        encoded = self._encode_key(key)
-        write = None if transaction is None else transaction.writes.get(encoded)
-        if transaction is not None and transaction.is_snapshot:
-            if transaction.writes:
-                self._manager.validate(transaction)
-            if write is None:
-                payload = self._manager.read_key(transaction, encoded)
-            else:
-                payload = write[PAYLOAD]
-        else:
-            payload = self._group.newest(encoded) if write is None else write[PAYLOAD]
+        payload = self._manager.read_row(transaction, self._codec, self._encode_key(key), key)
         if not payload:
             return None
         row = self._codec.decode(payload)
@@ -411,7 +400,7 @@ class _ReadStep(_PointStep):
 class _WriteStep(_PointStep):
     """INSERT, UPDATE or DELETE of one row, in a block or committing by itself."""
 
-    __slots__ = ("_is_temporary", "_kind", "_taken", "_waiting", "_written")
+    __slots__ = ("_is_temporary", "_kind", "_makers", "_taken", "_waiting", "_written")
 
     def __init__(
         self,
@@ -422,6 +411,7 @@ class _WriteStep(_PointStep):
     ) -> None:
         super().__init__(session, prepared, plan, point)
         self._kind = "INSERT 0" if point.kind == "insert" else point.kind.upper()
+        self._makers = dict(point.access.makers)
         self._is_temporary = bool(point.table.temporary_session)
         self._written = self._manager.written.of(point.table.id)
         self._taken: tuple[bytes, int] | None = None
@@ -450,7 +440,8 @@ class _WriteStep(_PointStep):
         count = self._write(transaction, parameters, now)
         if count is None:
             if is_alone:
-                block.rollback()
+                transaction.is_active = False  # It is not counted: the statement runs again.
+                block.abandon()
                 return None
             return self._queue(transaction, parameters)
         transaction.command += 1
@@ -468,8 +459,10 @@ class _WriteStep(_PointStep):
         if taken is None or transaction.is_snapshot or not manager.checks.looks_again:
             return None
         key, mode = taken
+        if manager.locks.try_acquire(transaction, key, mode):
+            return None  # It is its leader that has to be asked.
         store = manager.statement_store(transaction)
-        waiter = manager.lock_waits.queue(transaction, key, mode, self._purpose)
+        waiter = manager.lock_waits.queue(transaction, key, mode, purpose_of(self._point))
         if waiter is None:
             return None
         self._waiting = waiter, store, parameters, key
@@ -491,7 +484,7 @@ class _WriteStep(_PointStep):
         if not self._stands() or not self._leadership.may_serve or not self._usable(session.block):
             return None
         # Of a row whose key has changed the statement knows the old one: it is not there any more.
-        is_gone = bool(manager.moves) and store.where_now(key, self._purpose) != key
+        is_gone = bool(manager.moves) and store.where_now(key, purpose_of(self._point)) != key
         count = 0 if is_gone else self._write(transaction, parameters, session.query_start)
         if count is None:
             return self._queue(transaction, parameters)
@@ -499,11 +492,6 @@ class _WriteStep(_PointStep):
         self.tag = f"{self._kind} {count}"
         self._note(count)
         return True
-
-    @property
-    def _purpose(self) -> str:
-        """What is done to a row, as errors call it."""
-        return "deleting" if self._point.kind == "delete" else "updating"
 
     def _write(
         self, transaction: Transaction, parameters: tuple[Datum, ...], now: int
@@ -520,7 +508,7 @@ class _WriteStep(_PointStep):
                 self._manager.validate(transaction)
             if row and self.columns is not None:
                 self.rows = (self._point.project(row, context),)
-        except SqlError as error:
+        except (SqlError, NotAtHand) as error:
             if isinstance(error, SerializationFailure) and self._session.block.state == "open":
                 raise  # The block has failed; outside one the statement may be run again.
             if len(transaction.undo) != before:
@@ -547,7 +535,7 @@ class _InsertStep(_WriteStep):
         row: Row = point.make_row(None, context)
         self._key = self._codec.clustering_of(row) if self._codec.rowid_position < 0 else None
         store = self._manager.statement_store(transaction)
-        return row if store.insert_now(point.access, row) else None
+        return row if store.insert_row(self._codec, self._makers, row) else None
 
 
 class _ChangeStep(_WriteStep):
@@ -564,34 +552,13 @@ class _ChangeStep(_WriteStep):
         key = self._key = point.make_key(context)
         if key is None:
             return ()
-        encoded = self._encode_key(key)
-        write = transaction.writes.get(encoded)
-        manager = self._manager
-        payload: bytes | None
-        if write is not None:
-            payload = write[PAYLOAD]
-        elif transaction.is_snapshot:
-            payload = manager.read_key(transaction, encoded)
-        else:
-            payload = self._group.newest(encoded)
-        if not payload:
-            return ()
-        codec = self._codec
-        old = codec.decode(payload)
-        if point.condition is not None and not point.condition(old, context):
-            return ()
-        mode = lock_mode(point, old, context)
-        if not manager.locks.try_acquire(transaction, encoded, mode):
-            self._taken = encoded, mode
-            return None
-        if transaction.is_snapshot and write is None:
-            manager.statement_store(transaction).check_serializable(encoded)
+        codec, encoded = self._codec, self._encode_key(key)
+        store = self._manager.statement_store(transaction)
+        old = lock_row(store, point, codec, encoded, key, context)
+        if not old:
+            self._taken = store.contended if old is None else None
+            return old
         if is_delete:
-            store = self._manager.statement_store(transaction)
-            return old if store.delete_now(point.access, old) else None
+            return old if store.delete_row(codec, self._makers, old) else None
         new: Row = point.make_row(old, context)
-        if codec.indexes or point.changes_key:
-            store = self._manager.statement_store(transaction)
-            return new if store.update_now(point.access, old, new) else None
-        transaction.put(encoded, codec.encode(new), codec.vshard(encoded, key))
-        return new
+        return new if store.update_row(codec, self._makers, old, new, encoded) else None

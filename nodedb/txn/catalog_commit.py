@@ -4,7 +4,7 @@ The rows are prepared first (``prepared_rows``): kept aside, durable and invisib
 Then one entry of the metadata group changes the catalog and is the decision for both (PROTOCOL rule
 55); after it the rows are given a timestamp and made visible by a last entry of the data group. The
 client is answered then. From the decision to that last entry nothing begins on the leader
-(``TransactionManager.finishing_count``), so nobody sees the one half without the other.
+(``RunningTransactions.finishing_count``), so nobody sees the one half without the other.
 
 A decision carries the term of the data group's leader, its *fence*. A new leader writes its own
 term into the metadata group before anything else; what an older one proposes after that is refused.
@@ -17,21 +17,21 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogChange, ForgetDecisions, encode_command
+from cluster.metadata.command import CatalogChange, encode_command
 from nodedb.kv.effects import FinishPrepared
 from nodedb.txn.prepared_rows import RETRY_SECONDS, drop, name_of, prepare, propose
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import DiskFull, SerializationFailure, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
-    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
 
 async def commit_with_catalog(
-    manager: TransactionManager,
+    manager: RunningTransactions,
     transaction: Transaction,
     catalog_change: Callable[[], bytes | None],
 ) -> int:
@@ -64,7 +64,7 @@ async def commit_with_catalog(
 
 
 def _change_now(
-    manager: TransactionManager,
+    manager: RunningTransactions,
     transaction: Transaction,
     transaction_id: int,
     catalog_change: Callable[[], bytes | None],
@@ -83,7 +83,7 @@ def _change_now(
     return change
 
 
-async def _decide(manager: TransactionManager, command: CatalogChange) -> int:
+async def _decide(manager: RunningTransactions, command: CatalogChange) -> int:
     index = await manager.replicator.propose(METADATA_GROUP, encode_command(command), command)
     if manager.outcome_of(index):
         raise leader_has_changed()
@@ -91,7 +91,7 @@ async def _decide(manager: TransactionManager, command: CatalogChange) -> int:
 
 
 async def _finish(
-    manager: TransactionManager, transaction_id: int, tenure: int, *, is_decided: bool
+    manager: RunningTransactions, transaction_id: int, tenure: int, *, is_decided: bool
 ) -> None:
     """Make the rows visible; decided ones however long the disk is full, or a transfer under way.
 
@@ -113,20 +113,16 @@ async def _finish(
             return
 
 
-def forget_decisions(manager: TransactionManager, transaction_ids: Iterable[int]) -> None:
-    """Have the metadata group forget decisions whose rows are visible (PROTOCOL rule 20)."""
-    command = ForgetDecisions(tuple(sorted(transaction_ids)))
-    manager.replicator.propose(METADATA_GROUP, encode_command(command), command)
-
-
-async def finish_orphans(manager: TransactionManager, decided: Callable[[int], bool]) -> list[int]:
+async def finish_orphans(manager: RunningTransactions, decided: Callable[[int], bool]) -> list[int]:
     """Finish or drop what earlier leaders left prepared; returns the ids that were decided.
 
     Called by a new leader whose fence is applied, before it serves anybody.
     """
     committed = []
     group = manager.group
-    for transaction_id in sorted({*group.prepared, *group.pieces.counts}):
+    for transaction_id in sorted(
+        {*group.prepared, *group.pieces.counts} - group.records.intents.keys()
+    ):
         timestamp = 0
         if decided(transaction_id):
             timestamp = manager.allocate_timestamp()

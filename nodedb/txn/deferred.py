@@ -12,27 +12,17 @@ Source: PostgreSQL docs, "CREATE TABLE" (DEFERRABLE), "SET CONSTRAINTS".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn.scan import BufferedScan
-from nodedb.txn.transaction import COMMAND_MAX
+from nodedb.txn.transaction import COMMAND_MAX, UniqueCheck
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
     from nodedb.kv.group import DataGroup
     from nodedb.txn.transaction import Transaction
-    from sql.catalog.descriptor import Index
-    from sql.errors import UniqueViolation
-
-
-class UniqueCheck(NamedTuple):
-    """A key that may have several rows; ``violation`` words it."""
-
-    table_id: int
-    constraint: Index
-    violation: Callable[[], UniqueViolation]
 
 
 def count_holders(group: DataGroup, transaction: Transaction, key: bytes, enough: int) -> int:
@@ -77,16 +67,3 @@ def keys_to_check(
 def waiting_check(transaction: Transaction, key: bytes) -> UniqueCheck | None:
     """Return the check that waits for a key."""
     return transaction.unchecked.get(key) or transaction.deferred.get(key)
-
-
-def check_keys(group: DataGroup, transaction: Transaction, keys: Iterable[bytes]) -> None:
-    """Check keys that wait, and forget those that are in order.
-
-    UniqueViolation (23505) of the first that has several rows.
-    """
-    for key in keys:
-        check = waiting_check(transaction, key)
-        if check is not None and count_holders(group, transaction, key, 2) > 1:
-            raise check.violation()
-        transaction.unchecked.pop(key, None)
-        transaction.deferred.pop(key, None)

@@ -10,6 +10,8 @@ are counted: all that were written, locked, or, under SERIALIZABLE, read (PROTOC
   prepare; the log of the primary group has the decision, and the client is answered. The others are
   told afterwards, and the decision is forgotten when all have confirmed it.
 
+A long transaction is always prepared, after its writes were staged piece by piece (rule 78).
+
 The coordinator may be lost at any point: the groups find out among themselves
 (``nodedb.kv.leaseholder``). Requests are repeated until they are answered or ``COMMIT_SECONDS`` are
 over; then nobody knows (40003). Whoever owns the transactions tells the groups of ``locked_groups``
@@ -18,14 +20,16 @@ about once a second that they live (``nodedb.kv.request.Touch``): who is silent 
 
 from __future__ import annotations
 
+from contextlib import suppress
 from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from nodedb.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.kv import request as r
+from nodedb.kv.keys import widen_spans
 from nodedb.kv.locks import ROW_UPDATE
-from nodedb.kv.recent_writes import ReadSet
+from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.waiter import Runner, Waiter
 from sql.errors import (
     CannotConnectNow,
@@ -40,7 +44,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
 
     from nodedb.kv.effects import Write
     from nodedb.kv.leaseholder import NewestTimestamp
@@ -58,6 +62,9 @@ LOCK_REQUEST_MS: Final = 500
 """Of that in one request: its answer must come before it is taken for lost."""
 FRESH_SECONDS: Final = 10.0
 """A commit begins with a timestamp no older than that: abort marks are kept for a while only."""
+PIECE_BYTES: Final = 2 << 20
+PIECE_SECONDS: Final = 1.0
+"""A commit may take so much longer for each piece."""
 _Result = TypeVar("_Result")
 Place = tuple[int, bytes]
 """A key and the group that has it."""
@@ -75,9 +82,13 @@ class Coordinator:
     """What the transactions of one node have in common.
 
     ``ask(group, request)`` reaches a group's leader; raises ``Unanswered`` when no answer came.
-    ``allocate`` gives a fresh timestamp of the oracle; raises ``Unanswered`` too. ``allocate_now``
-    gives one without asking another node, or 0.
+    ``allocate`` gives a fresh timestamp of the oracle; raises ``Unanswered`` too.
     """
+
+    long_keys = 50_000
+    """A transaction of more is long: a leader validates in one step, shorter than its lease."""
+    piece_keys = 4096
+    """So many writes of a long transaction are staged by one request."""
 
     def __init__(
         self,
@@ -86,10 +97,8 @@ class Coordinator:
         newest: NewestTimestamp,
         schedule: Schedule,
         now: Callable[[], float],
-        allocate_now: Callable[[], int] = int,
     ) -> None:
         self.ask = ask
-        self.allocate_now = allocate_now
         self.newest = newest
         self._allocate = allocate
         self._schedule = schedule
@@ -143,6 +152,8 @@ class Coordinator:
                     return answer, is_open
                 else:
                     reason = answer.detail or "it has no leader"
+                    if answer.blockers:
+                        deadline = self.now() + seconds
             if self.now() > deadline:
                 is_open = is_open and isinstance(request, _DECISIVE)
                 raise outcome_unknown() if is_open else _nobody(group_id, reason)
@@ -170,6 +181,9 @@ class DistributedTransaction:
 
     is_guest = False
     """Another node coordinates, and has given this one its name (``nodedb.txn.guests``)."""
+    is_long = False
+    """It has written, or locked, too much for one step of a leader."""
+    _commit_seconds = COMMIT_SECONDS
     trace: Span | None = None
     """What its requests are parts of, where that is traced."""
 
@@ -178,19 +192,22 @@ class DistributedTransaction:
         self.snapshot = timestamp
         self.level = level
         self._coordinator = coordinator
-        self._tenures: dict[int, int] = {}
+        self.tenures: dict[int, int] = {}
         """Where it has locks, and its tenure there."""
         self._asked: set[int] = set()
         """Where it has asked for locks, answered or not."""
-        self._locked: dict[bytes, tuple[int, bytes | None]] = {}
-        self._modes: dict[bytes, int] = {}
+        self.known: dict[bytes, tuple[int, bytes | None]] = {}
+        """The newest (timestamp, payload) of the keys it has locked."""
+        self.modes: dict[bytes, int] = {}
+        self.places: dict[bytes, int] = {}
+        """How it has locked them, and in which groups."""
         self._writes: dict[int, dict[bytes, Write]] = {}
-        self._reads: dict[int, ReadSet] = {}
+        self.reads: dict[int, ReadSet] = {}
 
     @property
     def locked_groups(self) -> list[int]:
         """The groups in which it has locks."""
-        return list(self._tenures)
+        return list(self.tenures)
 
     async def begin_statement(self) -> None:
         """Take a new snapshot where each statement has its own."""
@@ -232,9 +249,9 @@ class DistributedTransaction:
         return answer.items
 
     def _read_set(self, group_id: int) -> ReadSet:
-        found = self._reads.get(group_id)
+        found = self.reads.get(group_id)
         if found is None:
-            found = self._reads[group_id] = ReadSet()
+            found = self.reads[group_id] = ReadSet()
         return found
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
@@ -279,20 +296,21 @@ class DistributedTransaction:
         """
         wanted: dict[int, list[bytes]] = {}
         for group_id, key in places:
-            if self._modes.get(key, 0) < mode:
+            if self.modes.get(key, 0) < mode:
                 wanted.setdefault(group_id, []).append(key)
         for group_id, keys in sorted(wanted.items()):
             # One group after the other, in one order for all: fewer deadlocks over groups.
             answer = await self._lock_in(group_id, tuple((key, mode) for key in keys), wait_seconds)
-            self._tenures[group_id] = answer.tenure
+            self.tenures[group_id] = answer.tenure
             for key, version in zip(keys, answer.versions, strict=True):
                 if self.level is not Level.READ_COMMITTED and version[0] > self.snapshot:
                     raise SerializationFailure(
                         "could not serialize access due to concurrent update"
                     )
-                self._locked[key] = version
-                self._modes[key] = mode
-        return [self._locked[key] for _, key in places]
+                self.known[key] = version
+                self.modes[key] = mode
+                self.places[key] = group_id
+        return [self.known[key] for _, key in places]
 
     async def _lock_in(
         self, group_id: int, keys: tuple[tuple[bytes, int], ...], wait_seconds: float
@@ -303,7 +321,7 @@ class DistributedTransaction:
         """
         coordinator = self._coordinator
         self._asked.add(group_id)
-        tenure = self._tenures.get(group_id, 0)
+        tenure = self.tenures.get(group_id, 0)
         deadline = coordinator.now() + wait_seconds
         while True:
             left_ms = max(int((deadline - coordinator.now()) * 1000), 0)
@@ -327,11 +345,11 @@ class DistributedTransaction:
 
     def _concerned(self) -> list[int]:
         """Return every group written, locked, or read under SERIALIZABLE (rule 8)."""
-        return sorted({*self._writes, *self._tenures, *(g for g, s in self._reads.items() if s)})
+        return sorted({*self._writes, *self.tenures, *(g for g, s in self.reads.items() if s)})
 
     async def rollback(self) -> None:
         """Forget everything, and free the locks."""
-        for group_id in sorted(self._asked | self._tenures.keys()):
+        for group_id in sorted(self._asked | self.tenures.keys()):
             self._coordinator.later(self._tell(group_id, r.Release(self.id)))
 
     async def _tell(self, group_id: int, request: r.Request) -> None:
@@ -350,7 +368,7 @@ class DistributedTransaction:
             if self.is_guest and len(groups) > 1:
                 raise LeaderChanged
             await self._coordinator.refresh()
-            if len(groups) == 1:
+            if len(groups) == 1 and not self.is_long:
                 return await self._commit_one(groups[0])
             return await self._commit_several(groups)
         except (SqlError, MemoryError):
@@ -363,30 +381,26 @@ class DistributedTransaction:
         What it has read was right at its snapshot; what it has concluded from a lock was not if
         somebody else could take it.
         """
-        requests = [(g, r.Release(self.id, tenure)) for g, tenure in self._tenures.items()]
+        requests = [(g, r.Release(self.id, tenure)) for g, tenure in self.tenures.items()]
         if requests:
             await self._all(requests)
 
     def _part(self, group_id: int) -> tuple[list[Write], tuple[bytes, ...], tuple[Any, ...]]:
-        writes = list(self._writes.get(group_id, {}).values())
-        reads = self._reads.get(group_id)
+        writes = [] if self.is_long else list(self._writes.get(group_id, {}).values())
+        reads = self.reads.get(group_id)
         if reads is None:
             return writes, (), ()
         return writes, tuple(sorted(reads.keys)), tuple(reads.ranges)
 
     async def _commit_one(self, group_id: int) -> int:
         coordinator = self._coordinator
-        issued = coordinator.newest.value
-        timestamp = coordinator.allocate_now()  # Saves the leader the way to the oracle.
-        if self.is_guest:
-            issued, timestamp = self.id - 1, self.id  # Fresh, and nobody else's.
+        issued = self.id if self.is_guest else coordinator.newest.value
         request = r.Commit(
             self.id,
-            self._tenures.get(group_id, 0),
+            self.tenures.get(group_id, 0),
             issued,
             self.snapshot,
             *self._part(group_id),
-            timestamp=timestamp,
             is_guest=self.is_guest,
         )
         answer, is_open = await self._served(group_id, request, COMMIT_SECONDS)
@@ -403,19 +417,60 @@ class DistributedTransaction:
         raise refusal_error(answer)
 
     async def _commit_several(self, groups: list[int]) -> int:
-        coordinator = self._coordinator
         primary = min(self._writes)
         timestamp = await self._prepare_all(groups, primary)
         answer, _ = await self._served(
-            primary, r.Decide(self.id, timestamp, tuple(groups)), COMMIT_SECONDS
+            primary, r.Decide(self.id, timestamp, tuple(groups)), self._commit_seconds
         )
         outcome = answer.outcome if isinstance(answer, r.Ended) else r.UNKNOWN
         if outcome < 0:
             raise outcome_unknown()
-        coordinator.later(self._finish(groups, primary, outcome))
+        await self.conclude(self._finish(groups, primary, outcome))
         if not outcome:
             raise _conflict()
         return outcome
+
+    async def conclude(self, telling: Coroutine[Any, None, None]) -> None:
+        """Tell the groups what was decided; only a long transaction waits until they have it.
+
+        It is heard of meanwhile, so who waits for its rows does not give up.
+        """
+        if not self.is_long:
+            self._coordinator.later(telling)
+            return
+        with suppress(SqlError):  # The groups see to it.
+            await telling
+
+    async def _stage_all(self) -> dict[int, tuple[Range, ...]]:
+        """Send a long transaction's writes ahead; returns the spans of each group that has some."""
+        coordinator = self._coordinator
+        spans: dict[int, dict[bytes, Range]] = {group_id: {} for group_id in self._writes}
+        places = list(self.places.items())
+        for start in range(0, len(places), coordinator.piece_keys):
+            locked = keys_by_group(
+                (g, k) for k, g in places[start : start + coordinator.piece_keys]
+            )
+            for group_id, keys in locked.items():
+                widen_spans(spans.setdefault(group_id, {}), keys)
+            await coordinator.pause(0.0)
+        await gather([self._stage(group_id, found) for group_id, found in spans.items()])
+        await coordinator.refresh()
+        return {
+            group_id: tuple((first, last + b"\0") for first, last in found.values())
+            for group_id, found in spans.items()
+        }
+
+    async def _stage(self, group_id: int, spans: dict[bytes, Range]) -> None:
+        self._asked.add(group_id)
+        writes = self._writes.get(group_id, {}).values()
+        for number, piece in enumerate(_in_pieces(writes, self._coordinator.piece_keys)):
+            request = r.Stage(self.id, self.tenures.get(group_id, 0), number, piece)
+            (answer,) = await self._all([(group_id, request)])
+            assert isinstance(answer, r.Locked)
+            self.tenures[group_id] = answer.tenure
+            self._commit_seconds += PIECE_SECONDS
+            if piece:
+                widen_spans(spans, [key for _, key, _ in piece])
 
     async def _prepare_all(self, groups: list[int], primary: int) -> int:
         """Prepare in all groups; returns a commit timestamp, taken when all have (rule 19).
@@ -423,15 +478,17 @@ class DistributedTransaction:
         Otherwise none of it will be committed: 40001, 57P03.
         """
         coordinator = self._coordinator
+        spans = await self._stage_all() if self.is_long else {}
         issued = coordinator.newest.value
         requests = [
             r.Prepare(
                 self.id,
-                self._tenures.get(group_id, 0),
+                self.tenures.get(group_id, 0),
                 issued,
                 self.snapshot,
                 primary,
                 *self._part(group_id),
+                spans=spans.get(group_id, ()),
             )
             for group_id in groups
         ]
@@ -474,10 +531,31 @@ class DistributedTransaction:
         ask = self._coordinator.until_served
         others = [group_id for group_id in groups if group_id != primary]
         answers = await gather(
-            [ask(group_id, r.Finish(self.id, outcome), COMMIT_SECONDS) for group_id in others]
+            [ask(group_id, r.Finish(self.id, outcome), self._commit_seconds) for group_id in others]
         )
         if outcome and all(isinstance(a, r.Ended) and a.outcome == outcome for a, _ in answers):
             await ask(primary, r.Forget((self.id,)), COMMIT_SECONDS)
+
+
+def keys_by_group(places: Iterable[Place]) -> dict[int, list[bytes]]:
+    """Return the keys of each group, in their order."""
+    found: dict[int, list[bytes]] = {}
+    for group_id, key in places:
+        found.setdefault(group_id, []).append(key)
+    return found
+
+
+def _in_pieces(writes: Iterable[Write], key_count: int) -> Iterator[list[Write]]:
+    """Cut writes into pieces; none make an empty one."""
+    piece: list[Write] = []
+    byte_count = 0
+    for write in writes:
+        if len(piece) == key_count or byte_count >= PIECE_BYTES:
+            yield piece
+            piece, byte_count = [], 0
+        piece.append(write)
+        byte_count += len(write[1]) + len(write[2])
+    yield piece
 
 
 async def _or_error(

@@ -9,8 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.txn.store import index_values
-from nodedb.txn.table_codec import codec_of
+from nodedb.txn.table_codec import codec_of, index_values
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -31,7 +31,7 @@ from sql.errors import DiskFull, SerializationFailure, SqlError, StatementComple
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
 LONG_BYTES: Final = 16 << 20
@@ -40,7 +40,7 @@ RETRY_SECONDS: Final = 0.2
 _ID_BITS: Final = 40
 
 
-def name_of(manager: TransactionManager, transaction: Transaction) -> int:
+def name_of(manager: RunningTransactions, transaction: Transaction) -> int:
     """Return the transaction's name in the log, which no leader gives twice."""
     return manager.tenure << _ID_BITS | transaction.id
 
@@ -51,7 +51,7 @@ def is_long(transaction: Transaction) -> bool:
 
 
 async def prepare(
-    manager: TransactionManager, transaction: Transaction, transaction_id: int
+    manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
     """Keep aside what a transaction does to rows.
 
@@ -72,7 +72,7 @@ async def prepare(
 
 
 async def _send_pieces(
-    manager: TransactionManager, transaction: Transaction, transaction_id: int
+    manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
     """Send the encoded rows, one piece after the other; they leave the buffer as they go."""
     encoded = transaction.encoded
@@ -90,7 +90,7 @@ async def _send_pieces(
         first += len(slices)
 
 
-async def commit_in_pieces(manager: TransactionManager, transaction: Transaction) -> None:
+async def commit_in_pieces(manager: RunningTransactions, transaction: Transaction) -> None:
     """Commit rows that are too many for one entry.
 
     Raises 40001 and 53100 when surely nothing is committed, 40003 when nobody knows.
@@ -129,14 +129,14 @@ def _effects(transaction: Transaction) -> Iterable[bytes]:
 
 
 async def propose(
-    manager: TransactionManager, effects: PreparedRows | RowsPiece | FinishPrepared
+    manager: RunningTransactions, effects: PreparedRows | RowsPiece | FinishPrepared
 ) -> None:
     """Have an entry in the log of the data group, and applied."""
     payload = encode_effects(effects)
     await manager.replicator.propose(manager.group.group_id, payload, effects)
 
 
-def drop(manager: TransactionManager, transaction_id: int) -> None:
+def drop(manager: RunningTransactions, transaction_id: int) -> None:
     """Forget prepared rows without a decision, however long the disk is full; returns at once."""
     tenure = manager.tenure
 

@@ -29,9 +29,8 @@ from cluster.metadata.command import Batch, MoveVshards, WantVshards
 from nodedb.kv import request as r
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
-from nodedb.txn.distributed import REQUEST_SECONDS, Level, refusal_error
-from nodedb.txn.manager import RelocationStatus
-from nodedb.txn.spread_part import Part
+from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, refusal_error
+from nodedb.txn.part import Part
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure
@@ -40,7 +39,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping
 
     from nodedb.kv.fault_points import OperationStep
-    from nodedb.txn.spread_manager import SpreadManager
+    from nodedb.txn.decisions import Decisions
+    from nodedb.txn.guests import Guests
+    from nodedb.txn.local_groups import LocalGroups
+    from nodedb.txn.routing import Routing
+    from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
 _LOGGER: Final = logging.getLogger("nodedb.relocation")
@@ -63,7 +66,7 @@ Rows = dict[bytes, tuple[int, bytes]]
 """(vshard, payload) by key."""
 
 
-class Step(NamedTuple):
+class VshardMove(NamedTuple):
     """What is moved next."""
 
     vshards: tuple[int, ...]
@@ -71,11 +74,33 @@ class Step(NamedTuple):
     target: int
 
 
+class RelocationStatus(NamedTuple):
+    """The vshards that are being moved; ``refusal``: why the last try came to nothing."""
+
+    vshards: frozenset[int]
+    phase: str
+    seconds: float
+    refusal: str
+
+
 class Relocation:
     """The moves of one coordinator, one step at a time."""
 
-    def __init__(self, manager: SpreadManager) -> None:
-        self._manager = manager
+    def __init__(
+        self,
+        running: RunningTransactions,
+        coordinator: Coordinator,
+        routing: Routing,
+        local: LocalGroups,
+        guests: Guests,
+        decisions: Decisions,
+    ) -> None:
+        self._running = running
+        self._coordinator = coordinator
+        self._routing = routing
+        self._local = local
+        self._guests = guests
+        self._decisions = decisions
         self._tracked: frozenset[int] = frozenset()
         """Vshards that are being copied."""
         self._changed: dict[bytes, int] = {}
@@ -87,7 +112,7 @@ class Relocation:
         self._waiting: list[Waiter[None]] = []
         self._commits: set[Transaction] = set()
         """Serializable transactions that commit."""
-        self.step: Step | None = None
+        self.step: VshardMove | None = None
         self.phase = ""
         """Of the step that is being taken: copy, fence, cut."""
         self.refusal = ""
@@ -107,6 +132,13 @@ class Relocation:
         """
         await self._wait(transaction, part, vshards)
         part.vshards_locked.update(vshards)
+
+    def try_enter(self, part: Part, vshard: int) -> bool:
+        """Do as ``enter`` if that takes no waiting."""
+        if vshard in self._closed and part.vshards_locked.isdisjoint(self._closed):
+            return False
+        part.vshards_locked.add(vshard)
+        return True
 
     async def begin_commit(self, transaction: Transaction, part: Part) -> None:
         """Let a serializable transaction with writes commit; 40001 when its reads have moved."""
@@ -154,25 +186,25 @@ class Relocation:
 
     def status(self) -> RelocationStatus:
         """Say what is being moved."""
-        step, now = self.step, self._manager.coordinator.now()
+        step, now = self.step, self._coordinator.now()
         vshards = frozenset(() if step is None else step.vshards)
         return RelocationStatus(vshards, self.phase, now - self._began, self.refusal)
 
     # Moving
 
-    async def move(self, step: Step, sizes: Mapping[int, int]) -> None:
+    async def move(self, step: VshardMove, sizes: Mapping[int, int]) -> None:
         """Move vshards of one group to one other, or some of them: ``refusal`` says why.
 
         ``sizes`` are their bytes. Raises SqlError when a group, or the lead, was lost on the way:
         then nothing was moved by the last cut, or all of it.
         """
         self.step, self.refusal = step, ""
-        self._tenure = self._manager.tenure
-        self._began = self._manager.coordinator.now()
+        self._tenure = self._running.tenure
+        self._began = self._coordinator.now()
         try:
             self.phase = "copy"
             # What they write would not be noted, and their locks would not be seen.
-            await self._manager.guests.bar(self)
+            await self._guests.bar(self)
             self._changed, self._dropped = {}, ()
             self._tracked = frozenset(step.vshards)
             await self._end_of_commits()
@@ -186,29 +218,25 @@ class Relocation:
             self._tracked = frozenset()
             self._changed = {}
             self.step, self.phase = None, ""
-            self._manager.guests.readmit(self)
+            self._guests.readmit(self)
 
     async def _end_of_commits(self) -> None:
         """Wait for the commits that are on their way: what they write was not noted."""
-        manager = self._manager
-        committing = {t for t in manager.running() if not t.is_active}
-        deadline = manager.coordinator.now() + COMMITS_SECONDS
-        while not committing.isdisjoint(manager.running()):
-            if manager.coordinator.now() > deadline:
+        committing = {t for t in self._running.running() if not t.is_active}
+        deadline = self._coordinator.now() + COMMITS_SECONDS
+        while not committing.isdisjoint(self._running.running()):
+            if self._coordinator.now() > deadline:
                 raise SerializationFailure("a commit takes too long")
-            await manager.coordinator.pause(POLL_SECONDS)
+            await self._coordinator.pause(POLL_SECONDS)
 
-    async def _copy(self, step: Step) -> Rows:
+    async def _copy(self, step: VshardMove) -> Rows:
         """Read all rows of some vshards as of now."""
-        manager = self._manager
-        timestamp, (start, end) = manager.fresh_timestamp(), _ALL_KEYS
+        timestamp, (start, end) = self._decisions.fresh_timestamp(), _ALL_KEYS
         copy: Rows = {}
         bound: bytes | None = start
         while bound is not None:
             request = r.Extract(step.vshards, bound, end, timestamp)
-            answer, _ = await manager.coordinator.until_served(
-                step.source, request, REQUEST_SECONDS
-            )
+            answer, _ = await self._coordinator.until_served(step.source, request, REQUEST_SECONDS)
             if isinstance(answer, r.Refused):
                 raise refusal_error(answer)
             assert isinstance(answer, r.Extracted)
@@ -217,7 +245,7 @@ class Relocation:
             bound = answer.bound
         return copy
 
-    async def _cut(self, step: Step, rows: Rows) -> bool:
+    async def _cut(self, step: VshardMove, rows: Rows) -> bool:
         self._closed = frozenset(step.vshards)
         is_moved = False
         try:
@@ -227,14 +255,20 @@ class Relocation:
                 return False
             self.pass_step("relocation/fenced")
             self.phase = "cut"
-            manager = self._manager
             self._check_tenure()  # Its name is unique only where timestamps are given.
-            part = Part(manager.coordinator, manager.fresh_timestamp(), Level.REPEATABLE_READ)
+            part = Part(
+                self._coordinator,
+                self._decisions.fresh_timestamp(),
+                Level.REPEATABLE_READ,
+                self._local,
+            )
             await self._catch_up(part, step.source, rows)
             dropped = self._dropped
             rows = {key: row for key, row in rows.items() if not key.startswith(dropped)}
-            await part.take_writes(_both_sides(step, rows))
-            await manager.decide_with(part if rows else None, self._decision(step, part, dropped))
+            await part.take_writes(_both_sides(step, rows), self._routing.cluster_version)
+            await self._decisions.decide_with(
+                part if rows else None, self._decision(step, part, dropped)
+            )
             is_moved = True
             self.pass_step("relocation/decided")
         finally:
@@ -251,7 +285,7 @@ class Relocation:
         return True
 
     def _decision(
-        self, step: Step, part: Part, dropped: tuple[bytes, ...]
+        self, step: VshardMove, part: Part, dropped: tuple[bytes, ...]
     ) -> Callable[[int], MoveVshards]:
         """Return what makes the decision, when all have prepared and a timestamp is there.
 
@@ -260,31 +294,30 @@ class Relocation:
 
         def make(timestamp: int) -> MoveVshards:
             self.pass_step("relocation/prepared")
-            manager = self._manager
             self._check_tenure()
             if self._dropped != dropped:
                 raise SerializationFailure("tables were dropped or emptied meanwhile")
-            orders = manager.replicator.in_flight(METADATA_GROUP)
-            if not manager.routing.are_wanted(step.vshards, step.target) or any(
+            orders = self._running.replicator.in_flight(METADATA_GROUP)
+            if not self._routing.are_wanted(step.vshards, step.target) or any(
                 isinstance(order, WantVshards | Batch) for order in orders
             ):
                 raise SerializationFailure("something else is wanted by now")
             name = part.id if timestamp else 0
-            moment = timestamp or manager.fresh_timestamp()
-            return MoveVshards(step.target, step.vshards, moment, name, manager.fence)
+            moment = timestamp or self._decisions.fresh_timestamp()
+            return MoveVshards(step.target, step.vshards, moment, name, self._running.fence)
 
         return make
 
     def _check_tenure(self) -> None:
-        if self._manager.tenure != self._tenure:
+        if self._running.tenure != self._tenure:
             raise leader_has_changed()
 
     async def _is_quiet(self) -> bool:
         """Wait until nobody has locks behind the fence, or commits what is serializable."""
-        coordinator, closed = self._manager.coordinator, self._closed
+        coordinator, closed = self._coordinator, self._closed
         deadline = coordinator.now() + FENCE_SECONDS
         while self._commits or any(
-            not part.vshards_locked.isdisjoint(closed) for _, part in self._manager.parts()
+            not part.vshards_locked.isdisjoint(closed) for _, part in self._parts()
         ):
             if coordinator.now() > deadline:
                 return False
@@ -308,9 +341,12 @@ class Relocation:
     def _open(self, *, is_moved: bool) -> None:
         self._closed = frozenset()
         if is_moved:
-            for transaction, part in self._manager.parts():
+            for transaction, part in self._parts():
                 part.is_overtaken = transaction.is_validated
         self._wake()
+
+    def _parts(self) -> list[tuple[Transaction, Part]]:
+        return [(t, t.part) for t in self._running.running() if t.part is not None]
 
     def _wake(self) -> None:
         waiting, self._waiting = self._waiting, []
@@ -318,7 +354,7 @@ class Relocation:
             waiter.set_result(None)
 
 
-def _both_sides(step: Step, rows: Rows) -> Iterable[tuple[int, tuple[int, bytes, bytes]]]:
+def _both_sides(step: VshardMove, rows: Rows) -> Iterable[tuple[int, tuple[int, bytes, bytes]]]:
     """Return the writes of a move: (group, write)."""
     for key, (vshard, payload) in rows.items():
         yield step.source, (vshard, key, b"")
@@ -342,7 +378,7 @@ def _in_cuts(vshards: Iterable[int], sizes: Mapping[int, int]) -> list[set[int]]
 
 def next_step(
     wanted: Mapping[int, int], group_of: Callable[[int], int], size_of: Callable[[int, int], int]
-) -> tuple[Step, dict[int, int]] | None:
+) -> tuple[VshardMove, dict[int, int]] | None:
     """Return what to move next, and the sizes: as much as one pass over a group may copy.
 
     ``size_of(group, vshard)`` in bytes. Vshards that are too large stay where they are.
@@ -362,4 +398,4 @@ def next_step(
         source, target = group_id, wanted[vshard]
         chosen[vshard] = size
         byte_count += size
-    return (Step(tuple(chosen), source, target), chosen) if chosen else None
+    return (VshardMove(tuple(chosen), source, target), chosen) if chosen else None

@@ -20,7 +20,7 @@ from nodedb.kv.keys import HEADER, REQUEST_STORAGE_ID, index_prefix, prefix_rang
 if TYPE_CHECKING:
     from nodedb.kv.completions import Completion
     from nodedb.kv.group import DataGroup
-    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
 _PREFIX: Final = index_prefix(REQUEST_STORAGE_ID, 1)
@@ -53,7 +53,7 @@ def covers(group: DataGroup, since: int) -> bool:
     return since > group.last_timestamp - pack_timestamp(KEPT_MS)
 
 
-def forget_old(manager: TransactionManager) -> int:
+def forget_old(manager: RunningTransactions) -> int:
     """Remove records that nobody asks for any more, some at a time; returns how many."""
     group = manager.group
     oldest = group.last_timestamp - 2 * pack_timestamp(KEPT_MS)

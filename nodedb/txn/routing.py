@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
-from nodedb.kv.keys import TIMESTAMP_MAX
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable, Sequence
 
     from cluster.metadata.state import ClusterState
 
@@ -35,12 +36,17 @@ class Routing:
         return self._metadata.cluster.routing_version
 
     @property
+    def cluster_version(self) -> int:
+        """What all members understand; nothing newer is written or sent (PROTOCOL rule 83)."""
+        return self._metadata.cluster.cluster_version
+
+    @property
     def groups(self) -> tuple[int, ...]:
         """The groups that have rows, had some, or are about to get some.
 
         None is taken back: a cut may be on its way to a group that is no longer wanted to have it.
         """
-        if self._version != self.version or not self._groups:
+        if self._version != self._metadata.cluster.routing_version or not self._groups:
             self._read()
         return self._in_use
 
@@ -51,7 +57,7 @@ class Routing:
 
     def group_at(self, vshard: int, timestamp: int = TIMESTAMP_MAX) -> int:
         """Return the group whose versions of a vshard's rows are those of a timestamp."""
-        if self._version != self.version or not self._groups:
+        if self._version != self._metadata.cluster.routing_version or not self._groups:
             self._read()
         moved = self._moved.get(vshard) if self._moved else None
         if moved is not None:
@@ -59,6 +65,25 @@ class Routing:
                 if timestamp < until:
                     return group_id
         return self._groups[vshard]
+
+    def group_of(self, key: bytes, vshard: int, timestamp: int = TIMESTAMP_MAX) -> int:
+        """Return the group that has a key, or had it at a timestamp."""
+        if key[:4] < FIRST_TABLE_STORAGE_ID:
+            return FIRST_DATA_GROUP
+        return self.group_at(vshard, timestamp)
+
+    def groups_of(
+        self, start: bytes, vshards: Collection[int] = (), timestamp: int = TIMESTAMP_MAX
+    ) -> Sequence[int]:
+        """Return the groups that may have, or had then, keys of a range that begins there.
+
+        ``vshards`` are those that its keys can be in, if it is known.
+        """
+        if start[:4] < FIRST_TABLE_STORAGE_ID:
+            return (FIRST_DATA_GROUP,)
+        if not vshards:
+            return self.groups
+        return sorted({self.group_at(vshard, timestamp) for vshard in vshards})
 
     def _read(self) -> None:
         cluster = self._metadata.cluster

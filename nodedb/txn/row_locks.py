@@ -14,7 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import HEADER_BYTES
-from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
 from nodedb.txn.moves import follow_own
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.transaction import COMMAND, PAYLOAD, Transaction
@@ -23,11 +23,13 @@ from sql.errors import LockNotAvailable, SerializationFailure
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Sequence
+    from collections.abc import Sequence
 
+    from nodedb.kv.group import DataGroup
     from nodedb.kv.locks import LockOwner
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.routed_keys import RoutedKeys, ShardedKey
+    from nodedb.txn.running import RunningTransactions
     from sql.catalog.descriptor import Table
     from sql.types.base import Row
 
@@ -43,30 +45,39 @@ class RowLocks:
     """Rows as one statement sees them, and as they are under its locks."""
 
     __slots__ = (
-        "_contended",
-        "_contended_mode",
         "_group",
+        "_locks",
         "_manager",
         "_reads",
+        "_routed",
         "_transaction",
+        "_versions",
         "before_command",
+        "contended",
         "timestamp",
     )
 
     def __init__(
         self,
-        manager: TransactionManager,
+        manager: RunningTransactions,
         transaction: Transaction,
         timestamp: int,
         before_command: int,
         reads: ReadSet | None = None,
+        routed: RoutedKeys | None = None,
     ) -> None:
-        """Look at the rows as of ``timestamp``; ``reads`` takes down what is read."""
+        """Look at the rows as of ``timestamp``; ``reads`` takes down what is read.
+
+        ``routed`` is the way to the keys unless all are in the first data group.
+        """
+        self._routed = routed
+        self._versions: DataGroup | RoutedKeys = routed or manager.group
+        self._locks: LockTable | RoutedKeys = routed or manager.locks
         self._manager = manager
         self._group = manager.group
         self._transaction = transaction
-        self._contended = b""
-        self._contended_mode = ROW_UPDATE
+        self.contended = b"", 0
+        """The key whose lock has stopped a write, and the mode that is wanted."""
         self._reads = reads
         self.timestamp = timestamp
         self.before_command = before_command
@@ -94,7 +105,7 @@ class RowLocks:
 
         None also where more than committed rows has to be looked at.
         """
-        if self._transaction.writes or self._reads is not None:
+        if self._transaction.writes or self._reads is not None or self._routed is not None:
             return None
         end = last + b"\0"
         values, _ = self._group.scan_values(first, end, self.timestamp, count, 1 << 30)
@@ -108,7 +119,7 @@ class RowLocks:
         write = self._transaction.writes.get(key)
         if write is not None:
             return write[PAYLOAD] or None
-        return self._group.newest(key)
+        return self._versions.newest(key)
 
     def check_serializable(self, key: bytes) -> None:
         """In a snapshot transaction refuse to change a locked key that is newer than the snapshot.
@@ -117,14 +128,61 @@ class RowLocks:
         """
         transaction = self._transaction
         if transaction.is_snapshot and key not in transaction.writes:
-            timestamp, payload = self._group.newest_version(key)
+            timestamp, payload = self._versions.newest_version(key)
             if timestamp > self.timestamp and self._manager.checks.first_committer_wins:
+                self.where_now(key, "updating")  # A row that has left its key was updated.
                 raise _not_serializable("delete" if payload is None else "update")
 
-    async def _acquire(self, resource: Hashable, mode: int) -> None:
-        """Take a lock, waiting for it if need be."""
-        if not self._manager.locks.try_acquire(self._transaction, resource, mode):
-            await self._manager.wait_for_lock(self._transaction, resource, mode)
+    def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
+        """Return the one row that a statement is about. Raises NotAtHand.
+
+        Where each statement has its own snapshot it may as well begin now, so that is the newest.
+        """
+        transaction = self._transaction
+        write, routed = transaction.writes.get(key), self._routed
+        if routed is not None and codec.vshard_positions:
+            routed.row_place(codec, clustering)
+        if write is not None:
+            return write[PAYLOAD] or None
+        if routed is not None:
+            return routed.read_now(key, codec.vshard(key, clustering))
+        if transaction.is_snapshot or not self._manager.checks.looks_again:
+            return self.read_payload(key)
+        return self._group.newest(key)
+
+    async def fetch_locked(self, codec: TableCodec, clustering: Values, mode: int) -> bool:
+        """Lock a row that is not at hand, and so have it, by one request; False: not so simple."""
+        assert self._routed is not None
+        return await self._routed.lock_unseen(codec, clustering, mode, is_alone=True) is not None
+
+    def is_being_committed(self, key: bytes) -> bool:
+        """Tell whether a row that is not at hand is about to be changed by who has its lock."""
+        return self._routed is not None and self._routed.is_being_committed(key)
+
+    def try_lock(self, key: bytes, mode: int) -> bool:
+        """Lock a key if that takes no waiting; otherwise it is ``contended``."""
+        if self._locks.try_acquire(self._transaction, key, mode):
+            return True
+        self.contended = key, mode
+        return False
+
+    async def lock_free(self, places: Sequence[ShardedKey], mode: int) -> int:
+        """Lock keys up to the first that somebody else of this node has; returns how many."""
+        if self._routed is not None:
+            return len(places) - len(await self._routed.lock_keys(places, mode))
+        taken = (n for n, (key, _) in enumerate(places) if not self.try_lock(key, mode))
+        return next(taken, len(places))
+
+    async def acquire(self, key: bytes, mode: int, purpose: str = "locking") -> None:
+        """Lock a key: in line with those of this node, then at its leader if that is elsewhere."""
+        if not self._manager.locks.try_acquire(self._transaction, key, mode):
+            await self._manager.wait_for_lock(self._transaction, key, mode, purpose)
+        if self._routed is not None:
+            await self._routed.lock_keys([(key, self._routed.vshard_of(key))], mode)
+
+    def _reads_beside(self, key: bytes) -> ReadSet | None:
+        """Return where a serializable transaction takes down that it has read a key."""
+        return self._transaction.reads if self._routed is None else self._routed.reads_beside(key)
 
     async def lock(
         self,
@@ -137,7 +195,10 @@ class RowLocks:
         """Lock rows by their clustering key and tell which changed since they were read."""
         codec = codec_of(table)
         mode = STRENGTHS[strength]
-        try_acquire = self._manager.locks.try_acquire
+        if self._routed is not None:
+            places = [self._routed.row_place(codec, codec.clustering_of(row)) for row in rows]
+            await self._routed.lock_keys(places, mode, wait)
+        try_acquire = self._locks.try_acquire
         locked: list[LockedRow] = []
         moves = self._manager.moves
         for row in rows:
@@ -163,7 +224,7 @@ class RowLocks:
             return False
         if wait == "nowait":
             raise LockNotAvailable(f'could not obtain lock on row in relation "{table.name}"')
-        await self._manager.wait_for_lock(self._transaction, key, mode, purpose)
+        await self.acquire(key, mode, purpose)
         return True
 
     def where_now(self, key: bytes, purpose: str) -> bytes | None:
@@ -206,7 +267,7 @@ class RowLocks:
         self, table: Table, key: bytes, mode: int, wait: WaitPolicy, purpose: str
     ) -> LockedRow:
         """Lock a row whose key was changed since it was read, wherever it is."""
-        locks, transaction = self._manager.locks, self._transaction
+        locks, transaction = self._locks, self._transaction
         gone = LockedRow(None, changed=True)
         current: bytes | None = key
         while (following := self.where_now(key, purpose)) != current:
@@ -240,7 +301,7 @@ class RowLocks:
                 return LockedRow(codec.decode(own) if own else None, changed=True)
             return LockedRow(row, changed=False)
         checks = self._manager.checks
-        timestamp, payload = self._group.newest_version(key)
+        timestamp, payload = self._versions.newest_version(key)
         if self._transaction.is_snapshot:
             if timestamp > self.timestamp and checks.first_committer_wins:
                 if mode == ROW_KEY_SHARE and _has_same_keys(codec, row, payload):
@@ -256,7 +317,15 @@ class RowLocks:
     # Keys in use
 
     async def _look_up(self, key: bytes) -> None:
-        """Have the newest payload of a key at hand, locked or not: here it always is."""
+        """Have the newest payload of a key at hand, locked or not."""
+        if self._routed is not None:
+            await self._routed.look([(key, self._routed.vshard_of(key))])
+
+    def _row_key(self, codec: TableCodec, clustering: Values) -> bytes:
+        """Return the key of a row that is about to be locked, or looked at."""
+        if codec.vshard_positions and self._routed is not None:
+            return self._routed.row_place(codec, clustering)[0]
+        return codec.rows.key(clustering)
 
     def _is_settled(self, key: bytes) -> bool:
         """Tell whether a key has a row that nobody is changing: whoever locks it, just locks it.
@@ -264,7 +333,7 @@ class RowLocks:
         Then its being there is final for whoever wants to insert the key, and need not be waited
         for.
         """
-        if key in self._transaction.writes or self._group.newest(key) is None:
+        if key in self._transaction.writes or self._versions.newest(key) is None:
             return False
         return not any(
             _writes(owner, key) for owner in self._manager.locks.holders(key, ROW_UPDATE)
@@ -278,17 +347,17 @@ class RowLocks:
         Rows are locked before their entries, as UPDATE and DELETE do: the other way round would
         deadlock with them.
         """
-        locks, transaction = self._manager.locks, self._transaction
+        locks, transaction = self._locks, self._transaction
         while True:
             mark = len(transaction.held)
             await self._look_up(entry_key)
             pointer = self.newest_payload(entry_key)
             if pointer is None:
-                await self._acquire(entry_key, ROW_UPDATE)
+                await self.acquire(entry_key, ROW_UPDATE)
                 if self.newest_payload(entry_key) is None:
                     return None
             else:
-                row_key = codec.rows.key(codec.decode_clustering(pointer))
+                row_key = self._row_key(codec, codec.decode_clustering(pointer))
                 found = await self._lock_present(codec, row_key, mode)
                 await self._look_up(entry_key)
                 if found is not None and self.newest_payload(entry_key) == pointer:
@@ -300,14 +369,14 @@ class RowLocks:
 
         Without ``mode`` the row is not locked, only waited for while somebody changes it.
         """
-        locks, transaction = self._manager.locks, self._transaction
+        locks, transaction = self._locks, self._transaction
         while True:
             await self._look_up(key)
             is_there = self.newest_payload(key) is not None
             if mode is None and self._is_settled(key):
                 break
             mark = len(transaction.held)
-            await self._acquire(key, (mode or ROW_SHARE_LOCK) if is_there else ROW_UPDATE)
+            await self.acquire(key, (mode or ROW_SHARE_LOCK) if is_there else ROW_UPDATE)
             if is_there == (self.newest_payload(key) is not None):
                 if not is_there:
                     return None
@@ -317,8 +386,8 @@ class RowLocks:
             # It came or went meanwhile: the other lock is wanted.
             locks.release_since(transaction, mark)
         self.check_serializable(key)
-        if mode is None and self._reads is not None:
-            self._reads.add_key(key)
+        if mode is None and (reads := self._reads_beside(key)) is not None:
+            reads.add_key(key)
         payload = self.newest_payload(key)
         assert payload is not None, "an index entry without its row"
         return codec.decode(payload)

@@ -5,11 +5,14 @@ The reading half of ``nodedb.txn.store.StatementStore``.
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
 from nodedb.storage.key_codec import prefix_end
-from nodedb.txn.row_locks import RowLocks
+from nodedb.txn.routed_scan import LockedScan, RoutedAggregate, RoutedScan, only_key, vshards_of
+from nodedb.txn.row_locks import STRENGTHS, RowLocks
+from nodedb.txn.rows_by_key import rows_by_key
 from nodedb.txn.scan import (
     FIRST_BATCH_ROWS,
     BufferedScan,
@@ -28,7 +31,15 @@ if TYPE_CHECKING:
 
     from nodedb.kv.group import Item
     from nodedb.kv.kept_rows import KeptScan
-    from sql.executor.store import Cursor, GroupCursor, KeySpan, LockStrength, Sieve, TableAccess
+    from sql.executor.store import (
+        Cursor,
+        GroupCursor,
+        KeySpan,
+        LockStrength,
+        Sieve,
+        Store,
+        TableAccess,
+    )
     from sql.types.base import Row
 
 
@@ -41,6 +52,8 @@ class RowReads(RowLocks):
         """Return the row with this clustering key."""
         if None in key:
             return None
+        if self._routed is not None:
+            return (await self.get_many(table, (key,)))[0]
         codec = codec_of(table)
         payload = self.read_payload(codec.rows.key(key))
         return None if payload is None else codec.decode(payload)
@@ -51,12 +64,21 @@ class RowReads(RowLocks):
         """Return rows by clustering key, in order."""
         codec = codec_of(table)
         whole = [key for key in keys if None not in key]
-        payloads, skipped = self.read_payloads(list(map(codec.rows.key, whole)))
+        payloads, skipped = await self._read_rows(codec, whole)
         rows = decoded(codec, payloads, skipped, columns)
         if len(whole) < len(keys):
             found = iter(rows)
             rows = [None if None in key else next(found) for key in keys]
         return rows
+
+    async def _read_rows(
+        self, codec: TableCodec, keys: Sequence[Values]
+    ) -> tuple[list[bytes | None], int]:
+        """Return what clustering keys hold, and how many bytes to skip in each."""
+        routed = self._routed
+        if routed is None:
+            return self.read_payloads(list(map(codec.rows.key, keys)))
+        return await routed.read_keys([routed.row_place(codec, key) for key in keys]), 0
 
     def scan(
         self,
@@ -70,13 +92,23 @@ class RowReads(RowLocks):
         lock: LockStrength | None = None,
     ) -> Cursor:
         """Scan the clustered rows in key order."""
-        del sieve, lock  # The rows are here: whoever scans has the same conditions.
-        codec = codec_of(table)
+        codec, routed = codec_of(table), self._routed
+        if routed is not None:
+            ranges = codec.rows.ranges(spans)
+            asked = RoutedScan(routed, ranges, reverse=reverse, limit=limit)
+            asked.vshards = vshards_of(codec, spans)
+            if sieve is not None and (message := sieve()) is not None:
+                # The first rows of all groups may be those that this transaction has deleted.
+                asked.sieve = message._replace(first=0) if self._has_written_in(ranges) else message
+            rows = RowScan(asked, codec, columns)
+            if lock is not None and (key := only_key(codec, spans)) is not None:
+                return LockedScan(routed, codec, key, STRENGTHS[lock], rows)
+            return rows
         keys = None if spans is None else codec.rows.whole_keys(spans)
         if keys is not None:
             keys.sort(reverse=reverse)
             return KeyScan(keys, codec, self.read_payloads, columns, limit=limit)
-        source = self._buffered(codec.rows.ranges(spans), reverse=reverse, limit=limit)
+        source = self.scan_keys(codec.rows.ranges(spans), reverse=reverse, limit=limit)
         cursor = RowScan(source, codec, columns)
         if spans is None and limit is None and not reverse:
             # Whoever only counts rows keeps less of them than others would.
@@ -89,21 +121,30 @@ class RowReads(RowLocks):
 
     def _kept(self, prefix: bytes, form: object) -> KeptScan | None:
         """Return what earlier scans of a whole range have kept for another one."""
-        if self._manager.is_spread:
+        if self._routed is not None:
             return None
         return self._group.kept.open(prefix, form, self._manager.memory)
 
     def aggregate(
         self, table: Table, spans: Sequence[KeySpan] | None, sieve: Sieve
     ) -> GroupCursor | None:
-        """Leave it to the executor: the rows are here."""
-        del table, spans, sieve
-        return None
+        """Have each of several groups aggregate its rows; None leaves it to the executor."""
+        if self._routed is None:
+            return None
+        codec = codec_of(table)
+        ranges = codec.rows.ranges(spans)
+        form = None if self._has_written_in(ranges) else sieve()
+        if form is None:
+            return None
+        return RoutedAggregate(self._routed, ranges, form, vshards_of(codec, spans))
+
+    def _has_written_in(self, ranges: Sequence[tuple[bytes, bytes]]) -> bool:
+        return any(self._transaction.keys_between(start) is not None for start, _ in ranges)
 
     def scan_stored(self, table: Table) -> StoredScan:
         """Scan all clustered rows in key order, in the form in which they are stored."""
         ranges = [codec_of(table).rows.whole()]
-        return StoredScan(self._buffered(ranges, reverse=False, limit=None))
+        return StoredScan(self.scan_keys(ranges))
 
     def scan_index(
         self,
@@ -118,7 +159,7 @@ class RowReads(RowLocks):
         """Scan a secondary index in its order; yields the table's rows."""
         codec = codec_of(access.table)
         space = codec.index_by_id[index_id].entries
-        source = self._buffered(space.ranges(spans), reverse=reverse, limit=limit)
+        source = self.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
         reader = codec.index_by_id[index_id].reader(codec, columns)
         if reader is not None:
             entries = IndexOnlyScan(source, reader)
@@ -127,7 +168,7 @@ class RowReads(RowLocks):
                 if kept is not None:
                     return KeptRowScan(source, kept, entries, entries)
             return entries
-        return IndexScan(source, codec, self.read_payloads, self.read_run, columns)
+        return IndexScan(source, codec, partial(self._read_rows, codec), self.read_run, columns)
 
     async def get_by_index(
         self,
@@ -137,6 +178,8 @@ class RowReads(RowLocks):
         columns: frozenset[int] | None = None,
     ) -> list[list[Row]]:
         """For each full or prefix key, return the matching rows."""
+        if self._routed is not None:
+            return await rows_by_key(cast("Store", self), access, index_id, keys, columns)
         codec = codec_of(access.table)
         index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
         space = codec.rows if index is None else index.entries
@@ -160,7 +203,9 @@ class RowReads(RowLocks):
         reverse: bool = False,
         columns: frozenset[int] | None = None,
     ) -> list[Row] | None:
-        """Return the first rows that a scan of some spans finds, in one plain call."""
+        """Return the first rows that a scan of some spans finds, in one plain call; or None."""
+        if self._routed is not None:
+            return None
         codec = codec_of(table)
         index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
         space = codec.rows if index is None else index.entries
@@ -179,7 +224,7 @@ class RowReads(RowLocks):
             if bound is None or len(found) == count:
                 return found
             ranges = [(start, bound) if reverse else (bound, end)]
-        source = self._buffered(ranges, reverse=reverse, limit=count)
+        source = self.scan_keys(ranges, reverse=reverse, limit=count)
         while (count is None or len(found) < count) and (items := source.next_items()):
             found += items
         return found[:count]
@@ -206,9 +251,12 @@ class RowReads(RowLocks):
         assert None not in found, "an index entry without its row"
         return decode(cast("list[bytes]", found), skipped)
 
-    def _buffered(
-        self, ranges: list[tuple[bytes, bytes]], *, reverse: bool, limit: int | None
+    def scan_keys(
+        self, ranges: list[tuple[bytes, bytes]], *, reverse: bool = False, limit: int | None = None
     ) -> BufferedScan:
+        """Scan ranges of keys, wherever they are; ``limit`` is the size of the first batch."""
+        if self._routed is not None:
+            return RoutedScan(self._routed, ranges, reverse=reverse, limit=limit)
         return BufferedScan(
             self._group,
             self._transaction,
@@ -219,6 +267,13 @@ class RowReads(RowLocks):
             limit=limit,
             reads=self._reads,
         )
+
+    async def count_keys(self, start: bytes, end: bytes, enough: int) -> int:
+        """Count the keys of a range, up to ``enough``."""
+        scan, count = self.scan_keys([(start, end)], limit=enough), 0
+        while count < enough and (items := await scan.next_batch()):
+            count += len(items)
+        return min(count, enough)
 
     async def row_count(self, table: Table) -> int:
         """Return the approximate number of rows."""

@@ -17,12 +17,12 @@ from nodedb.kv.keys import HEADER_BYTES
 from nodedb.txn.transaction import PAYLOAD, Transaction
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.kv.group import DataGroup, Item
     from nodedb.kv.kept_rows import KeptScan
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.txn.table_codec import EntryReader, TableCodec
+    from nodedb.txn.table_codec import EntryReader, TableCodec, Values
     from sql.types.base import Row
 
 BATCH_ROWS: Final = 1024
@@ -75,6 +75,15 @@ class BufferedScan:
         self._before_command = before_command
         self._reverse = reverse
         self._limit = min(max(limit or FIRST_BATCH_ROWS, 1), BATCH_ROWS)
+
+    @property
+    def is_done(self) -> bool:
+        """Tell whether nothing is left to read."""
+        return not self._ranges
+
+    async def next_batch(self) -> list[Item]:
+        """Do as ``next_items``; where groups have to be asked this is the only way."""
+        return self.next_items()
 
     def next_items(self) -> list[Item]:
         """Return the next batch, at most ``BATCH_ROWS``; [] at the end."""
@@ -254,7 +263,7 @@ class RowScan:
         """Return the next rows, [] at the end."""
         values = self._source.next_values()
         if values is None:
-            return self._decode([payload for _, payload in self._source.next_items()], 0)
+            return self._decode([payload for _, payload in await self._source.next_batch()], 0)
         return self._decode(values, HEADER_BYTES) if values else []
 
 
@@ -339,7 +348,7 @@ class StoredScan:
         """Return the next rows, [] at the end."""
         values = self._source.next_values()
         if values is None:
-            return [payload for _, payload in self._source.next_items()]
+            return [payload for _, payload in await self._source.next_batch()]
         return [value[HEADER_BYTES:] for value in values]
 
 
@@ -359,7 +368,7 @@ class IndexOnlyScan:
             values = self._source.next_values()
             if values is not None:
                 return reader.of_values(values, HEADER_BYTES)
-        return reader.of_entries(self._source.next_items())
+        return reader.of_entries(await self._source.next_batch())
 
 
 LocalCursor = RowScan | IndexOnlyScan
@@ -374,11 +383,11 @@ class IndexScan:
         self,
         source: BufferedScan,
         codec: TableCodec,
-        read: Callable[[list[bytes]], tuple[list[bytes | None], int]],
+        read: Callable[[Sequence[Values]], Awaitable[tuple[list[bytes | None], int]]],
         read_run: Callable[[bytes, bytes, int], list[bytes] | None],
         columns: frozenset[int] | None = None,
     ) -> None:
-        """``read`` returns what many keys hold, and how many bytes to skip in each.
+        """``read`` returns the rows of many clustering keys, and how many bytes to skip in each.
 
         ``read_run`` returns the values between two keys if there are as many as it is told.
         """
@@ -393,7 +402,7 @@ class IndexScan:
         codec, skipped = self._codec, HEADER_BYTES
         pointers = self._source.next_values()
         if pointers is None:
-            pointers, skipped = [pointer for _, pointer in self._source.next_items()], 0
+            pointers, skipped = [pointer for _, pointer in await self._source.next_batch()], 0
         if not pointers:
             return []
         clusterings = codec.decode_clusterings(pointers, skipped)
@@ -401,8 +410,7 @@ class IndexScan:
             values = self._neighbours([number for (number,) in clusterings])
             if values is not None:
                 return self._decode(values, HEADER_BYTES)
-        key = codec.rows.key
-        payloads, skipped = self._read([key(clustering) for clustering in clusterings])
+        payloads, skipped = await self._read(clusterings)
         assert None not in payloads, "an index entry without its row"
         return self._decode(cast("list[bytes]", payloads), skipped)
 

@@ -22,7 +22,7 @@ from nodedb.waiter import Waiter
 from sql.errors import NumericValueOutOfRange, SequenceGeneratorLimitExceeded
 
 if TYPE_CHECKING:
-    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.running import RunningTransactions
     from sql.catalog.descriptor import Sequence
 
 PREALLOCATED: Final = 32
@@ -54,7 +54,7 @@ class _Running:
 class Sequences:
     """All sequences of a node."""
 
-    def __init__(self, manager: TransactionManager) -> None:
+    def __init__(self, manager: RunningTransactions) -> None:
         self._manager = manager
         self._running: dict[int, _Running] = {}
 

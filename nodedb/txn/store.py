@@ -1,7 +1,7 @@
 """The executor's view of rows: one statement of one transaction, over buffer, locks and versions.
 
 Implements ``sql.executor.store.Store``. A read merges the transaction's earlier writes over the
-group's state at the statement's timestamp. A write locks its keys first, then checks the newest
+groups' state at the statement's timestamp. A write locks its keys first, then checks the newest
 state under those locks, then buffers.
 
 READ COMMITTED as PostgreSQL has it: a row changed since the statement's snapshot is handed back in
@@ -16,22 +16,21 @@ from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.keys import HEADER_BYTES, VSHARDS, vshard_of
+from nodedb.kv.keys import VSHARDS, vshard_of
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_SHARE_LOCK, ROW_UPDATE
-from nodedb.txn.deferred import UniqueCheck, count_holders
+from nodedb.txn.deferred import count_holders
+from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_locks import STRENGTHS
 from nodedb.txn.row_reads import RowReads
-from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of
-from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD
-from nodedb.txn.violations import entry_violation, primary_violation
+from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, index_values
+from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, UniqueCheck
+from nodedb.txn.violations import entry_violation, primary_violation, reads_have_changed
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.errors import (
     ObjectNotInPrerequisiteState,
-    SerializationFailure,
     SqlError,
     UniqueViolation,
 )
-from sql.functions.long_calls import suspendable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -61,18 +60,16 @@ class StatementStore(RowReads):
 
         For schema changes, which hold the table's lock.
         """
-        timestamp = self._group.last_timestamp
-        return StatementStore(self._manager, self._transaction, timestamp, self.before_command)
+        return self._view(self._fresh_timestamp(), self.before_command)
 
-    def current(self) -> Store:
+    def current(self) -> StatementStore:
         """Return a view of the newest state, this statement's writes included.
 
         What is read there is not validated: whoever looks, a foreign key's check, holds locks that
-        keep the answer true until the transaction ends.
+        keep the answer true until the transaction ends. Its timestamp is taken now, after they were
+        granted (PROTOCOL rule 81).
         """
-        return StatementStore(
-            self._manager, self._transaction, self._group.last_timestamp, COMMAND_MAX
-        )
+        return self._view(self._fresh_timestamp(), COMMAND_MAX)
 
     def parents(self) -> Store:
         """Return a view for finding the parents of this statement's rows.
@@ -82,7 +79,19 @@ class StatementStore(RowReads):
         """
         if not self._transaction.is_snapshot:
             return self.current()
-        return StatementStore(self._manager, self._transaction, self.timestamp, COMMAND_MAX)
+        return self._view(self.timestamp, COMMAND_MAX)
+
+    def _fresh_timestamp(self) -> int:
+        if self._routed is None:
+            return self._group.last_timestamp
+        # A guest is given no other than its own, and knows those of what it has locked.
+        return max(self.timestamp, self._routed.router.fresh_timestamp())
+
+    def _view(self, timestamp: int, before_command: int) -> StatementStore:
+        transaction, routed = self._transaction, self._routed
+        if routed is not None:
+            routed = RoutedKeys(routed.router, transaction, timestamp, before_command)
+        return StatementStore(self._manager, transaction, timestamp, before_command, None, routed)
 
     # Writing
 
@@ -104,13 +113,27 @@ class StatementStore(RowReads):
                 encode_key, clustering_of = codec.rows.key, codec.clustering_of
                 self._put_fresh(codec, [encode_key(clustering_of(row)) for row in rows], rows)
                 return
+        if self._routed is not None:
+            if await self._insert_alone(codec, rows):
+                return
+            await self._routed.lock_to_write(codec, makers, (), rows)
         at = 0
         while (at := self._insert_from(codec, makers, rows, at)) < len(rows):
-            await self._wait_for_contended()
+            await self.acquire(*self.contended)
 
-    def insert_now(self, access: TableAccess, row: Row) -> bool:
+    async def _insert_alone(self, codec: TableCodec, rows: Sequence[Row]) -> bool:
+        """Insert rows without locks, if the table is this transaction's and has none among them."""
+        is_alone = self._manager.locks.holds(self._transaction, codec.table.id, ACCESS_EXCLUSIVE)
+        if not is_alone or len(rows) < _SEEK_ROWS or codec.filled_indexes:
+            return False
+        assert self._routed is not None
+        keys = list(map(codec.key_of, rows))
+        if await self._routed.has_rows(min(keys), max(keys) + b"\0", self._fresh_timestamp()):
+            return False
+        return self._insert_fresh(codec, keys, rows)
+
+    def insert_row(self, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
         """Insert one row as ``insert`` does; False when a key is locked by somebody else."""
-        codec = codec_of(access.table)
         position = codec.rowid_position
         if position >= 0 and row[position] is None:
             row = (*row[:position], self._manager.take_rowids(1), *row[position + 1 :])
@@ -120,26 +143,9 @@ class StatementStore(RowReads):
                 key = codec.rows.key(clustering)
                 self._transaction.put(key, codec.encode(row), codec.vshard(key, clustering))
                 return True
-        makers = dict(access.makers) if access.makers else _NO_MAKERS
+        if codec.vshard_positions and self._routed is not None:
+            self._routed.row_place(codec, codec.clustering_of(row))
         return self._insert_from(codec, makers, (row,), 0) == 1
-
-    def update_now(self, access: TableAccess, old: Row, new: Row) -> bool:
-        """Replace one locked row as ``update`` does; False when a key is locked by somebody."""
-        makers = dict(access.makers) if access.makers else _NO_MAKERS
-        return self._update_now(codec_of(access.table), makers, old, new)
-
-    def delete_now(self, access: TableAccess, row: Row) -> bool:
-        """Delete one locked row as ``delete`` does; False when a key is locked by somebody."""
-        makers = dict(access.makers) if access.makers else _NO_MAKERS
-        return self._delete_now(codec_of(access.table), makers, row)
-
-    async def _wait_for_contended(self) -> None:
-        """Queue for the key that stopped a write."""
-        await self._acquire(self._contended, self._contended_mode)
-
-    def _contend(self, key: bytes, mode: int = ROW_UPDATE) -> None:
-        """Note what stops a write: a key that is locked by somebody else."""
-        self._contended, self._contended_mode = key, mode
 
     def _is_row_settled(self, codec: TableCodec, entry_key: bytes) -> bool:
         """Tell the same of the row that a unique entry points to; else note that it is contended.
@@ -148,12 +154,12 @@ class StatementStore(RowReads):
         """
         if entry_key in self._transaction.writes:
             return True
-        pointer = self._group.newest(entry_key)
+        pointer = self._versions.newest(entry_key)
         assert pointer is not None
-        row_key = codec.rows.key(codec.decode_clustering(pointer))
+        row_key = self._row_key(codec, codec.decode_clustering(pointer))
         if row_key in self._transaction.writes or self._is_settled(row_key):
             return True
-        self._contend(row_key, ROW_SHARE_LOCK)
+        self.contended = row_key, ROW_SHARE_LOCK
         return False
 
     def _with_rowids(self, codec: TableCodec, rows: Sequence[Row]) -> list[Row]:
@@ -169,16 +175,17 @@ class StatementStore(RowReads):
     ) -> int:
         """Insert rows from ``at`` until the end, or until a locked key: returns how far it came."""
         transaction = self._transaction
-        claim, writes, undo = self._manager.locks.claim, transaction.writes, transaction.undo
+        claim, writes, undo = self._locks.claim, transaction.writes, transaction.undo
         clustering_of, encode_key, encode = codec.clustering_of, codec.rows.key, codec.encode
         indexes, command = codec.filled_indexes, transaction.command
         is_plain = not codec.vshard_positions
         keys = [encode_key(clustering_of(row)) for row in (rows[at:] if at else rows)]
-        get: Callable[[bytes], bytes | None] = self._group.rows.get
+        get: Callable[[bytes], bytes | None] = self._versions.newest
         # With makers others may get a turn before the last row is in, and write there.
         if (
             len(keys) >= _SEEK_ROWS
             and not makers
+            and self._routed is None
             and not self._group.has_keys(min(keys), max(keys))
         ):
             get = _absent
@@ -191,15 +198,10 @@ class StatementStore(RowReads):
                 if not claim(transaction, key):
                     if self._is_settled(key):
                         raise self._taken(key, primary_violation(codec, clustering_of(row)))
-                    self._contend(key)
+                    self.contended = key, ROW_UPDATE
                     return at
                 write = writes.get(key)
-                if write is not None:
-                    is_taken = bool(write[PAYLOAD])
-                else:
-                    stored = get(key)
-                    is_taken = stored is not None and len(stored) > HEADER_BYTES
-                if is_taken:
+                if get(key) if write is None else write[PAYLOAD]:
                     raise self._taken(key, primary_violation(codec, clustering_of(row)))
                 if indexes and not self._enter(codec, makers, row, key):
                     return at
@@ -227,13 +229,13 @@ class StatementStore(RowReads):
         would not have met the row in a serial order. Otherwise it now knows that the key is taken,
         which is validated like all it knows.
         """
-        reads = self._transaction.reads
+        reads = self._reads_beside(key)
         if reads is None:
             return violation
         if (
             key not in self._transaction.writes
             and (key in reads.keys or reads.covers(key))
-            and self._group.newest_version(key)[0] > self._transaction.snapshot
+            and self._versions.newest_version(key)[0] > self._transaction.snapshot
         ):
             return reads_have_changed()
         reads.add_key(key)
@@ -316,9 +318,13 @@ class StatementStore(RowReads):
         transaction = self._transaction
         if shared in transaction.unchecked or shared in transaction.deferred:
             return
-        if count_holders(self._group, transaction, shared, 1):
+        is_presumed = self._routed is not None
+        if is_presumed or count_holders(self._group, transaction, shared, 1):
             transaction.unchecked[shared] = UniqueCheck(
-                codec.table.id, index.index, lambda: entry_violation(codec, index, values)
+                codec.table.id,
+                index.index,
+                lambda: entry_violation(codec, index, values),
+                is_presumed,
             )
 
     async def add_index_entries(
@@ -374,7 +380,7 @@ class StatementStore(RowReads):
             (row,) = self._with_rowids(codec, (row,))
         clustering = codec.clustering_of(row)
         if not arbiters or PRIMARY_INDEX_ID in arbiters:
-            found = await self._lock_present(codec, codec.rows.key(clustering), mode)
+            found = await self._lock_present(codec, self._row_key(codec, clustering), mode)
             if found is not None:
                 return found
         for index in codec.filled_indexes:
@@ -412,20 +418,24 @@ class StatementStore(RowReads):
         codec = codec_of(access.table)
         self._manager.written.of(access.table.id)["update"] += len(old_rows)
         makers = dict(access.makers) if access.makers else _NO_MAKERS
+        if self._routed is not None:
+            await self._routed.lock_to_write(codec, makers, old_rows, new_rows)
         for old, new in zip(old_rows, new_rows, strict=True):
-            while not self._update_now(codec, makers, old, new):
-                await self._wait_for_contended()
+            while not self.update_row(codec, makers, old, new):
+                await self.acquire(*self.contended)
 
-    def _update_now(self, codec: TableCodec, makers: dict[int, Any], old: Row, new: Row) -> bool:
-        """Replace a row.
+    def update_row(
+        self, codec: TableCodec, makers: dict[int, Any], old: Row, new: Row, old_key: bytes = b""
+    ) -> bool:
+        """Replace a locked row, whose key the caller may know. Every UPDATE ends here.
 
         False when one of its new keys is locked by somebody else, and nothing was written.
         """
         old_clustering = codec.clustering_of(old)
         clustering = codec.clustering_of(new)
-        key = old_key = codec.rows.key(old_clustering)
+        key = old_key = old_key or codec.rows.key(old_clustering)
         if clustering != old_clustering:
-            key = codec.rows.key(clustering)
+            key = self._row_key(codec, clustering)
         vshard = codec.vshard(key, clustering)
         if key == old_key and not codec.indexes:
             self._transaction.put(key, codec.encode(new), vshard)
@@ -433,7 +443,7 @@ class StatementStore(RowReads):
         change = _Change()
         if key != old_key:
             if not self._claim_all(key, old_key) and not (
-                self._contended == key and self._is_settled(key)
+                self.contended[0] == key and self._is_settled(key)
             ):
                 return False
             if self.newest_payload(key) is not None:
@@ -505,8 +515,8 @@ class StatementStore(RowReads):
 
     def _claim_all(self, *keys: bytes) -> bool:
         for key in keys:
-            if not self._manager.locks.claim(self._transaction, key):
-                self._contend(key)
+            if not self._locks.claim(self._transaction, key):
+                self.contended = key, ROW_UPDATE
                 return False
         return True
 
@@ -523,11 +533,13 @@ class StatementStore(RowReads):
         codec = codec_of(access.table)
         self._manager.written.of(access.table.id)["delete"] += len(rows)
         makers = dict(access.makers) if access.makers else _NO_MAKERS
+        if self._routed is not None:
+            await self._routed.lock_to_write(codec, makers, rows, ())
         for row in rows:
-            while not self._delete_now(codec, makers, row):
-                await self._wait_for_contended()
+            while not self.delete_row(codec, makers, row):
+                await self.acquire(*self.contended)
 
-    def _delete_now(self, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
+    def delete_row(self, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
         """Delete a row; False when a key is locked by somebody else, and nothing was written."""
         clustering = codec.clustering_of(row)
         key = codec.rows.key(clustering)
@@ -558,24 +570,6 @@ class _Change:
 def _absent(key: bytes) -> None:
     """Stand in for a lookup that is known to find nothing."""
     del key
-
-
-def reads_have_changed() -> SerializationFailure:
-    """Return the error of a serializable transaction whose reads do not hold any more."""
-    return SerializationFailure(
-        "could not serialize access due to read/write dependencies among transactions",
-        detail="Reason code: Canceled because what it has read was changed by another transaction.",
-        hint="The transaction might succeed if retried.",
-    )
-
-
-@suspendable
-def index_values(index: IndexCodec, makers: dict[int, Any], row: Row) -> Values | None:
-    """Return the index's key values for a row, None when a partial index leaves it out."""
-    if index.columns is not None:
-        return index.columns(row)
-    values: Values | None = makers[index.index_id](row)
-    return values
 
 
 def _locked_key(

@@ -30,6 +30,7 @@ from nodedb.storage.key_codec import (
 )
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
+from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import BOOL, type_by_oid
 from sql.types.compare import has_one_form
@@ -358,3 +359,12 @@ def codec_of(table: Table) -> TableCodec:
     if found is None:
         found = table.__dict__[_CACHE_KEY] = TableCodec(table)
     return found
+
+
+@suspendable
+def index_values(index: IndexCodec, makers: dict[int, Any], row: Row) -> Values | None:
+    """Return the index's key values for a row, None when a partial index leaves it out."""
+    if index.columns is not None:
+        return index.columns(row)
+    values: Values | None = makers[index.index_id](row)
+    return values

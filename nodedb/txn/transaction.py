@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from nodedb.kv.completions import Completion
     from nodedb.kv.locks import LockRequest
     from nodedb.kv.recent_writes import Range, ReadSet
-    from nodedb.txn.deferred import UniqueCheck
-    from nodedb.txn.distributed import DistributedTransaction
+    from nodedb.txn.part import Part
     from sql.catalog.descriptor import Index
+    from sql.errors import UniqueViolation
 
 PREFIX_BYTES: Final = 6
 COMMAND: Final = 0
@@ -44,6 +44,16 @@ BUFFERED_BYTES: Final = 200
 """What a buffered write takes besides its key and payload, at least."""
 COMMIT_COPIES: Final = 3
 """Of what is written: slices, the entry of the log, and the batch that this one is in."""
+
+
+class UniqueCheck(NamedTuple):
+    """A key that may have several rows; ``violation`` words it."""
+
+    table_id: int
+    constraint: "Index"
+    violation: "Callable[[], UniqueViolation]"
+    is_presumed: bool = False
+    """Nobody has seen a second row: the key's group would have had to be asked."""
 
 
 class Mark(NamedTuple):
@@ -174,8 +184,8 @@ class Transaction:
         self.encoded_counts: list[int] = []
         self.encoded_spans: dict[bytes, Range] = {}
         """The first and last key of each index that is in ``encoded``, by the index's prefix."""
-        self.part: DistributedTransaction | None = None
-        """Its locks and reads in the data groups, where rows are spread over several."""
+        self.part: Part | None = None
+        """Its locks and reads in the data groups, where there are several."""
         self.cleared: list[bytes] = []
         self.unchecked: dict[bytes, UniqueCheck] = {}
         self.deferred: dict[bytes, UniqueCheck] = {}
@@ -197,6 +207,11 @@ class Transaction:
         free = memory.free_bytes
         self._bytes_asked = free if free < bytes_max else bytes_max
         """What it may write before it asks again."""
+
+    @property
+    def has_rows(self) -> bool:
+        """Tell whether its commit changes something in a data group."""
+        return bool(self.writes or self.encoded or self.cleared)
 
     def put(self, key: bytes, payload: bytes, vshard: int) -> None:
         """Buffer a write by the current command; b"" deletes."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.types import with_type_names
-from sql.errors import UniqueViolation
+from sql.errors import SerializationFailure, UniqueViolation
 from sql.types.catalog import type_by_oid
 from sql.types.io import FormatContext, text_output
 
@@ -75,3 +75,12 @@ def _unique_violation(
     )
     violation.key = table.id, tuple(positions)
     return violation
+
+
+def reads_have_changed() -> SerializationFailure:
+    """Return the error of a serializable transaction whose reads do not hold any more."""
+    return SerializationFailure(
+        "could not serialize access due to read/write dependencies among transactions",
+        detail="Reason code: Canceled because what it has read was changed by another transaction.",
+        hint="The transaction might succeed if retried.",
+    )

@@ -145,7 +145,7 @@ def test_vshards_move_whoever_dies(cluster: ClusterProcess) -> None:
     check(cluster, load)
 
 
-@pytest.mark.parametrize("step", ["first_split/begin", "first_split/end"])
+@pytest.mark.parametrize("step", ["second_group/begin", "second_group/end"])
 def test_the_only_group_is_split_whoever_dies(tmp_path: Path, step: str) -> None:
     """Whoever founds the second group says again what is wanted, where a node was lost to it."""
     with running_cluster(tmp_path, 3, "--fault-injection") as cluster:

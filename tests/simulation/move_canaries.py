@@ -13,7 +13,7 @@ from tests.simulation.moves import MovingWorld
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-    from nodedb.txn.spread_manager import SpreadManager
+    from nodedb.txn.router import Router
 
 
 class Unfenced(Relocation):
@@ -86,20 +86,20 @@ class RelocatingWorld(MovingWorld):
 
     relocation_type: type[Relocation]
 
-    def prepare(self, manager: SpreadManager) -> None:
-        manager.relocation = self.relocation_type(manager)
+    def prepare(self, router: Router) -> None:
+        router.relocation.__class__ = self.relocation_type
 
 
 class ForgetfulWorld(MovingWorld):
     """Forgets where vshards were."""
 
-    def prepare(self, manager: SpreadManager) -> None:
-        manager.routing.__class__ = Forgetful
+    def prepare(self, router: Router) -> None:
+        router.routing.__class__ = Forgetful
 
 
 def _with_guests(kind: type[Guests]) -> type[MovingWorld]:
-    def prepare(_: MovingWorld, manager: SpreadManager) -> None:
-        manager.guests.__class__ = kind
+    def prepare(_: MovingWorld, router: Router) -> None:
+        router.guests.__class__ = kind
 
     return type(f"{kind.__name__}World", (MovingWorld,), {"prepare": prepare})
 

@@ -1,7 +1,7 @@
 """Vshards move between data groups, replicas between nodes, and clients go on, while faults strike.
 
 Each node has all that the product has below sessions and transport: placement, leadership, the data
-groups (``nodedb.member.data_groups``), transactions (``nodedb.txn.spread_manager``) and relocation.
+groups (``nodedb.member.data_groups``), transactions (``nodedb.txn.manager``) and relocation.
 An operator adds nodes, decommissions others, and wants vshards to be in other groups; the clients
 are those of ``tests.simulation.workloads``, who name keys, not groups. Some are at nodes that do not
 coordinate, which read, and append to a list, as guests (``nodedb.txn.guests``).
@@ -20,14 +20,14 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import WantVshards
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.transport.api import PeerUnavailable
-from nodedb.collecting import Collection, SpreadVersions
+from nodedb.collecting import Collection, LeaderVersions
 from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks import ROW_UPDATE
 from nodedb.member.data_groups import DataGroups
 from nodedb.member.leadership import DataLeadership
 from nodedb.txn.distributed import Level
-from nodedb.txn.spread_manager import SpreadManager
+from nodedb.txn.manager import TransactionManager
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts
 from sql.errors import SerializationFailure
@@ -50,6 +50,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.leaseholder import Leaseholder
     from nodedb.txn.distributed import Place
+    from nodedb.txn.router import Router
     from tests.simulation.world import World
 
 START_US = 1_700_000_000_000_000
@@ -79,7 +80,7 @@ class MovingMember(PlacementMember):
 
     def make_leadership(self) -> DataLeadership:
         groups = {group_id: self.machines[group_id] for group_id in DATA_GROUPS}
-        self.manager = SpreadManager(
+        self.manager = TransactionManager(
             group=groups[FIRST_DATA_GROUP],
             replicator=self.replicator,
             oracle=TimestampOracle(pack_timestamp(1)),
@@ -95,12 +96,21 @@ class MovingMember(PlacementMember):
         member: Any = self
         self._open_collection(self.manager)
         self.groups = DataGroups(
-            member, groups, self.manager, self.metadata, self, self._open_group, self._collect_in
+            member,
+            groups,
+            self.manager,
+            self.metadata,
+            self,
+            self._open_group,
+            self._collect_in,
+            lambda _: None,
+            lambda _: 0,
         )
-        self.world.prepare(self.manager)
+        self.router = self.groups.router
+        self.world.prepare(self.router)
         self._allocate = self.manager.allocate_timestamp
         self.manager.allocate_timestamp = self._allocate_noted  # type: ignore[method-assign]
-        self.manager.coordinator.ask = self._ask
+        self.router.coordinator.ask = self._ask
         self.groups.start()
         self.coordinator = Statements(self)
         return self.leadership
@@ -124,7 +134,7 @@ class MovingMember(PlacementMember):
     def _collect_in(self, leaseholder: Leaseholder) -> None:
         group = leaseholder.group
         if group.group_id != FIRST_DATA_GROUP:
-            versions = SpreadVersions(group, self.replicator, leaseholder.readable_from)
+            versions = LeaderVersions(group, self.replicator, leaseholder.readable_from)
             self._open_collection(versions)
 
     def _open_collection(self, versions: Any) -> None:
@@ -141,7 +151,7 @@ class MovingMember(PlacementMember):
 
     def forget_waiters(self) -> None:
         """Have nobody woken by a move that is torn down with its node."""
-        self.manager.relocation._waiting.clear()
+        self.router.relocation._waiting.clear()
 
     # Clock
 
@@ -187,7 +197,7 @@ class Statements:
 
     def __init__(self, node: MovingMember) -> None:
         self._node = node
-        self.pause = node.manager.coordinator.pause
+        self.pause = node.router.coordinator.pause
 
     async def begin(self, level: Level) -> KeyedTransaction:
         node = self._node
@@ -226,7 +236,7 @@ class KeyedTransaction:
         self._transaction.is_guest = is_guest
         self._transaction.is_snapshot = level is not Level.READ_COMMITTED
         self._transaction.is_validated = level is Level.SERIALIZABLE
-        self.id = self._manager.part_of(self._transaction).id
+        self.id = self._node.router.part_of(self._transaction).id
         self._store = self._manager.statement_store(self._transaction)
         self._writes: dict[int, dict[bytes, tuple[int, bytes, bytes]]] = {}
 
@@ -248,12 +258,12 @@ class KeyedTransaction:
             self._store = self._manager.statement_store(self._transaction)
 
     async def read(self, places: Sequence[Place]) -> list[bytes | None]:
-        return await self._store.read_keys(_placed(places))
+        return await self._store._routed.read_keys(_placed(places))
 
     async def scan(
         self, _group_id: int, start: bytes, end: bytes, limit: int
     ) -> list[tuple[bytes, bytes]]:
-        scan = self._store._spread_scan([(start, end)], reverse=False, limit=limit)
+        scan = self._store.scan_keys([(start, end)], reverse=False, limit=limit)
         if start.startswith(LISTS):
             scan.vshards = frozenset((place_of(start),))
         found: list[tuple[bytes, bytes]] = []
@@ -265,9 +275,9 @@ class KeyedTransaction:
         self, places: Sequence[Place], mode: int = ROW_UPDATE
     ) -> list[tuple[int, bytes | None]]:
         placed = _placed(places)
-        while left := await self._store.lock_keys(placed, mode):
+        while left := await self._store._routed.lock_keys(placed, mode):
             await self._manager.wait_for_lock(self._transaction, left[0][0], mode)
-        known = self._manager.part_of(self._transaction).known
+        known = self._node.router.part_of(self._transaction).known
         versions = [known[key] for key, _ in placed]
         if self._transaction.is_snapshot and max(versions)[0] > self.snapshot:
             raise SerializationFailure("could not serialize access due to concurrent update")
@@ -390,7 +400,7 @@ class MovingWorld(PlacementWorld, TransactionWorld):
         if self.errors.texts:
             raise Violation(self.errors.texts[0])
 
-    def prepare(self, manager: SpreadManager) -> None:
+    def prepare(self, router: Router) -> None:
         """Let canaries replace a part of a node that starts."""
 
     def _plan(self) -> None:

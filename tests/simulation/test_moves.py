@@ -18,7 +18,7 @@ from tests.simulation.workloads import LISTS
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.txn.spread_manager import SpreadManager
+    from nodedb.txn.router import Router
 
 SEEDS = {
     "cut over without fence": 3,
@@ -44,7 +44,7 @@ def test_no_checker_fires(seed: int) -> None:
 def test_vshards_do_move() -> None:
     world = MovingWorld(2)
     world.run()
-    assert sum(node.manager.relocation.moved_count for node in world.nodes.values()) > 100
+    assert sum(node.router.relocation.moved_count for node in world.nodes.values()) > 100
 
 
 def test_guests_write_while_nothing_moves_and_read_but_amid_a_cut() -> None:
@@ -57,13 +57,13 @@ def test_guests_write_while_nothing_moves_and_read_but_amid_a_cut() -> None:
         entry = node.groups.guest_statements._own_entry(1)
         seen[step] = entry.timestamp > 0, entry.may_write
 
-    node.manager.relocation.pass_step = look
+    node.router.relocation.pass_step = look
     look("before")
     vshard = vshard_of(LISTS[6:] + bytes(4))
     target = 2 if node.metadata.cluster.group_of_vshard(vshard) != 2 else 3
     assert world._order(WantVshards(target, (vshard,)))
     wait_for(world, lambda: node.metadata.cluster.group_of_vshard(vshard) == target)
-    wait_for(world, lambda: not node.manager.relocation.phase)
+    wait_for(world, lambda: not node.router.relocation.phase)
     look("after")
     assert seen == {
         "before": (True, True),
@@ -94,8 +94,8 @@ def serving_node(world: MovingWorld) -> MovingMember:
 
 
 class CarelessWorld(MovingWorld):
-    def prepare(self, manager: SpreadManager) -> None:
-        manager.relocation = Careless(manager)
+    def prepare(self, router: Router) -> None:
+        router.relocation.__class__ = Careless
 
 
 @pytest.mark.parametrize(("kind", "outcome"), [(MovingWorld, "40001"), (CarelessWorld, "ok")])

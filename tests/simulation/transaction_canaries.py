@@ -18,9 +18,9 @@ from nodedb.kv.effects import ForgetOutcomes, Intent
 from nodedb.kv.leaseholder import Leaseholder
 from nodedb.kv.replicator import Replicator
 from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
-from nodedb.txn.oracle_host import OracleHost
 from nodedb.waiter import Runner, Waiter
 from tests.simulation.node import make_replicator
+from tests.simulation.oracle_host import OracleHost
 from tests.simulation.transactions import (
     HastyWorld,
     TransactionMember,
@@ -240,7 +240,7 @@ class ReadGroupsLeftOut(DistributedTransaction):
     """Commits without the groups that it has only read (rule 8)."""
 
     def _concerned(self) -> list[int]:
-        return sorted({*self._writes, *self._tenures})
+        return sorted({*self._writes, *self.tenures})
 
 
 class EarlyTimestamp(DistributedTransaction):
@@ -287,10 +287,10 @@ class DecisionDropped(DistributedTransaction):
 
 
 class TimestampTaken(Leaseholder):
-    """Commits at the coordinator's timestamp, though somebody may have read at a newer one."""
+    """Commits at a timestamp from before its marks (rule 72)."""
 
-    def _is_news(self, timestamp: int) -> bool:
-        return timestamp > 0
+    async def _commit_timestamp(self, pending: Pending, deadline: float) -> int:
+        return pending.bound
 
 
 def _keys(request: r.Prepare) -> list[bytes]:

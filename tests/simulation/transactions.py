@@ -22,7 +22,14 @@ from cluster.errors import ClusterError
 from cluster.metadata.command import TimestampWindow, decode_command
 from cluster.transport.api import TransportError
 from nodedb.kv import request as r
-from nodedb.kv.effects import CollectGarbage, OneGroupCommit, Outcome, encode_effects
+from nodedb.kv.effects import (
+    CollectGarbage,
+    LongIntent,
+    OneGroupCommit,
+    Outcome,
+    RowWrites,
+    encode_effects,
+)
 from nodedb.kv.group import DataGroup
 from nodedb.kv.leaseholder import Leaseholder, NewestTimestamp
 from nodedb.kv.locks import CONFLICTS
@@ -30,9 +37,9 @@ from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.replica_digest import replica_digest
 from nodedb.kv.served_group import OVERDUE_SECONDS
 from nodedb.txn.distributed import Coordinator, Level
-from nodedb.txn.oracle_host import OracleHost
 from tests.lib.raft_checks import Violation
 from tests.simulation.node import SimulatedMember
+from tests.simulation.oracle_host import OracleHost
 from tests.simulation.workloads import Clients
 from tests.simulation.world import PROGRESS_SECONDS, World
 
@@ -80,15 +87,17 @@ class WatchedGroup(DataGroup):
         self.slice_rows = world.slice_rows
 
     def apply(self, value: Any, index: int) -> Iterator[int] | None:
-        if not isinstance(value, (OneGroupCommit, Outcome)):
+        if not isinstance(value, (RowWrites, OneGroupCommit, Outcome)) or not value.transaction_id:
             return super().apply(value, index)
         transaction_id, timestamp = value.transaction_id, value.commit_timestamp
         is_decided = transaction_id in self.records.decisions
-        if isinstance(value, OneGroupCommit):
+        if not isinstance(value, Outcome):
             writes = value.writes
         else:
             intent = self.records.intents.get(transaction_id)
             writes = [] if intent is None else intent.writes
+            if isinstance(intent, LongIntent):
+                writes = [write for piece in self.pieces.slices(transaction_id) for write in piece]
         if not is_decided:
             self._world.ended.add((self.group_id, transaction_id))
             self._world.prepared_locks.pop((self.group_id, transaction_id), None)
@@ -201,12 +210,6 @@ class TransactionMember(SimulatedMember):
         self._leaders[0] = answer[1]
         raise r.Unanswered("another node leads")
 
-    def allocate_now(self) -> int:
-        timestamp = self.oracle.take_now()
-        if timestamp:
-            self.world.check_number(self, timestamp)
-        return timestamp
-
     async def _on_number(self, _sender: int, _payload: bytes) -> bytes:
         try:
             timestamp = await self.oracle.take()
@@ -277,9 +280,7 @@ class TransactionWorld(World):
         """Keep a request for a while that is on its way."""
 
     def make_coordinator(self, node: TransactionMember) -> Coordinator:
-        return self.coordinator_type(
-            node.ask, node.allocate, node.newest, node, node.now, node.allocate_now
-        )
+        return self.coordinator_type(node.ask, node.allocate, node.newest, node, node.now)
 
     # Run
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.metadata.oracle import physical_ms
-from nodedb.collecting import SPREAD_TTL_SECONDS_MIN, Collection
+from nodedb.collecting import REPLICATED_TTL_SECONDS_MIN, Collection
 from nodedb.errors import StorageError
 from nodedb.waiter import Interrupts
 from tests.lib.small_cluster import SmallCluster, Task, row_key
@@ -75,10 +75,10 @@ def test_running_snapshots_hold_the_watermark_back() -> None:
     put(cluster, leader, b"old")
     reader = leader.manager.begin(2, Interrupts())
     reader.is_snapshot = True
-    assert leader.manager.read_key(reader, row_key(1)) == b"old"
+    assert leader.manager.statement_store(reader).read_payload(row_key(1)) == b"old"
     put(cluster, leader, b"new")
     cluster.pass_time(3 * TTL_SECONDS)
-    assert leader.manager.read_key(reader, row_key(1)) == b"old"
+    assert leader.manager.statement_store(reader).read_payload(row_key(1)) == b"old"
     leader.manager.rollback(reader)
     put(cluster, leader, b"newer")
     cluster.pass_time(3 * TTL_SECONDS)
@@ -107,7 +107,7 @@ def test_versions_go_after_seconds_while_room_is_short() -> None:
     cluster.pass_time(TTL_SECONDS)
     assert versions(leader) == 2
     collection.hurry(True)
-    cluster.pass_time(SPREAD_TTL_SECONDS_MIN)
+    cluster.pass_time(REPLICATED_TTL_SECONDS_MIN)
     assert versions(leader) == 0
     collection.hurry(False)
     put(cluster, leader, b"again")

@@ -26,13 +26,14 @@ def begin(leader: Leader) -> int:
     return leader.node.transactions.allocate_timestamp()
 
 
-def test_a_guest_commits_beside_the_coordinator_at_the_timestamp_that_it_came_with() -> None:
+def test_a_guest_commits_beside_the_coordinator_at_a_timestamp_from_after_its_marks() -> None:
+    """Never at the one that it came with (rule 72)."""
     leader = Leader()
     name = begin(leader)
     assert leader.ask(r.Fence(COORDINATOR)) == r.Done()
     locked = leader.ask(lock(name), coordinator=0)
-    assert leader.ask(commit(name, locked.tenure), coordinator=0) == r.Ended(name)
-    assert leader.ask(r.Look((KEY,))).versions == [(name, b"guest")]
+    assert leader.ask(commit(name, locked.tenure), coordinator=0) == r.Ended(name + 1)
+    assert leader.ask(r.Look((KEY,))).versions == [(name + 1, b"guest")]
 
 
 def test_a_name_that_others_have_read_above_is_no_timestamp_to_commit_at() -> None:
@@ -53,7 +54,7 @@ def test_who_is_barred_gets_nothing_and_who_comes_later_does() -> None:
     assert reason(leader.ask(lock(idle), coordinator=0)) == r.FENCED
     later = begin(leader)
     locked = leader.ask(lock(later), coordinator=0)
-    assert leader.ask(commit(later, locked.tenure), coordinator=0) == r.Ended(later)
+    assert leader.ask(commit(later, locked.tenure), coordinator=0) == r.Ended(later + 1)
 
 
 def test_a_bar_frees_who_waits_and_awaits_who_commits() -> None:
@@ -69,7 +70,7 @@ def test_a_bar_frees_who_waits_and_awaits_who_commits() -> None:
     assert not barred
     leader.node.schedule.run()
     leader.node.schedule.advance(0.01)
-    assert committing == [r.Ended(name)]
+    assert committing == [r.Ended(waiting + 1)]
     assert reason(blocked[0]) == r.TENURE_OVER
     assert barred == [r.Done()]
 
@@ -88,10 +89,10 @@ def test_a_repeated_commit_of_a_guest_is_answered_by_the_next_leader() -> None:
     leader = Leader()
     name = begin(leader)
     request = commit(name, leader.ask(lock(name), coordinator=0).tenure)
-    assert leader.ask(request, coordinator=0) == r.Ended(name)
+    assert leader.ask(request, coordinator=0) == r.Ended(name + 1)
     leader.change_term()
     leader.ask(r.Bar(leader.begin()), coordinator=COORDINATOR)
-    assert leader.ask(request, coordinator=0) == r.Ended(name)
+    assert leader.ask(request, coordinator=0) == r.Ended(name + 1)
 
 
 def test_what_is_weakened_stays_locked_against_guests() -> None:

@@ -21,7 +21,7 @@ from nodedb.kv.effects import (
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
-from nodedb.txn.manager import LONG_ROWS
+from nodedb.txn.log_commit import LONG_ROWS
 from sql.executor.store import TableAccess
 from sql.types.catalog import INT4, TEXT
 from tests.lib.catalog_fixture import make_table

@@ -59,6 +59,7 @@ def attach(cluster: SmallCluster, seed: int = 1) -> tuple[Wires, dict[int, Follo
         part = parts[node_id] = FollowerReads(
             node.replicator,
             node.manager,
+            node.metadata,
             node.leadership,
             wires.of(node_id),
             node,

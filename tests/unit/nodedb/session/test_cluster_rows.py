@@ -16,7 +16,7 @@ from nodedb.latency import Latency
 from nodedb.session import cluster_rows
 from nodedb.session.vshard_load import VshardLoad
 from nodedb.storage.memory_engine import MemoryEngine
-from nodedb.txn.manager import RelocationStatus
+from nodedb.txn.relocation import RelocationStatus
 from sql.ast.utility import ShowCluster
 from sql.errors import InsufficientPrivilege, SqlSyntaxError, UndefinedObject
 from tests.lib.fake_cluster import FakeView, group_status, node_status

@@ -18,7 +18,8 @@ from nodedb.catalog.changes import Author, CatalogOverlay
 from nodedb.kv.effects import FinishPrepared, PreparedRows, encode_effects
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.txn import prepared_rows
-from nodedb.txn.manager import DECISIONS_MAX, LONG_ROWS
+from nodedb.txn.log_commit import LONG_ROWS
+from nodedb.txn.running import DECISIONS_MAX
 from nodedb.waiter import Interrupts
 from sql.catalog.descriptor import Column, Table
 from sql.errors import SerializationFailure, SqlError
@@ -403,7 +404,7 @@ def test_a_serializable_reader_notices_rows_that_came_with_a_table() -> None:
     cluster, leader = started()
     reader = leader.manager.begin(2, Interrupts())
     reader.is_snapshot = reader.is_validated = True
-    assert leader.manager.read_key(reader, row_key(0)) is None
+    assert leader.manager.statement_store(reader).read_payload(row_key(0)) is None
     reader.put(row_key(50), b"because row 0 is absent", 0)
     task = begin(leader)
     cluster.wait_for(lambda: task.done)
@@ -421,7 +422,7 @@ def test_a_serializable_commit_at_any_moment_of_the_other_is_one_or_the_other(st
     first, second = (leader.manager.begin(n, Interrupts()) for n in (1, 2))
     for transaction, reads, writes in ((first, 50, 0), (second, 0, 50)):
         transaction.is_snapshot = transaction.is_validated = True
-        assert leader.manager.read_key(transaction, row_key(reads)) is None
+        assert leader.manager.statement_store(transaction).read_payload(row_key(reads)) is None
         transaction.put(row_key(writes), b"the other is absent", 0)
     one = Task(leader.manager.commit(first, change_of(leader, TABLE)))
     cluster.pass_time(steps * 0.0002)

@@ -12,7 +12,7 @@ from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.changes import Author, CatalogOverlay
 from nodedb.kv.fault_points import Place
 from nodedb.kv.keys import index_prefix, storage_prefix
-from nodedb.txn.manager import LONG_ROWS
+from nodedb.txn.log_commit import LONG_ROWS
 from nodedb.txn.transaction import Transaction
 from sql.catalog.descriptor import Column, Table
 from sql.errors import DiskFull

@@ -5,8 +5,8 @@ from __future__ import annotations
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.leaseholder import NewestTimestamp
+from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import COMMIT_SECONDS, Coordinator, DistributedTransaction, Level
-from nodedb.txn.spread_manager import SpreadManager
 from nodedb.waiter import Runner
 from sql.errors import SerializationFailure, StatementCompletionUnknown
 from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedSchedule
@@ -116,20 +116,14 @@ def test_only_the_coordinators_oracle_counts() -> None:
     Groups led there would prepare above it, and drop what the coordinator then decides.
     """
     node, groups = SimulatedNode(), Groups(0)
-    manager = SpreadManager(
-        group=node.group,
-        replicator=node.replicator,
-        oracle=node.oracle,
-        clock=node.schedule,
-        schedule=node.schedule,
-    )
-    manager.coordinator = groups.coordinator
+    manager = node.transactions
+    decisions = Decisions(manager, groups.coordinator, manager.pause)
     manager.tenure = 0
     groups.coordinator.newest.observe(1 << 30)
-    assert manager.fresh_timestamp() == manager.fresh_timestamp() == 1 << 30
+    assert decisions.fresh_timestamp() == decisions.fresh_timestamp() == 1 << 30
     assert groups.coordinator.newest.value == 1 << 30
     manager.tenure = 1
-    assert 1 << 30 < manager.fresh_timestamp() == groups.coordinator.newest.value
+    assert 1 << 30 < decisions.fresh_timestamp() == groups.coordinator.newest.value
 
 
 def test_who_no_longer_coordinates_does_not_know_what_an_unanswered_commit_has_done() -> None:

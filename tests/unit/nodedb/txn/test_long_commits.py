@@ -10,8 +10,7 @@ from typing import Any
 
 import pytest
 
-from nodedb.txn import manager as manager_module
-from nodedb.txn import prepared_rows
+from nodedb.txn import log_commit, prepared_rows
 from nodedb.waiter import Interrupts
 from tests.lib.small_cluster import Killed, SmallCluster, Task, row_key
 
@@ -21,9 +20,9 @@ ROWS = 120
 @pytest.fixture(autouse=True)
 def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make a few rows a long transaction, of several pieces with several slices each."""
-    monkeypatch.setattr(manager_module, "LONG_BYTES", 1000)
-    monkeypatch.setattr(manager_module, "APPLY_SLICE_ROWS", 10)
-    monkeypatch.setattr(manager_module, "PIECE_BYTES", 100)  # A slice ends behind seven rows.
+    monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
+    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
+    monkeypatch.setattr(log_commit, "PIECE_BYTES", 100)  # A slice ends behind seven rows.
     monkeypatch.setattr(prepared_rows, "LONG_BYTES", 1000)
     monkeypatch.setattr(prepared_rows, "PIECE_BYTES", 600)
 
@@ -33,7 +32,7 @@ def begin(node: Any, *, reads: int = -1) -> Task:
     transaction = node.manager.begin(1, Interrupts())
     if reads >= 0:
         transaction.is_snapshot = transaction.is_validated = True
-        assert node.manager.read_key(transaction, row_key(reads)) is None
+        assert node.manager.statement_store(transaction).read_payload(row_key(reads)) is None
     for row in range(ROWS):
         transaction.put(row_key(row), b"payload of a row", 0)
 
@@ -189,7 +188,7 @@ def test_a_serializable_one_notices_what_was_committed_between_its_pieces(steps:
     cluster.pass_time(steps * 0.0004)
     other = leader.manager.begin(2, Interrupts())
     other.is_snapshot = other.is_validated = True
-    if leader.manager.read_key(other, row_key(0)) is not None:
+    if leader.manager.statement_store(other).read_payload(row_key(0)) is not None:
         return  # It has seen the first one's rows: no conflict.
     other.put(row_key(ROWS + 1), b"row 0 is absent", 0)
     second = Task(leader.manager.commit(other))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
@@ -15,7 +15,7 @@ from nodedb.txn.relocation import (
     CUT_VSHARDS_MAX,
     VSHARD_BYTES_MAX,
     Relocation,
-    Step,
+    VshardMove,
     _in_cuts,
     next_step,
 )
@@ -30,7 +30,7 @@ def test_a_step_has_one_source_and_one_target() -> None:
     places = {5: 1, 6: 2, 7: 1, 9: 1}
     wanted = {5: 2, 6: 1, 7: 2, 9: 3, 11: 1}
     assert next_step(wanted, lambda v: places.get(v, 1), lambda *_: 100) == (
-        Step((5, 7), 1, 2),
+        VshardMove((5, 7), 1, 2),
         {5: 100, 7: 100},
     )
     assert next_step({11: 1}, lambda _: 1, lambda *_: 0) is None, "it is there"
@@ -95,17 +95,16 @@ def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None
         barred.append(reason)
 
     barred: list[Any] = []
-    manager = SimpleNamespace(
-        tenure=5,
+    relocation = Relocation(
+        running=SimpleNamespace(tenure=5, running=list),
         coordinator=SimpleNamespace(now=lambda: 0.0, until_served=until_served),
-        running=list,
-        parts=list,
-        fresh_timestamp=lambda: 100,
+        routing=SimpleNamespace(cluster_version=1),
+        local=None,
         guests=SimpleNamespace(bar=bar, readmit=barred.remove),
+        decisions=SimpleNamespace(fresh_timestamp=lambda: 100),
     )
-    relocation = Relocation(cast("Any", manager))
     errors: list[BaseException | None] = []
-    Runner(relocation.move(Step((3,), 1, 2), {3: 0}), errors.append).step()
+    Runner(relocation.move(VshardMove((3,), 1, 2), {3: 0}), errors.append).step()
     with pytest.raises(SerializationFailure, match="leader"):
         raise errors[0] or AssertionError("it has moved")
     assert relocation.moved_count == 0

@@ -15,7 +15,8 @@ import pytest
 
 from nodedb.kv import group as group_module
 from nodedb.kv import recent_writes
-from nodedb.txn import manager as manager_module
+from nodedb.kv.effects import LongWrites, RowWrites, decode_effects
+from nodedb.txn import log_commit
 from nodedb.txn.checks import ALL_CHECKS, Checks
 from nodedb.waiter import Waiter
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey
@@ -91,18 +92,15 @@ class Histories:
         self.committed: list[Committed] = []
         self.refused = 0
         self.timestamps: dict[int, int] = {}
-        self._remember_timestamps("_rows_entry")
-        self._remember_timestamps("_long_entry")
+        propose = self.manager.replicator.propose
 
-    def _remember_timestamps(self, name: str) -> None:
-        make = getattr(self.manager, name)
+        def propose_noted(group_id: int, payload: bytes, effects: Any) -> Any:
+            if isinstance(effects, RowWrites | LongWrites):
+                entry = decode_effects(payload)
+                self.timestamps[entry.transaction_id] = entry.commit_timestamp
+            return propose(group_id, payload, effects)
 
-        def made(transaction: Transaction) -> Any:
-            payload, effects = make(transaction)
-            self.timestamps[transaction.id] = effects.commit_timestamp
-            return payload, effects
-
-        setattr(self.manager, name, made)
+        self.manager.replicator.propose = propose_noted
 
     async def pause(self) -> None:
         waiter: Waiter[None] = Waiter()
@@ -244,8 +242,8 @@ def test_forgetting_details_costs_retries_and_nothing_else(
 
 
 def test_bulk_commits_are_validated_too(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(manager_module, "LONG_ROWS", 0)
-    monkeypatch.setattr(manager_module, "APPLY_SLICE_ROWS", 1)
+    monkeypatch.setattr(log_commit, "LONG_ROWS", 0)
+    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 1)
     for seed in range(100):
         assert histories(seed).anomaly() is None
 

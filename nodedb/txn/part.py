@@ -13,12 +13,12 @@ from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.locks import ROW_MODES
 from nodedb.txn.distributed import (
-    REQUEST_SECONDS,
     Coordinator,
     DistributedTransaction,
     Level,
     Place,
     gather,
+    keys_by_group,
     refusal_error,
 )
 from nodedb.waiter import Runner, Waiter
@@ -29,14 +29,18 @@ if TYPE_CHECKING:
 
     from nodedb.kv.effects import Write
     from nodedb.kv.recent_writes import ReadSet
+    from nodedb.txn.local_groups import LocalGroups
     from nodedb.waiter import Interrupts
     from sql.executor.store import SieveMessage
 
 WAIT_MS: Final = 1000
 GUEST_WAIT_MS: Final = 50
 TAKEN_AT_ONCE: Final = 20_000
+LONG_BYTES: Final = 16 << 20
+"""A transaction of more is staged: an entry goes to each peer as one message."""
+STAGING_VERSION: Final = 7
 GROUP_KEYS_MAX: Final = 100_000
-"""Validated by the group's leader in one step, which must be shorter than its lease."""
+"""What a group takes of one transaction below that cluster version."""
 _Result = TypeVar("_Result")
 
 
@@ -88,14 +92,17 @@ class Traffic:
 class Part(DistributedTransaction):
     """One transaction's part in the data groups.
 
-    ``known`` are the newest (timestamp, payload) of the keys it has locked, ``modes`` how;
     ``vshards`` are those of keys that do not tell themselves.
     """
 
-    def __init__(self, coordinator: Coordinator, timestamp: int, level: Level) -> None:
+    def __init__(
+        self, coordinator: Coordinator, timestamp: int, level: Level, local: LocalGroups
+    ) -> None:
         super().__init__(coordinator, timestamp, level)
-        self.known = self._locked
-        self.modes: dict[bytes, int] = {}
+        self._local = local
+        self.terms: dict[int, int] = {}
+        """The groups in which it has locked keys by plain calls, and their terms then."""
+        self._lock_count = 0
         self.vshards: dict[bytes, int] = {}
         self.distributions: dict[bytes, Callable[[bytes], int]] = {}
         """Where the distribution key ends in a row's key, by the table's prefix."""
@@ -103,8 +110,6 @@ class Part(DistributedTransaction):
         """Those of which it has locked keys, or had."""
         self.is_overtaken = False
         """Vshards have moved since it began to read."""
-        self.places: dict[bytes, int] = {}
-        """The groups of the keys it has locked."""
         self.seen: dict[bytes, tuple[int, bytes | None]] = {}
         """The newest versions of keys that are not locked, when they were looked at last."""
         self.row_counts: dict[bytes, int] = {}
@@ -114,10 +119,10 @@ class Part(DistributedTransaction):
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
         if self.traffic is None:
-            return await super()._ask(group_id, request)
+            return self._local.answer(group_id, request) or await super()._ask(group_id, request)
         now = self._coordinator.now
         asked_at = now()
-        answer = await super()._ask(group_id, request)
+        answer = self._local.answer(group_id, request) or await super()._ask(group_id, request)
         self.traffic.setdefault(group_id, Traffic()).add(request, answer, now() - asked_at)
         return answer
 
@@ -125,9 +130,7 @@ class Part(DistributedTransaction):
         self, places: Sequence[Place], timestamp: int, interrupts: Interrupts
     ) -> list[bytes | None]:
         """Return payloads as of a timestamp, asking each group once."""
-        by_group: dict[int, list[bytes]] = {}
-        for group_id, key in places:
-            by_group.setdefault(group_id, []).append(key)
+        by_group = keys_by_group(places)
         requests = [(g, r.Read(tuple(keys), timestamp)) for g, keys in by_group.items()]
         answers = await interruptible(self._all(requests), interrupts)
         found: dict[bytes, bytes | None] = {}
@@ -140,9 +143,7 @@ class Part(DistributedTransaction):
 
     async def look(self, places: Sequence[Place], interrupts: Interrupts) -> None:
         """Have the newest versions of keys in ``seen``, locked or not."""
-        by_group: dict[int, list[bytes]] = {}
-        for group_id, key in places:
-            by_group.setdefault(group_id, []).append(key)
+        by_group = keys_by_group(places)
         requests = [(g, r.Look(tuple(keys))) for g, keys in by_group.items()]
         answers = await interruptible(self._all(requests), interrupts)
         for (_, request), answer in zip(requests, answers, strict=True):
@@ -214,6 +215,34 @@ class Part(DistributedTransaction):
         """Tell whether a read must still hold at COMMIT: those at its one snapshot do."""
         return self.level is Level.SERIALIZABLE and timestamp == self.snapshot
 
+    def lock_plainly(self, group_id: int, key: bytes, mode: int, tenure: int) -> bool:
+        """Have a lock of this process's own table count at the key's leader, if that is here.
+
+        False: it takes a request. 40001 when what it had locked there is lost.
+        """
+        leader = self._local.leaders.get(group_id)
+        if leader is None or not (term := leader.term_for(tenure)) or not leader.is_free(key, mode):
+            return False
+        if self.terms.setdefault(group_id, term) != term:
+            raise LeaderChanged
+        self.known[key] = leader.group.newest_version(key)
+        self.modes[key] = mode
+        self.places[key] = group_id
+        return True
+
+    def declare_locks(self, tenure: int) -> None:
+        """Tell the leaders here of its plain locks, for a commit by requests; 40001: lost."""
+        if not self.terms:
+            return
+        # Those of a long transaction lie in its spans.
+        locked = {} if self.is_long else keys_by_group((g, key) for key, g in self.places.items())
+        for group_id, term in self.terms.items():
+            self._asked.add(group_id)
+            locks = [(key, self.modes[key]) for key in locked.get(group_id, ())]
+            held = self._local.leaders[group_id].adopt(self.id, term, tenure, locks)
+            if not held or self.tenures.setdefault(group_id, held) != held:
+                raise LeaderChanged
+
     async def lock_keys(self, group_id: int, keys: Sequence[bytes], mode: int) -> None:
         """Lock keys of one group, however long the outcomes of others take to get there.
 
@@ -221,12 +250,15 @@ class Part(DistributedTransaction):
         deadlocks are found and ``pg_locks`` shows it.
         """
         is_guest = self.is_guest
+        self._asked.add(group_id)
+        self._lock_count += 1
         request = r.Lock(
             self.id,
-            self._tenures.get(group_id, 0),
+            self.tenures.get(group_id, 0),
             tuple((key, mode) for key in keys),
             GUEST_WAIT_MS if is_guest else WAIT_MS,
             is_guest,
+            self._lock_count,
         )
         while True:
             answer = await self._ask(group_id, request)
@@ -237,7 +269,7 @@ class Part(DistributedTransaction):
                 raise LeaderChanged
             if answer.reason != r.LOCK_TIMEOUT:
                 raise refusal_error(answer)
-        self._tenures[group_id] = answer.tenure
+        self.tenures[group_id] = answer.tenure
         for key, version in zip(keys, answer.versions, strict=True):
             self.known[key] = version
             self._coordinator.newest.observe(version[0])
@@ -258,33 +290,35 @@ class Part(DistributedTransaction):
             self.seen[key] = self.known.pop(key)
             del self.modes[key]
             freed.setdefault(self.places.pop(key), []).append(key)
-        for group_id in freed.keys() | weakened.keys():
+        for group_id in (freed.keys() | weakened.keys()) & self.tenures.keys():
             keys, others = tuple(freed.get(group_id, ())), tuple(weakened.get(group_id, ()))
-            request = r.Unlock(self.id, self._tenures[group_id], keys, others)
+            request = r.Unlock(self.id, self.tenures[group_id], keys, others, self._lock_count)
             self._coordinator.later(self._tell(group_id, request))
 
-    async def take_writes(self, writes: Iterable[tuple[int, Write]]) -> None:
+    async def take_writes(self, writes: Iterable[tuple[int, Write]], cluster_version: int) -> None:
         """Take over the write buffer, (group, write) of each key; of very many in several turns.
 
-        53400 for more than ``GROUP_KEYS_MAX`` in one group.
+        53400 for more than the cluster's version allows.
         """
         self._writes = {}
-        parts = self._writes
+        parts, byte_count = self._writes, 0
         for count, (group_id, write) in enumerate(writes, 1):
             parts.setdefault(group_id, {})[write[1]] = write
+            byte_count += len(write[1]) + len(write[2])
             if count % TAKEN_AT_ONCE == 0:
-                if max(map(len, parts.values())) > GROUP_KEYS_MAX:
-                    raise ConfigurationLimitExceeded(
-                        "transaction writes too much",
-                        detail=f"It writes more than {GROUP_KEYS_MAX} keys of one data group.",
-                        hint="Commit in smaller pieces.",
-                    )
                 await self._coordinator.pause(0.0)
-
-    @property
-    def groups(self) -> list[int]:
-        """The groups that a commit concerns."""
-        return self._concerned()
+        most = max(map(len, parts.values()), default=0)
+        if cluster_version >= STAGING_VERSION:
+            is_long = (
+                max(most, len(self.modes)) > self._coordinator.long_keys or byte_count > LONG_BYTES
+            )
+            self.is_long = is_long and not self.is_guest
+        elif most > GROUP_KEYS_MAX + TAKEN_AT_ONCE:
+            raise ConfigurationLimitExceeded(
+                "transaction writes too much",
+                detail=f"It writes more than {GROUP_KEYS_MAX} keys of one data group.",
+                hint=f"Commit in smaller pieces, or ALTER CLUSTER SET version = {STAGING_VERSION}.",
+            )
 
     async def prepare_for(self, primary: int) -> int:
         """Prepare everywhere for a decision in another log; returns a timestamp to commit at.
@@ -293,16 +327,11 @@ class Part(DistributedTransaction):
         """
         return await self._prepare_all(self._concerned(), primary)
 
-    def finish_later(self, outcome: int) -> None:
-        """Tell all groups what the other log has decided."""
-        for group_id in self._concerned():
-            self._coordinator.later(self._tell(group_id, r.Finish(self.id, outcome)))
-
     async def finish(self, outcome: int) -> bool:
         """Tell all groups; False when one has not confirmed it yet."""
         ask = self._coordinator.until_served
         request = r.Finish(self.id, outcome)
-        answers = await gather([ask(g, request, REQUEST_SECONDS) for g in self._concerned()])
+        answers = await gather([ask(g, request, self._commit_seconds) for g in self._concerned()])
         return all(isinstance(a, r.Ended) and a.outcome == outcome for a, _ in answers)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from nodedb.txn.spread_rows import _vshards
+from nodedb.txn.routed_scan import vshards_of
 from nodedb.txn.table_codec import codec_of
 from sql.executor.store import KeySpan
 from sql.types.catalog import INT4, TEXT
@@ -36,10 +36,10 @@ def vshard(table: object, key: tuple[int, str]) -> int:
 )
 def test_spans_within_one_distribution_key(spans: list[KeySpan] | None, tenants: list[int]) -> None:
     expected = {vshard(BY_A, (tenant, "any")) for tenant in tenants}
-    assert _vshards(codec_of(BY_A), spans) == expected
+    assert vshards_of(codec_of(BY_A), spans) == expected
 
 
 def test_without_a_distribution_key_only_whole_keys_tell() -> None:
     codec = codec_of(WHOLE)
-    assert not _vshards(codec, [KeySpan((4,), (4,))])
-    assert _vshards(codec, [KeySpan((4, "x"), (4, "x"))]) == {vshard(WHOLE, (4, "x"))}
+    assert not vshards_of(codec, [KeySpan((4,), (4,))])
+    assert vshards_of(codec, [KeySpan((4, "x"), (4, "x"))]) == {vshard(WHOLE, (4, "x"))}

@@ -52,14 +52,6 @@ class OracleHost:
             if self._serving() is timestamps and not timestamps.is_ahead:
                 return timestamps.allocate(count)
 
-    def take_now(self) -> int:
-        """Return a fresh timestamp within this very step, 0 if this node may not, or must wait."""
-        try:
-            timestamps = self._serving()
-        except Unanswered:
-            return 0
-        return 0 if timestamps.is_ahead else timestamps.allocate()
-
     def _serving(self) -> LocalTimestamps:
         """Return the oracle of this term. Raises Unanswered."""
         core = self._replicator.replicas[METADATA_GROUP].core

@@ -1,0 +1,121 @@
+"""A data group's leader as transactions of its own process call it: no coroutine, no encoding.
+
+A plain call never waits. Where a request would, for a lease, a lock or somebody's outcome, the call
+declines and has done nothing; the caller then sends the request.
+
+A row that is locked by a plain call stands in the process's own lock table only. Others who ask
+for it are refused by a look there, and a later coordinator has fenced the group first. Such a lock
+holds for as long as the term and the coordinator's tenure do (PROTOCOL rule 27).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.kv.coordinated_group import CoordinatedGroup
+from nodedb.kv.locks import ROW_SHARE_LOCK
+from nodedb.kv.pending import Pending
+from nodedb.kv.served_group import NewestTimestamp, Refusal
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable, Sequence
+
+    from nodedb.kv import request as r
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.kv.replicator import Replicator, Schedule
+
+
+class LocalLeader(CoordinatedGroup):
+    """One group. ``is_locked(key, mode)`` looks into the lock table of the process."""
+
+    def __init__(
+        self,
+        group: DataGroup,
+        replicator: Replicator,
+        schedule: Schedule,
+        newest: NewestTimestamp,
+        allocate: Callable[[], Awaitable[int]],
+        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
+        is_locked: Callable[[bytes, int], bool],
+    ) -> None:
+        super().__init__(group, replicator, schedule, newest, allocate, ask)
+        self._is_locked = is_locked
+        self._core = replicator.replicas[group.group_id].core
+
+    def _is_locked_plainly(self, key: bytes, mode: int) -> bool:
+        return self._is_locked(key, mode)
+
+    def is_serving(self) -> bool:
+        """Tell whether this process may answer for the group in this very step (rule 37)."""
+        core = self._core
+        return core.term == self._term and core.may_serve(self._now())
+
+    def term_for(self, tenure: int) -> int:
+        """Return the term in which the coordinator of a tenure is served in this step, or 0."""
+        return self._term if self._is_fenced_by(tenure) and self.is_serving() else 0
+
+    def _is_fenced_by(self, tenure: int) -> bool:
+        return 0 < tenure == self._records.fence >= self._fence_tenure
+
+    @property
+    def votes_alone(self) -> bool:
+        """Tell whether an entry is committed by being in this process's log."""
+        core = self._core
+        return len(core.configuration.voters) == 1 and not core.conf_change_in_flight
+
+    def bounds(self) -> list[int]:
+        """Return what the commits that were validated in this term are above (rule 44)."""
+        return [each.bound for each in self.pending] if self._core.term == self._term else []
+
+    def is_free(self, key: bytes, mode: int) -> bool:
+        """Tell whether no request has locked a key, and no commit is on its way to it (rule 31)."""
+        return self._holders.locks.is_free(key, mode) and self.pending.writer_of((key,)) is None
+
+    def adopt(
+        self, transaction_id: int, term: int, tenure: int, locks: Iterable[tuple[bytes, int]]
+    ) -> int:
+        """Make plain locks of a term such as requests rely on; returns their tenure, 0: lost."""
+        if not (self._core.term == self._term == term and self._is_fenced_by(tenure)):
+            return 0
+        holders = self._holders
+        holder = holders.get(transaction_id) or holders.add(transaction_id)
+        holder.seen_at = self._now()
+        return holder.tenure if all(holders.take(holder, *lock) for lock in locks) else 0
+
+    def admits(
+        self,
+        transaction_id: int,
+        held: int,
+        keys: Sequence[bytes],
+        reads: ReadSet | None,
+        snapshot: int,
+    ) -> bool:
+        """Validate a commit that takes its timestamp, and is proposed, in this very step.
+
+        ``held`` is the tenure of what it has locked by request, 0 for nothing.
+        """
+        holders, pending = self._holders, self.pending
+        if held and not holders.has_tenure(transaction_id, held):
+            return False
+        if reads is not None:
+            try:
+                self._check_reads(reads.keys, reads.ranges, snapshot)
+            except Refusal:
+                return False
+        return (
+            pending.writer_of(keys) is None
+            and pending.holder_of(keys, transaction_id) is None
+            and not holders.locks.is_taken(keys, ROW_SHARE_LOCK, holders.get(transaction_id))
+        )
+
+    def mark(self, transaction_id: int, keys: Sequence[bytes], timestamp: int) -> None:
+        """Have readers wait for a commit that was admitted, until ``unmark``.
+
+        Nothing is held: whoever writes what it has read gets a later timestamp.
+        """
+        self.pending.add(Pending(transaction_id, timestamp - 1, keys, None, self._now()))
+
+    def unmark(self, transaction_id: int, term: int) -> None:
+        """Free what a transaction has marked and locked: its entry is applied, or lost."""
+        self._end(transaction_id, term)

@@ -1,0 +1,138 @@
+"""What a data group's leader reads for transactions: keys, ranges, aggregates, vshards.
+
+Each read first waits for the commits on their way that may come to lie at or below its timestamp
+(``nodedb.kv.pending``; PROTOCOL rules 0, 7).
+"""
+
+from __future__ import annotations
+
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.kv import request as r
+from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, ServedGroup, wake
+from nodedb.kv.sieves import Sieves, SievingFailed
+from nodedb.waiter import Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.kv.effects import Write
+    from nodedb.kv.group import Item
+
+SIFTED_ROWS: Final = 1024
+SIFTED_BATCHES_MAX: Final = 64
+GROUPS_MAX: Final = 4096
+"""An answer has at most so many groups, and those of the last batch."""
+
+
+class ServedReads(ServedGroup):
+    """The reading part of ``nodedb.kv.leaseholder.Leaseholder``."""
+
+    @cached_property
+    def _sieves(self) -> Sieves:
+        return Sieves()
+
+    async def _read(self, request: r.Read) -> r.Values:
+        timestamp = request.timestamp
+        self._newest.observe(timestamp)
+        await self._enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (writer := self.pending.writer_of(request.keys, timestamp)) is not None:
+            await self._wait_for(writer, deadline)
+        read = self.group.read
+        return r.Values([read(key, timestamp) for key in request.keys])
+
+    async def _look(self, request: r.Look) -> r.Locked:
+        await self._enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (writer := self.pending.writer_of(request.keys)) is not None:
+            await self._wait_for(writer, deadline)
+        newest = self.group.newest_version
+        return r.Locked(0, [newest(key) for key in request.keys])
+
+    async def _scan(self, request: r.Scan) -> r.Items:
+        await self._settle_range(request)
+        sieve = self._sieves.find(request.sieve) if request.sieve else None
+        if sieve is None:
+            items, bound = self.group.scan(
+                request.start,
+                request.end,
+                request.timestamp,
+                request.limit,
+                reverse=request.reverse,
+            )
+            return r.Items(items, bound)
+        sifting = sieve.sifting(request.values, request.first)
+
+        def take(items: list[Item]) -> bool:
+            return sifting.add(items) >= request.limit and not request.first
+
+        scan = partial(self.group.scan, reverse=request.reverse)
+        bound = await self._pass_over(request, take, scan, reverse=request.reverse)
+        return r.Items(sifting.found, bound)
+
+    async def _aggregate(self, request: r.Aggregate) -> r.Groups:
+        await self._settle_range(request)
+        sieve = self._sieves.find(request.sieve)
+        if sieve is None:
+            raise Refusal(r.NOT_SIFTED)
+        groups = sieve.grouping(request.values)
+
+        def take(items: list[Item]) -> bool:
+            return groups.add(items) >= GROUPS_MAX
+
+        try:
+            bound = await self._pass_over(request, take, self.group.scan)
+        except SievingFailed as error:
+            raise Refusal(r.NOT_SIFTED) from error
+        return r.Groups(groups.packed(), bound)
+
+    async def _extract(self, request: r.Extract) -> r.Extracted:
+        await self._settle_range(request)
+        scan = partial(
+            self.group.scan_vshards, frozenset(v.to_bytes(2, "big") for v in request.vshards)
+        )
+        found: list[Write] = []
+
+        def take(rows: list[Write]) -> bool:
+            found.extend(rows)
+            return len(found) >= SIFTED_ROWS
+
+        bound = await self._pass_over(request, take, scan)
+        return r.Extracted(found, bound)
+
+    async def _settle_range(self, request: r.Scan | r.Aggregate | r.Extract) -> None:
+        """Wait until nothing can commit in a range at or below a timestamp any more."""
+        start, end, timestamp = request.start, request.end, request.timestamp
+        self._newest.observe(timestamp)
+        await self._enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (writer := self.pending.writer_in(start, end, timestamp)) is not None:
+            await self._wait_for(writer, deadline)
+
+    async def _pass_over(
+        self,
+        request: r.Scan | r.Aggregate | r.Extract,
+        take: Callable[[list[Any]], bool],
+        scan: Callable[[bytes, bytes, int, int], tuple[list[Any], bytes | None]],
+        *,
+        reverse: bool = False,
+    ) -> bytes | None:
+        """Give a range's rows to ``take`` until it has enough, or for as long as one may ask.
+
+        Others get their turn after each batch. Returns where to go on, None at the end.
+        """
+        start, end, term = request.start, request.end, self._term
+        bound: bytes | None = None
+        for _ in range(SIFTED_BATCHES_MAX):
+            items, bound = scan(start, end, request.timestamp, SIFTED_ROWS)
+            if take(items) or bound is None:
+                break
+            start, end = (start, bound) if reverse else (bound, end)
+            pause: Waiter[None] = Waiter()
+            self._schedule.soon(partial(wake, pause))
+            await pause
+            if self._serve() != term:
+                raise Refusal(r.NOT_SERVED)
+        return bound

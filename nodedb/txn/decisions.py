@@ -1,0 +1,112 @@
+"""What the coordinator decides for several data groups: timestamps, and commits with metadata.
+
+Rows commit together with definitions, or with their places: every group prepares, and the entry of
+the metadata group is the decision for all (PROTOCOL rule 55). A participant that is not told asks
+here.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import (
+    Command,
+    encode_command,
+)
+from nodedb.kv import request as r
+from nodedb.txn.timestamps import leader_has_changed
+from sql.errors import StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.txn.distributed import Coordinator
+    from nodedb.txn.part import Part
+    from nodedb.txn.running import RunningTransactions
+
+
+class Decisions:
+    """``fence_groups(tenure)`` returns when all groups refuse earlier coordinators."""
+
+    def __init__(
+        self,
+        running: RunningTransactions,
+        coordinator: Coordinator,
+        fence_groups: Callable[[int], Awaitable[None]],
+    ) -> None:
+        self._running = running
+        self._coordinator = coordinator
+        self._fence_groups = fence_groups
+        self._changing: set[int] = set()
+        """Transactions whose decision is under way."""
+        self._decision_count = 0
+
+    @property
+    def is_changing(self) -> bool:
+        """Tell whether rows may show that go with definitions, or places, still to come."""
+        return self._decision_count > 0
+
+    def fresh_timestamp(self) -> int:
+        """Return a timestamp above all that were given, within this very step.
+
+        Where this node does not coordinate only statements without rows ask for one, and get the
+        newest that is known here, which is nobody's own: its oracle begins above the window of the
+        one that counts, and groups led here must not hear of such a timestamp.
+        """
+        if not self._running.tenure:
+            return max(self._coordinator.newest.value, self._running.group.last_timestamp)
+        timestamp = self._running.allocate_timestamp()
+        self._coordinator.newest.observe(timestamp)
+        return timestamp
+
+    async def decide_with(self, part: Part | None, decision: Callable[[int], Command]) -> int:
+        """Commit a command of the metadata group together with rows; returns its index.
+
+        ``decision`` makes it, in the turn in which it is proposed, of the timestamp at which the
+        rows commit (0: there are none).
+        """
+        # Nobody may go on with the definitions of before, on behalf of an earlier coordinator.
+        await self._fence_groups(self._running.tenure)
+        self._decision_count += 1
+        try:
+            return await self._decide(part, decision)
+        finally:
+            self._decision_count -= 1
+
+    async def _decide(self, part: Part | None, decision: Callable[[int], Command]) -> int:
+        name = 0 if part is None else part.id
+        timestamp, outcome = 0, -1
+        # From the first prepare on: a group that asks must not hear that nothing comes of it.
+        self._changing.add(name)
+        try:
+            if part is not None:
+                timestamp = await part.prepare_for(METADATA_GROUP)
+            outcome = 0
+            command = decision(timestamp)
+            index = await self._running.replicator.propose(
+                METADATA_GROUP, encode_command(command), command
+            )
+            if self._running.outcome_of(index):
+                raise leader_has_changed()
+            outcome = -1  # Told below.
+        except StatementCompletionUnknown:
+            outcome = -1  # The next leader knows, and the groups ask it.
+            raise
+        finally:
+            self._changing.discard(name)
+            if part is not None and outcome >= 0:
+                self._coordinator.later(self._finish_change(part, outcome))
+        if part is not None:
+            await part.conclude(self._finish_change(part, timestamp))
+        return index
+
+    async def _finish_change(self, part: Part, outcome: int) -> None:
+        if await part.finish(outcome) and outcome:
+            self._running.note_finished(part.id)
+
+    def outcome_of_change(self, transaction_id: int, decided: dict[int, int]) -> int:
+        """Answer a group about a transaction whose decision is in the metadata group's log."""
+        if transaction_id in decided:
+            return decided[transaction_id]
+        return r.UNDECIDED if transaction_id in self._changing or not self._running.tenure else 0

@@ -1,0 +1,80 @@
+"""The data groups as far as this process can answer for them by a plain call.
+
+That is a group which it leads, where no commit is on its way to what is read; and a replica, at a
+timestamp that is closed there. Everything else takes a request to the group's leader.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.kv import request as r
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.local_leader import LocalLeader
+    from nodedb.kv.served_group import NewestTimestamp
+
+
+class NotAtHand(Exception):
+    """A plain call cannot tell: the group's leader has to be asked. Nothing has happened."""
+
+
+def _nothing_closed(group_id: int) -> int:
+    del group_id
+    return 0
+
+
+class LocalGroups:
+    """``closed(group)`` is up to which timestamp this node's replica of it serves, 0 for none."""
+
+    def __init__(
+        self, newest: NewestTimestamp, closed: Callable[[int], int] = _nothing_closed
+    ) -> None:
+        self.leaders: dict[int, LocalLeader] = {}
+        """Of every group that has a replica here, led or not."""
+        self._newest = newest
+        self._closed = closed
+
+    def showing(
+        self, group_id: int, keys: Collection[bytes], timestamp: int = -1
+    ) -> DataGroup | None:
+        """Return a group in which keys may be read in this step; -1: their newest versions."""
+        leader = self.leaders.get(group_id)
+        if leader is None:
+            return None
+        if leader.is_serving() and leader.pending.writer_of(keys, timestamp) is None:
+            if timestamp > 0:
+                self._newest.observe(timestamp)
+            return leader.group
+        return leader.group if self._is_closed(group_id, timestamp) else None
+
+    def _is_closed(self, group_id: int, timestamp: int) -> bool:
+        return 0 < timestamp <= self._closed(group_id)
+
+    def answer(self, group_id: int, request: r.Request) -> r.Answer | None:
+        """Answer a request to read, if that takes no waiting. Raises SnapshotTooOld (72000)."""
+        match request:
+            case r.Read(keys, timestamp):
+                group = self.showing(group_id, keys, timestamp)
+                if group is not None:
+                    return r.Values([group.read(key, timestamp) for key in keys])
+            case r.Scan(start, end, timestamp, limit, reverse):
+                if self._is_closed(group_id, timestamp) or self._may_scan(group_id, request):
+                    scan = self.leaders[group_id].group.scan
+                    return r.Items(*scan(start, end, timestamp, limit, reverse=reverse))
+            case r.Aggregate() if self._is_closed(group_id, request.timestamp):
+                return r.Refused(r.NOT_SIFTED)  # Its leader may be gone, and the rows are here.
+            case _:
+                pass
+        return None
+
+    def _may_scan(self, group_id: int, request: r.Scan) -> bool:
+        leader = self.leaders.get(group_id)
+        # What a sieve passes over may be much: others get their turn meanwhile.
+        if leader is None or request.sieve or not leader.is_serving():
+            return False
+        self._newest.observe(request.timestamp)
+        return leader.pending.writer_in(request.start, request.end, request.timestamp) is None

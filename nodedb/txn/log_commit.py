@@ -1,0 +1,174 @@
+"""Commits that one log orders: all rows are in the first data group, which this process leads.
+
+Timestamps then grow along the log, so nothing is marked and no reader waits: a commit validates
+(``nodedb.kv.recent_writes``), takes a timestamp and is proposed in one step. With catalog changes
+there are two entries, rows and metadata. On a node by itself they are in one batch of the log, so a
+crash keeps both or neither; the timestamp's window, when it needs raising, stands before them. In a
+cluster the metadata entry decides for both (``nodedb.txn.catalog_commit``).
+
+Every release can take over a group with these entries (PROTOCOL rule 83).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import accumulate
+from typing import TYPE_CHECKING, Any, Final
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.command import (
+    CatalogChange,
+    encode_command,
+)
+from nodedb.kv.effects import (
+    ClearStorage,
+    Completed,
+    Completing,
+    LongWrites,
+    RowWrites,
+    encode_completed,
+    encode_effects,
+    encode_slice,
+    long_writes,
+)
+from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.keys import widen_spans
+from nodedb.kv.served_group import wake
+from nodedb.txn.catalog_commit import commit_with_catalog
+from nodedb.txn.prepared_rows import LONG_BYTES, PIECE_BYTES, commit_in_pieces, is_long
+from nodedb.txn.timestamps import leader_has_changed
+from nodedb.txn.transaction import PAYLOAD, Transaction
+from nodedb.waiter import Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.txn.running import RunningTransactions
+
+LONG_ROWS: Final = 4 * APPLY_SLICE_ROWS
+"""A transaction of more writes is encoded and applied in slices."""
+
+
+def commit_rows(running: RunningTransactions, transaction: Transaction) -> Waiter[int]:
+    """Propose a short transaction of nothing but rows."""
+    if transaction.reads is not None:
+        running.validate(transaction)
+    payload, effects = _rows_entry(running, transaction)
+    if transaction.completion is not None:
+        payload, effects = _recorded(transaction, payload, effects)
+    return running.replicator.propose(FIRST_DATA_GROUP, payload, effects)
+
+
+async def commit(
+    running: RunningTransactions,
+    transaction: Transaction,
+    catalog_change: Callable[[], bytes | None] | None,
+) -> int:
+    """Commit any transaction, as ``nodedb.txn.manager.TransactionManager.commit`` says."""
+    has_rows = transaction.has_rows
+    if running.is_replicated:
+        if catalog_change is not None and (has_rows or transaction.completion is not None):
+            return await commit_with_catalog(running, transaction, catalog_change)
+        if is_long(transaction):
+            await commit_in_pieces(running, transaction)
+            return 0
+    change = None if catalog_change is None else catalog_change()
+    if not has_rows and change is None:
+        return 0
+    index = 0
+    for waiter in _propose(running, transaction, change):
+        index = await waiter
+    if change is None:
+        return 0
+    if running.outcome_of(index):
+        raise leader_has_changed()
+    return index
+
+
+async def encode_long_writes(running: RunningTransactions, transaction: Transaction) -> None:
+    """Encode the writes of a long transaction for the log, a slice in each turn of the loop.
+
+    The buffer is used up by it: after this the transaction can only commit or roll back.
+    Without it ``commit`` does all in one turn. Raises OutOfMemory (53200) where there is no
+    room for what it makes.
+    """
+    if len(transaction.writes) <= LONG_ROWS and transaction.byte_count <= LONG_BYTES:
+        return
+    transaction.forget_undo()
+    keys = list(transaction.writes)
+    keys.reverse()
+    while keys:
+        part = keys[: -APPLY_SLICE_ROWS - 1 : -1]
+        taken = list(map(transaction.writes.pop, part))
+        if sum(len(write[PAYLOAD]) for write in taken) > PIECE_BYTES:
+            sizes = accumulate(len(write[PAYLOAD]) for write in taken)
+            end = next(n for n, size in enumerate(sizes, 1) if size > PIECE_BYTES)
+            transaction.writes.update(zip(part[end:], taken[end:], strict=True))
+            del part[end:], taken[end:]
+        writes = [
+            (vshard, key, payload) for key, (_, payload, vshard, _) in zip(part, taken, strict=True)
+        ]
+        del keys[-len(part) :]
+        widen_spans(transaction.encoded_spans, part)
+        transaction.encoded.append(encode_slice(writes))
+        transaction.encoded_counts.append(len(writes))
+        waiter: Waiter[None] = Waiter()
+        running.schedule.soon(partial(wake, waiter))
+        await waiter
+    transaction.writes = {}  # An emptied dictionary stays as large as it was.
+    # The entry, and the batch of the log that it is in.
+    running.memory.ensure(2 * sum(map(len, transaction.encoded)))
+
+
+def _propose(
+    running: RunningTransactions, transaction: Transaction, catalog_change: bytes | None
+) -> list[Waiter[int]]:
+    """Propose all of a transaction's entries, or, when one of them is refused, none.
+
+    No other transaction comes between its validation and that.
+    """
+    running.validate(transaction)
+    entries: list[tuple[int, bytes, Any]] = []
+    group_id = running.group.group_id
+    if transaction.encoded:
+        entries.append((group_id, *_long_entry(running, transaction)))
+    elif transaction.writes:
+        entries.append((group_id, *_rows_entry(running, transaction)))
+    if transaction.cleared:
+        clear = ClearStorage(tuple(transaction.cleared))
+        entries.append((group_id, encode_effects(clear), clear))
+    if entries:
+        entries[-1] = (group_id, *_recorded(transaction, *entries[-1][1:]))
+    elif transaction.completion is not None:
+        record = Completed(*transaction.completion, b"")
+        entries.append((group_id, encode_effects(record), record))
+    if catalog_change is not None:
+        command = CatalogChange(catalog_change, running.fence)
+        entries.append((METADATA_GROUP, encode_command(command), command))
+    return running.replicator.propose_together(entries)
+
+
+def _long_entry(running: RunningTransactions, transaction: Transaction) -> tuple[bytes, LongWrites]:
+    """Return the entry of what ``prepare_commit`` has encoded, for the log and to apply."""
+    timestamp = running.timestamp_of_long(transaction)
+    parts = transaction.encoded
+    effects = long_writes(timestamp, transaction.id, transaction.encoded_counts, parts)
+    del parts[1:], transaction.encoded_counts[1:]  # One stays: there is something to write.
+    return effects.payload, effects
+
+
+def _rows_entry(running: RunningTransactions, transaction: Transaction) -> tuple[bytes, RowWrites]:
+    writes = [(vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()]
+    timestamp = running.allocate_timestamp()
+    if running.recent_writes.is_watched:
+        running.recent_writes.note(timestamp, list(transaction.writes))
+    effects = RowWrites(timestamp, transaction.id, writes)
+    return encode_effects(effects), effects
+
+
+def _recorded(transaction: Transaction, payload: bytes, effects: Any) -> tuple[bytes, Any]:
+    """Return an entry with the record of the request that it is all of, if it is one."""
+    completion = transaction.completion
+    if completion is None:
+        return payload, effects
+    return encode_completed(completion, payload), Completing(completion, effects)

@@ -1,0 +1,228 @@
+"""Commits where rows are in several data groups.
+
+Where this process leads all groups that a transaction concerns, it is validated, numbered and
+proposed in one step: an entry for each group that it writes. That must be one group, or groups that
+have no other voter: then one batch of the log commits all entries or none.
+
+Every other commit goes by requests to the leaders (``nodedb.txn.distributed``).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.metadata.command import (
+    CatalogChange,
+    CatalogChangeWithRows,
+    Command,
+)
+from nodedb.kv.effects import (
+    RowWrites,
+    Write,
+    encode_effects,
+)
+from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.memory import STEP_BYTES
+from nodedb.txn import requests
+from nodedb.txn.distributed import outcome_unknown
+from nodedb.txn.prepared_rows import PIECE_BYTES
+from nodedb.txn.timestamps import leader_has_changed
+from nodedb.waiter import Runner, Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.kv.local_leader import LocalLeader
+    from nodedb.txn.part import Part
+    from nodedb.txn.router import Router
+    from nodedb.txn.transaction import Transaction
+
+SENT_COPIES: Final = 4
+"""A commit takes so many times its bytes: requests, entries of several groups, the log."""
+SENT_BYTES: Final = 200
+"""What it takes for each key besides."""
+
+
+def ensure_memory(router: Router, transaction: Transaction) -> None:
+    """Raise OutOfMemory (53200) where there is no room for what is sent to the groups."""
+    if transaction.byte_count > STEP_BYTES:
+        router.running.memory.ensure(
+            SENT_COPIES * transaction.byte_count + SENT_BYTES * len(transaction.writes)
+        )
+
+
+def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
+    """Begin to commit a short transaction of nothing but rows; it is done in a later turn."""
+    if transaction.completion is not None and transaction.writes:
+        requests.record(transaction, transaction.completion)
+    proposed = _propose(router, transaction)
+    if proposed is not None:
+        return proposed
+    waiter: Waiter[int] = Waiter()
+
+    async def run() -> None:
+        await _commit_by_requests(router, transaction, None)
+
+    def ended(error: BaseException | None) -> None:
+        if error is None:
+            waiter.set_result(0)
+        else:
+            waiter.set_error(error)
+
+    router.running.schedule.soon(Runner(run(), ended).step)
+    return waiter
+
+
+async def commit(
+    router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
+) -> int:
+    """Commit any transaction, as ``nodedb.txn.manager.TransactionManager.commit`` says."""
+    if transaction.completion is not None and (transaction.has_rows or catalog_change is not None):
+        requests.record(transaction, transaction.completion)
+    index = 0
+    if catalog_change is None and (proposed := _propose(router, transaction)) is not None:
+        await proposed
+    else:
+        index = await _commit_by_requests(router, transaction, catalog_change)
+    router.clear(transaction.cleared)
+    return index
+
+
+def _propose(router: Router, transaction: Transaction) -> Waiter[int] | None:
+    """Commit by plain calls; None, and nothing is done, if anybody has to be asked or awaited."""
+    running, newest = router.running, router.coordinator.newest
+    if (
+        not 0 < len(transaction.writes) <= APPLY_SLICE_ROWS
+        or transaction.byte_count > PIECE_BYTES
+        or router.relocation.step is not None
+        or running.timestamps.is_ahead
+        or not router.has_lease()
+    ):
+        return None
+    part, group_of = router.part_of(transaction), router.routing.group_of
+    writes: dict[int, list[Write]] = {}
+    for key, (_, payload, vshard, _) in transaction.writes.items():
+        writes.setdefault(group_of(key, vshard), []).append((vshard, key, payload))
+    admitted = None if part.is_overtaken else _admitted(router, part, writes)
+    if admitted is None or (timestamp := running.allocate_timestamp()) <= newest.value:
+        return None
+    router.newest_commit = newest.value = timestamp
+    entries = []
+    for group_id, rows in writes.items():
+        effects = RowWrites(timestamp, part.id, rows)
+        entries.append((group_id, encode_effects(effects), effects))
+    waiters = running.replicator.propose_together(entries)
+    for leader, _, keys in admitted:
+        if keys:
+            leader.mark(part.id, keys, timestamp)
+    committed: Waiter[int] = Waiter()
+    left = len(waiters)
+
+    def applied() -> None:
+        nonlocal left
+        left -= 1
+        if left:
+            return
+        for leader, term, _ in admitted:
+            leader.unmark(part.id, term)
+        errors = [waiter.error for waiter in waiters if waiter.error is not None]
+        if errors:
+            committed.set_error(errors[0] if len(errors) == len(waiters) else outcome_unknown())
+        else:
+            running.note_moves(transaction, timestamp)
+            committed.set_result(0)
+
+    for waiter in waiters:
+        waiter.on_done(applied)
+    return committed
+
+
+def _admitted(
+    router: Router, part: Part, writes: dict[int, list[Write]]
+) -> list[tuple[LocalLeader, int, list[bytes]]] | None:
+    """Validate in all its groups (rule 8); returns leader, term and written keys of each."""
+    found = []
+    for group_id in {*writes, *part.terms, *part.tenures, *part.reads}:
+        leader = router.local.leaders.get(group_id)
+        if leader is None or not (term := leader.term_for(router.running.tenure)):
+            return None
+        keys = [key for _, key, _ in writes.get(group_id, ())]
+        held, reads = part.tenures.get(group_id, 0), part.reads.get(group_id)
+        if (
+            part.terms.get(group_id, term) != term
+            or (keys and len(writes) > 1 and not leader.votes_alone)
+            or not leader.admits(part.id, held, keys, reads, part.snapshot)
+        ):
+            return None
+        found.append((leader, term, keys))
+    return found
+
+
+async def _commit_by_requests(
+    router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
+) -> int:
+    try:
+        if transaction.writes:
+            await _hand_over_writes(router, transaction)
+        part = transaction.part
+        router.running.check_tenure(transaction)
+        if part is not None:
+            part.declare_locks(transaction.tenure)
+        if catalog_change is not None and catalog_change() is not None:
+            return await _commit_change(router, transaction, catalog_change)
+        if part is not None:
+            router.running.note_moves(transaction, await part.commit())
+        return 0
+    finally:
+        router.relocation.end_commit(transaction)
+
+
+async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
+    """Give each write to the group that has its vshard, which stays there from now on."""
+    router.check_name(transaction)
+    part, relocation, writes = router.part_of(transaction), router.relocation, transaction.writes
+    if transaction.is_guest and transaction.moves:
+        raise leader_has_changed()  # Who waits for the rows at the coordinator asks it.
+    # Rows that nobody else can know of were written without a lock.
+    await relocation.enter(transaction, part, {vshard for _, _, vshard, _ in writes.values()})
+    if transaction.is_validated:
+        await relocation.begin_commit(transaction, part)
+    relocation.note_writes(transaction)
+    group_of = router.routing.group_of
+    await part.take_writes(
+        (
+            (group_of(key, vshard), (vshard, key, payload))
+            for key, (_, payload, vshard, _) in writes.items()
+        ),
+        router.routing.cluster_version,
+    )
+
+
+async def _commit_change(
+    router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None]
+) -> int:
+    """Commit a catalog change, and the rows that come with it; returns its index."""
+    running = router.running
+    part = transaction.part if transaction.writes else None
+    committed_at = 0
+
+    def make(timestamp: int) -> Command:
+        nonlocal committed_at
+        committed_at = timestamp
+        running.check_tenure(transaction)
+        change = catalog_change()
+        assert change is not None, "there was something to change a moment ago"
+        if part is None:
+            return CatalogChange(change, running.fence)
+        return CatalogChangeWithRows(change, running.fence, part.id, timestamp)
+
+    await router.guests.bar(transaction)
+    running.change_count += 1
+    try:
+        index = await router.decisions.decide_with(part, make)
+    finally:
+        running.change_count -= 1
+    running.note_moves(transaction, committed_at)
+    if part is None:
+        router.leave(transaction)
+    return index

@@ -1,0 +1,307 @@
+"""Keys in several data groups, as one statement reads and locks them.
+
+What a statement means is decided by ``nodedb.txn.store.StatementStore``, by plain calls on a group
+and a lock table. This stands for both. A key whose group is led in this process is at hand. Others
+are because they were asked for: before a batch of rows is written, all keys that this takes are
+locked at their leaders, in one request for each group, and what those say of the newest versions is
+final until the transaction ends. A key that turns out to be needed as well stops the batch as one
+that somebody else has locked would, and is asked for by itself.
+
+Which group has a key: ``vshard_of`` its distribution key, by the routing table.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from nodedb.kv.keys import TIMESTAMP_MAX, vshard_of
+from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
+from nodedb.txn.distributed import gather, keys_by_group
+from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.part import interruptible
+from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
+from nodedb.txn.transaction import PAYLOAD, Transaction
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.txn.router import Router
+    from sql.executor.store import WaitPolicy
+    from sql.types.base import Row
+
+ShardedKey = tuple[bytes, int]
+"""A key and its vshard."""
+
+
+class RoutedKeys:
+    """One statement's: as of ``timestamp``, with what commands before ``before_command`` wrote."""
+
+    __slots__ = ("_locks", "before_command", "part", "router", "timestamp", "transaction")
+
+    def __init__(
+        self, router: Router, transaction: Transaction, timestamp: int, before_command: int
+    ) -> None:
+        self.router = router
+        self.transaction = transaction
+        self.part = transaction.part or router.part_of(transaction)
+        self.timestamp = timestamp
+        self.before_command = before_command
+        self._locks = router.running.locks
+
+    # Places
+
+    def vshard_of(self, key: bytes) -> int:
+        """Return the vshard of a key: by its distribution key, or by all of it."""
+        noted = self.part.vshards.get(key)
+        if noted is not None:
+            return noted
+        end = self.part.distributions.get(key[:6])
+        return vshard_of(key[6:] if end is None else key[6 : end(key)])
+
+    def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
+        """Return a row's key and vshard, noted where its distribution key is not all of it."""
+        key = codec.rows.key(clustering)
+        vshard = codec.vshard(key, clustering)
+        if codec.vshard_positions:
+            if codec.distribution_end is None:
+                self.part.vshards[key] = vshard
+            else:
+                self.part.distributions[key[:6]] = codec.distribution_end
+        return key, vshard
+
+    def _group_of(self, key: bytes, timestamp: int = TIMESTAMP_MAX) -> int:
+        return self.router.routing.group_of(key, self.vshard_of(key), timestamp)
+
+    def reads_beside(self, key: bytes) -> ReadSet | None:
+        """Return what a serializable transaction has read in a key's group, else None."""
+        return self.part.reads_in(self._group_of(key))
+
+    # Plain calls
+
+    def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
+        """Return (commit timestamp, payload) of a key that was locked, or looked at."""
+        return self.part.known.get(key) or self.part.seen.get(key, (0, None))
+
+    def newest(self, key: bytes) -> bytes | None:
+        """Return the payload of the same; None: absent, or unknown."""
+        return self.newest_version(key)[1]
+
+    def read_now(self, key: bytes, vshard: int) -> bytes | None:
+        """Return a row at the transaction's snapshot, without one the newest. Raises NotAtHand."""
+        part, transaction = self.part, self.transaction
+        # Under KEY SHARE others may change the row.
+        version = part.known[key] if part.modes.get(key, 0) > ROW_KEY_SHARE else None
+        if not transaction.is_snapshot:
+            if version is not None:
+                return version[1]
+            if transaction.is_guest:
+                raise NotAtHand  # Where rows are is known for sure at the coordinator.
+            return self.router.newest(key, vshard)
+        group_id = self.router.routing.group_at(vshard, self.timestamp)
+        if (reads := part.reads_in(group_id)) is not None:
+            reads.add_key(key)
+        if version is not None and version[0] <= self.timestamp:
+            return version[1]
+        group = self.router.local.showing(group_id, (key,), self.timestamp)
+        if group is None:
+            raise NotAtHand
+        return group.read(key, self.timestamp)
+
+    def is_being_committed(self, key: bytes) -> bool:
+        """Tell whether a transaction of this node is committing a write to a key."""
+        return any(
+            isinstance(each, Transaction) and not each.is_active and key in each.writes
+            for each in self._locks.holders(key, ROW_UPDATE)
+        )
+
+    def try_acquire(self, owner: LockOwner, key: bytes, mode: int) -> bool:
+        """Lock a key if nobody stands in the way, and nobody has to be asked."""
+        return self._locks.try_acquire(owner, key, mode) and (
+            self.part.modes.get(key, 0) >= mode
+            or self._lock_plainly(key, self.vshard_of(key), mode)
+        )
+
+    def claim(self, owner: LockOwner, key: bytes) -> bool:
+        """Do the same for an exclusive lock."""
+        return self.try_acquire(owner, key, ROW_UPDATE)
+
+    def _lock_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
+        router, part = self.router, self.part
+        return (
+            not part.is_guest
+            and router.relocation.try_enter(part, vshard)
+            and part.lock_plainly(
+                router.routing.group_of(key, vshard), key, mode, self.transaction.tenure
+            )
+        )
+
+    def release_since(self, owner: LockOwner, mark: int) -> None:
+        """Release what was taken since ``held`` had so many entries."""
+        released = owner.held[mark:]
+        self._locks.release_since(owner, mark)
+        self.router.unlock_rows(self.transaction, released)
+
+    # Requests
+
+    async def read_keys(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
+        """Return payloads for this statement: own earlier writes, else as of its timestamp."""
+        found: dict[bytes, bytes | None] = {}
+        missing: list[ShardedKey] = []
+        transaction, before, known = self.transaction, self.before_command, self.part.known
+        modes = self.part.modes
+        for place in places:
+            key = place[0]
+            write = transaction.visible(key, before) if transaction.writes else None
+            if write is not None:
+                found[key] = write[PAYLOAD] or None
+            elif (
+                (version := known.get(key)) is not None
+                and version[0] <= self.timestamp
+                and modes[key] > ROW_KEY_SHARE  # Under which others may change the row.
+            ):
+                found[key] = version[1]
+            else:
+                missing.append(place)
+        if missing:
+            found.update(await self._read_at_leaders(missing))
+        return [found[key] for key, _ in places]
+
+    async def _read_at_leaders(self, places: Sequence[ShardedKey]) -> dict[bytes, bytes | None]:
+        """Ask the groups that had the keys at this statement's timestamp."""
+        routing, timestamp = self.router.routing, self.timestamp
+        while True:
+            version = routing.version
+            payloads = await self.part.read_at(
+                [(routing.group_of(key, vshard, timestamp), key) for key, vshard in places],
+                timestamp,
+                self.transaction.interrupts,
+            )
+            if version == routing.version:
+                return dict(zip([key for key, _ in places], payloads, strict=True))
+
+    async def lock_unseen(
+        self, codec: TableCodec, clustering: Values, mode: int, *, is_alone: bool = False
+    ) -> Row | None:
+        """Lock a row before it was read, and return it as this statement sees it.
+
+        None: it is not there, or others are in its way or have changed it, and it has to be looked
+        at before anything is done about that. ``is_alone``: the statement reads nothing else; where
+        each has its own snapshot, it may as well have begun after such a change.
+        """
+        place = self.row_place(codec, clustering)
+        key, transaction = place[0], self.transaction
+        if key in transaction.writes:
+            return None
+        mark = len(transaction.held)
+        if await self.lock_keys([place], mode):
+            return None
+        timestamp, payload = self.part.known[key]
+        if payload is None:
+            self.release_since(transaction, mark)
+            return None
+        if timestamp > self.timestamp and (transaction.is_snapshot or not is_alone):
+            return None
+        reads = self.part.reads_in(self.part.places[key])
+        if reads is not None:
+            reads.add_key(key)  # The lock may go with a savepoint.
+        return codec.decode(payload)
+
+    async def lock_keys(
+        self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy = "wait"
+    ) -> list[ShardedKey]:
+        """Lock keys here and then at their leaders, as far as nobody stands in the way here.
+
+        Rows are waited for one after the other, by the caller: so the first that is not free ends
+        it, unless none is waited for. Returns what was not locked.
+        """
+        transaction, locks = self.transaction, self._locks
+        modes = self.part.modes
+        free: dict[bytes, int] = {}
+        places = list(places)
+        left: list[ShardedKey] = []
+        for position, (key, vshard) in enumerate(places):
+            if modes.get(key, 0) >= mode:
+                continue
+            if locks.try_acquire(transaction, key, mode):
+                if not self._lock_plainly(key, vshard, mode):
+                    free[key] = vshard
+            elif wait == "wait":
+                left = places[position:]
+                break
+            else:
+                left.append((key, vshard))
+        if free:
+            await self.router.relocation.enter(transaction, self.part, free.values())
+            group_of = self.router.routing.group_of
+            self.router.check_name(transaction)
+            wanted = keys_by_group((group_of(key, vshard), key) for key, vshard in free.items())
+            locking = [self.part.lock_keys(g, keys, mode) for g, keys in wanted.items()]
+            await interruptible(gather(locking), transaction.interrupts)
+        return left
+
+    async def look(self, places: Sequence[ShardedKey]) -> None:
+        """Look at keys that are not locked: whether there is something decides what is done."""
+        known = self.part.known
+        unknown = [(k, v) for k, v in places if k not in known]
+        routing, version = self.router.routing, -1
+        while unknown and version != routing.version:  # Keys may move meanwhile.
+            version = routing.version
+            await self.part.look(
+                [(routing.group_of(key, vshard), key) for key, vshard in unknown],
+                self.transaction.interrupts,
+            )
+
+    async def has_rows(self, start: bytes, end: bytes, timestamp: int) -> bool:
+        """Tell whether a range may have committed rows at a timestamp."""
+        groups, interrupts = self.router.routing.groups_of(start), self.transaction.interrupts
+        answers = await self.part.scan_at(
+            groups, (start, end), timestamp, 1, reverse=False, sieve=None, interrupts=interrupts
+        )
+        return any(answer.items or answer.bound for answer in answers)
+
+    async def lock_to_write(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> None:
+        """Have at hand the keys, of rows and of unique entries, that change as rows go and come."""
+        rows = _differing(
+            *(
+                [self.row_place(codec, codec.clustering_of(row)) for row in each]
+                for each in (gone, come)
+            )
+        )
+        entries: list[ShardedKey] = []
+        for index in codec.indexes if gone else codec.filled_indexes:
+            entries += _differing(
+                *(_unique_places(codec, index, makers, each) for each in (gone, come))
+            )
+        if left := await self.lock_keys(rows + entries, ROW_UPDATE):
+            await self.look(left)
+        if not gone:
+            # An entry that is taken is worth waiting for if somebody changes its row.
+            pointers = filter(None, [self.newest(key) for key, _ in entries])
+            await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
+
+
+def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:
+    """Return what is in one of both only, in order."""
+    both = set(gone).intersection(come) if gone else ()
+    return [place for place in gone + come if place not in both]
+
+
+def _unique_places(
+    codec: TableCodec, index: IndexCodec, makers: dict[int, Any], rows: Sequence[Row]
+) -> list[ShardedKey]:
+    """Return the keys that an index's entries of rows must be alone under."""
+    if not (index.is_unique or index.is_deferrable):
+        return []
+    places = []
+    for row in rows:
+        values = index_values(index, makers, row)
+        if values is None:
+            continue
+        key, is_alone = index.entry_key(values, codec.clustering_of(row))
+        locked = key if is_alone else index.shared_key(values) if index.is_deferrable else None
+        if locked is not None:
+            places.append((locked, vshard_of(locked[6:])))
+    return places

@@ -1,0 +1,188 @@
+"""The way of a node's transactions to several data groups.
+
+The node that leads the first data group and the metadata group coordinates the transactions
+(``nodedb.member.leadership``), and has the locks of tables, names and advisory locks. Other nodes
+run only queries and single statements on rows, as its guests (``nodedb.txn.guests``).
+
+A row's lock is taken in the node's own lock table, so queues, deadlocks, NOWAIT and ``pg_locks``
+are those of one node. Where another process leads the row's group it is taken there as well.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import FIRST_DATA_GROUP
+from cluster.metadata.oracle import pack_timestamp
+from nodedb.kv import request as r
+from nodedb.kv.locks import ROW_UPDATE, rows_in
+from nodedb.txn.decisions import Decisions
+from nodedb.txn.distributed import Coordinator, Level
+from nodedb.txn.guests import Guests
+from nodedb.txn.local_groups import LocalGroups, NotAtHand
+from nodedb.txn.part import Part
+from nodedb.txn.relocation import Relocation
+from nodedb.txn.timestamps import leader_has_changed
+from nodedb.txn.transaction import Transaction
+from nodedb.waiter import Interrupts
+from sql.errors import DiskFull, SerializationFailure
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Hashable, Sequence
+
+    from nodedb.txn.routing import Routing
+    from nodedb.txn.running import RunningTransactions
+
+RECENT_MS: Final = 5_000
+"""A snapshot so recent is protected from collection anyhow."""
+
+
+class Router:
+    """``has_lease()`` tells whether this node coordinates at this very moment."""
+
+    def __init__(
+        self,
+        running: RunningTransactions,
+        coordinator: Coordinator,
+        routing: Routing,
+        local: LocalGroups,
+        fence_groups: Callable[[int], Awaitable[None]],
+        has_lease: Callable[[], bool],
+    ) -> None:
+        self.running = running
+        self.coordinator = coordinator
+        self.routing = routing
+        self.local = local
+        self.has_lease = has_lease
+        self.newest_commit = 0
+        """No commit of this tenure is above it, in any group; 0: not known yet."""
+        self.guests = Guests(coordinator, lambda: routing.groups, lambda: routing.cluster_version)
+        self.decisions = Decisions(running, coordinator, fence_groups)
+        self.fresh_timestamp = self.decisions.fresh_timestamp
+        self.relocation = Relocation(
+            running, coordinator, routing, local, self.guests, self.decisions
+        )
+
+    def newest(self, key: bytes, vshard: int) -> bytes | None:
+        """Return a row's newest payload, without a timestamp (rules 0, 6). Raises NotAtHand."""
+        group = self.local.showing(self.routing.group_at(vshard), (key,))
+        if group is None:
+            raise NotAtHand
+        return group.newest(key)
+
+    def is_locked_plainly(self, key: bytes, mode: int) -> bool:
+        """Tell whether a transaction that this node coordinates has a row locked against a mode."""
+        holders = self.running.locks.holders(key, mode)
+        return any(isinstance(each, Transaction) and not each.is_guest for each in holders)
+
+    async def allocate(self) -> int:
+        """Return a fresh timestamp, for a commit. Raises Unanswered."""
+        if not self.running.tenure:
+            raise r.Unanswered("this node does not lead the metadata group")
+        if self.running.timestamps.is_ahead:
+            try:
+                await self.running.timestamps.ready(Interrupts())
+            except (SerializationFailure, DiskFull) as error:
+                raise r.Unanswered(error.message) from error
+        self.newest_commit = self.fresh_timestamp()
+        return self.newest_commit
+
+    def shown_timestamp(self) -> int:
+        """Return a timestamp at or above all commits that this node has shown to its clients."""
+        if not self.running.tenure:
+            return self.coordinator.newest.value
+        self.newest_commit = self.newest_commit or self.fresh_timestamp()
+        return self.newest_commit
+
+    def part_of(self, transaction: Transaction) -> Part:
+        """Return a transaction's part in the data groups, beginning it."""
+        part = transaction.part
+        if part is None:
+            level = Level.READ_COMMITTED
+            if transaction.is_snapshot:
+                is_validated = transaction.is_validated
+                level = Level.SERIALIZABLE if is_validated else Level.REPEATABLE_READ
+            # One that reads in the past has its snapshot already.
+            snapshot = transaction.snapshot or self.fresh_timestamp()
+            part = transaction.part = Part(self.coordinator, snapshot, level, self.local)
+            part.is_guest = transaction.is_guest
+        return part
+
+    def take_snapshot(self, transaction: Transaction) -> int:
+        """Return the timestamp at which a statement beginning now reads."""
+        is_first = transaction.part is None
+        part = self.part_of(transaction)
+        timestamp = part.snapshot
+        if not (transaction.is_snapshot or transaction.is_guest or is_first):
+            timestamp = self.fresh_timestamp()
+        # An idle block of READ COMMITTED lets go of its snapshot (``SessionManager``).
+        transaction.snapshot = transaction.snapshot or timestamp
+        return timestamp
+
+    def leave(self, transaction: Transaction) -> None:
+        """Free what a transaction has locked at the leaders."""
+        part, transaction.part = transaction.part, None
+        if part is not None:
+            self.coordinator.later(part.rollback())
+
+    def names_by_group(self) -> dict[int, tuple[int, ...]]:
+        """Return the running transactions' names by the groups in which they have locks."""
+        found: dict[int, list[int]] = {}
+        for transaction in self.running.running():
+            if transaction.part is not None:
+                for group_id in transaction.part.locked_groups:
+                    found.setdefault(group_id, []).append(transaction.part.id)
+        return {group_id: tuple(names) for group_id, names in found.items()}
+
+    def oldest_long_snapshot(self) -> int:
+        """Return the oldest timestamp that is read at and no longer recent, 0 if there is none."""
+        oldest = self.running.oldest_snapshot()
+        recent = self.running.group.last_timestamp - pack_timestamp(RECENT_MS)
+        return oldest if oldest < recent else 0
+
+    def check_name(self, transaction: Transaction) -> None:
+        """Raise LeaderChanged (40001) where no timestamps are given, except to a guest.
+
+        A transaction that began there has one that others have too: as its name in the groups it
+        would end theirs.
+        """
+        if not self.running.tenure and not transaction.is_guest:
+            raise leader_has_changed()
+
+    def has_row(self, key: bytes) -> bool:
+        """Tell whether a key has a row, by what those who have locked it were told."""
+        for owner in self.running.locks.holders(key, ROW_UPDATE):
+            part = owner.part if isinstance(owner, Transaction) else None
+            if part is not None and part.known.get(key, (0, None))[1] is not None:
+                return True
+        return False
+
+    def unlock_rows(self, transaction: Transaction, released: Sequence[Hashable]) -> None:
+        """Let go at the leaders of rows that were just let go of here."""
+        part = transaction.part
+        if part is not None and released:
+            modes_of = self.running.locks.modes_of
+            left = {key: modes_of(transaction, key) for key in rows_in(released)}
+            part.unlock_keys(left)
+
+    async def settle(self, start: bytes, end: bytes) -> None:
+        """Wait until all that has committed in a range of the first data group is there.
+
+        Rows that are committed with definitions, or in several groups, come a moment later. 40001
+        where another node coordinates: this one's replica may be behind.
+        """
+        if self.running.tenure:
+            await self._ask(FIRST_DATA_GROUP, r.Scan(start, end, self.fresh_timestamp(), 1))
+        if not self.running.tenure:
+            raise leader_has_changed()
+
+    def clear(self, prefixes: Sequence[bytes]) -> None:
+        """Have all groups drop storage that no definition leads to any more."""
+        if prefixes:
+            self.relocation.note_cleared(prefixes)
+            for group_id in self.routing.groups:
+                request = r.Clear(tuple(prefixes))
+                self.coordinator.later(self._ask(group_id, request))
+
+    async def _ask(self, group_id: int, request: r.Request) -> None:
+        await self.coordinator.until_served(group_id, request, 60.0)

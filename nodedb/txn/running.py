@@ -1,0 +1,330 @@
+"""The transactions that run in this process, and what they share: locks, timestamps, the tenure.
+
+``tenure`` is the term in which this node leads the first data group, and constant on a node by
+itself. What began in one tenure is never committed in another (PROTOCOL rules 3, 27): locks and
+validation live in the leader's memory.
+
+Statements and commits are built on this (``nodedb.txn.manager``).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import (
+    ForgetDecisions,
+    encode_command,
+)
+from nodedb.kv.effects import (
+    CollectGarbage,
+    Completing,
+    FinishPrepared,
+    LongWrites,
+    RowWrites,
+    encode_effects,
+)
+from nodedb.kv.keys import TIMESTAMP_MAX
+from nodedb.kv.locks import LockTable
+from nodedb.kv.recent_writes import RecentWrites
+from nodedb.kv.served_group import wake
+from nodedb.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
+from nodedb.txn.checks import ALL_CHECKS, Checks
+from nodedb.txn.moves import Moves
+from nodedb.txn.timestamps import LocalTimestamps, leader_has_changed
+from nodedb.txn.transaction import Transaction
+from nodedb.txn.violations import reads_have_changed
+from nodedb.txn.waiting import LockWaits
+from nodedb.txn.written_rows import WrittenRows
+from nodedb.waiter import Interrupts, Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable, Iterable
+
+    from cluster.metadata.oracle import TimestampOracle
+    from nodedb.clock import Clock
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.replicator import Replicator, Schedule
+    from sql.catalog.descriptor import Table
+
+SNAPSHOT_AGE_SECONDS_MAX_DEFAULT: Final = 3600.0
+"""How long a transaction keeps the versions that it may still read from being collected."""
+RELEASED_AT_ONCE: Final = 20_000
+"""Locks released in one turn of the loop: some ten milliseconds."""
+REMOVED_BYTES: Final = 100
+"""What removing a version costs the engine's open transaction, roughly."""
+
+EVERY_KEY: Final = (b"", b"\xff" * 32)
+"""The span of a bulk commit whose keys nobody wrote down."""
+
+DECISIONS_MAX: Final = 64
+"""So many decisions about finished transactions are kept before they are forgotten together."""
+
+_VOID_TENURE: Final = -1
+"""Of transactions that no tenure will let commit."""
+SOLE_TENURE: Final = 1
+"""Of a node by itself, whose term nobody contests."""
+
+# What the planner assumes of a table that was never analyzed.
+ROWS_UNKNOWN: Final = 1000
+
+
+class RunningTransactions:
+    """All of one node. ``group`` is the first data group, which has the system's own rows."""
+
+    def __init__(
+        self,
+        *,
+        group: DataGroup,
+        replicator: Replicator,
+        oracle: TimestampOracle,
+        clock: Clock,
+        schedule: Schedule,
+        bytes_max: int = TRANSACTION_BYTES_MAX,
+        checks: Checks = ALL_CHECKS,
+        snapshot_age_seconds_max: float = SNAPSHOT_AGE_SECONDS_MAX_DEFAULT,
+        memory: NodeMemory = UNLIMITED,
+    ) -> None:
+        """Take over a group that has been started; ``checks`` is for tests of tests."""
+        self.group = group
+        self.locks = LockTable()
+        self.lock_waits = LockWaits(self.locks, schedule, clock)
+        self.replicator = replicator
+        self.timestamps = LocalTimestamps(oracle, replicator, clock, schedule)
+        self.allocate_timestamp = self.timestamps.allocate
+        self._clock = clock
+        self.schedule = schedule
+        self._bytes_max = bytes_max
+        self.memory = memory
+        """Of the node: whoever is about to hold much asks it."""
+        if memory is not UNLIMITED:
+            memory.give_up = group.kept.clear
+        self._next_id = 1
+        self._active: dict[int, Transaction] = {}
+        self.recent_writes = RecentWrites()
+        self.checks = checks
+        self._snapshot_age_seconds_max = snapshot_age_seconds_max
+        self.needed_snapshots = young_snapshot
+        """Returns what a transaction may read at, of what was taken since a monotonic time."""
+        self.moves = Moves()
+        self.written = WrittenRows()
+        self.commit_count = 0
+        self.rollback_count = 0
+        self.tenure = SOLE_TENURE
+        self.is_replicated = False
+        """Other nodes hold replicas: an entry is not durable by this node's flush alone."""
+        self.finishing_count = 0
+        """Decided transactions whose rows are not applied yet: nothing begins meanwhile."""
+        self._finished: list[int] = []
+        """Prepared transactions that are over, whose decisions are still remembered."""
+        self.change_count = 0
+        """Commits under way whose rows may become visible before their catalog change does."""
+        self._requests: set[tuple[int, int]] = set()
+        """Names of requests whose commit was begun in this tenure, until they are recorded."""
+        self.outcome_of: Callable[[int], str] = _always_applied
+        """Why the metadata group refused the entry at an index, "" if it did not."""
+
+    @property
+    def is_committing(self) -> bool:
+        """Tell whether the commit of a transaction is on its way."""
+        return any(not transaction.is_active for transaction in self._active.values())
+
+    def running(self) -> list[Transaction]:
+        """Return the transactions that have not ended."""
+        return list(self._active.values())
+
+    def end_tenure(self) -> None:
+        """Stop what this node was doing as the leader: another one has taken over, or may have."""
+        if not self.tenure:
+            return
+        self.tenure = 0
+        self.finishing_count = 0
+        for transaction in list(self._active.values()):
+            if transaction.is_active:
+                if transaction.held or transaction.writes or transaction.reads is not None:
+                    transaction.tenure = _VOID_TENURE  # This one may begin again, in the same term.
+                self.locks.forget(transaction)
+                transaction.has_lost_locks = bool(transaction.held)
+                self.locks.release_all(transaction)
+                self._forget_reads(transaction)
+                transaction.interrupts.interrupt(leader_has_changed())
+
+    def begin_tenure(self, tenure: int, oracle: TimestampOracle) -> None:
+        """Begin to lead; the state is that of everything any earlier leader has acknowledged."""
+        assert tenure > 0
+        self.end_tenure()
+        self.timestamps.reset(oracle)
+        self.recent_writes = RecentWrites()
+        self._finished = []
+        # Commits of this node's last tenure may still be on their way, if no other node has led.
+        committing = (t.completion for t in self._active.values() if not t.is_active)
+        self._requests = {completion.name for completion in committing if completion is not None}
+        self.tenure = tenure
+
+    def check_tenure(self, transaction: Transaction) -> None:
+        """Raise SerializationFailure (40001) for a transaction of another tenure."""
+        if transaction.tenure != self.tenure:
+            raise leader_has_changed()
+
+    @property
+    def fence(self) -> int:
+        """What a catalog change of this tenure carries; 0 on a node by itself."""
+        return self.tenure if self.is_replicated else 0
+
+    def begin(self, process_id: int, interrupts: Interrupts) -> Transaction:
+        """Start a transaction; nothing is written until it commits."""
+        began = self._clock.monotonic()
+        transaction = Transaction(
+            self._next_id, process_id, interrupts, self._bytes_max, began, self.memory
+        )
+        transaction.tenure = self.tenure
+        self._active[self._next_id] = transaction
+        self._next_id += 1
+        return transaction
+
+    def _watch(self, transaction: Transaction) -> None:
+        """Have what is committed from now on, above the snapshot, remembered for validation."""
+        recent = self.recent_writes
+        is_first = not recent.is_watched
+        recent.watch(transaction.id, transaction.snapshot)
+        if not is_first:
+            return
+        if self.group.amid_timestamp:
+            recent.note(self.group.amid_timestamp, (), [EVERY_KEY])
+        for proposed in self.replicator.in_flight(self.group.group_id):
+            effects = proposed.effects if isinstance(proposed, Completing) else proposed
+            if isinstance(effects, RowWrites):
+                keys = [key for _, key, _ in effects.writes]
+                recent.note(effects.commit_timestamp, keys)
+            elif isinstance(effects, (LongWrites, FinishPrepared)) and effects.commit_timestamp:
+                recent.note(effects.commit_timestamp, (), [EVERY_KEY])
+
+    def validate(self, transaction: Transaction, until: int = TIMESTAMP_MAX) -> None:
+        """Check that what a serializable transaction has read still stands (40001 if not).
+
+        As of ``until``, a commit timestamp; by default now, commits on their way included.
+        """
+        reads = transaction.reads
+        if (
+            reads is not None
+            and self.recent_writes.conflict(reads, transaction.snapshot, until) is not None
+            and self.checks.validates_reads
+        ):
+            raise reads_have_changed()
+
+    def note_decision(self, transaction: Transaction) -> None:
+        """Have serializable transactions see what a prepared one is about to write (rules 1, 9).
+
+        Until its rows are visible nobody begins to read, so those that run now are all.
+        """
+        if self.recent_writes.is_watched:
+            spans = transaction.encoded_spans.values()
+            self.recent_writes.note(self.allocate_timestamp(), list(transaction.writes), spans)
+
+    def note_finished(self, transaction_id: int) -> None:
+        """Have the decisions about prepared transactions forgotten, many at a time."""
+        self._finished.append(transaction_id)
+        if len(self._finished) >= DECISIONS_MAX and self.tenure:
+            self.forget_decisions(self._finished)
+            self._finished = []
+
+    def forget_decisions(self, transaction_ids: Iterable[int]) -> None:
+        """Have the metadata group forget decisions whose rows are visible (PROTOCOL rule 20)."""
+        command = ForgetDecisions(tuple(sorted(transaction_ids)))
+        self.replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def note_moves(self, transaction: Transaction, timestamp: int) -> None:
+        """Tell where a commit's rows have gone, before those who wait for them get the locks."""
+        if transaction.moves:
+            self.moves.record(transaction.moves, timestamp, self.oldest_snapshot())
+            transaction.moves.clear()
+
+    def timestamp_of_long(self, transaction: Transaction) -> int:
+        """Return a timestamp to commit at what ``prepare_commit`` has encoded, now."""
+        timestamp = self.allocate_timestamp()
+        if self.recent_writes.is_watched:
+            self.recent_writes.note(timestamp, (), transaction.encoded_spans.values())
+        return timestamp
+
+    async def release_many(self, transaction: Transaction) -> None:
+        """Release most of the locks of a transaction that has committed, if it has very many.
+
+        A million at once would stop the loop for as long as a leader may be silent.
+        """
+        while len(transaction.held) > RELEASED_AT_ONCE:
+            self.locks.release_since(transaction, len(transaction.held) - RELEASED_AT_ONCE)
+            await self.pause(0.0)
+
+    def _forget_reads(self, transaction: Transaction) -> None:
+        if transaction.reads is not None:
+            transaction.reads = None
+            self.recent_writes.unwatch(transaction.id)
+
+    async def pause(self, seconds: float) -> None:
+        """Let time pass."""
+        waiter: Waiter[None] = Waiter()
+        self.schedule.later(seconds, partial(wake, waiter))
+        await waiter
+
+    def take_rowids(self, count: int) -> int:
+        """Return the first of ``count`` row ids in a row: they grow in the order of insertion."""
+        return self.allocate_timestamp(count)
+
+    async def wait_for_lock(
+        self, transaction: Transaction, resource: Hashable, mode: int, purpose: str = "locking"
+    ) -> None:
+        """Queue for a lock and wait until it is granted; see ``LockWaits.wait``.
+
+        Who cannot commit any more does not wait for a row, but is told at once (40001). Commits
+        still on their way do not count: begun again at once, it would meet them again.
+        """
+        if isinstance(resource, bytes):
+            self.validate(transaction, self.group.last_timestamp)
+        await self.lock_waits.wait(transaction, resource, mode, transaction, purpose)
+
+    def approximate_rows(self, table: Table) -> int:
+        """Return what ANALYZE found, ``ROWS_UNKNOWN`` before it ran."""
+        if table.statistics is not None:
+            return table.statistics.rows
+        return ROWS_UNKNOWN
+
+    def raise_watermark(self, watermark: int) -> Waiter[int]:
+        """Propose a new garbage collection watermark for the group.
+
+        Held back by running transactions' snapshots.
+        """
+        watermark = min(watermark, self.oldest_snapshot())
+        if watermark <= self.group.watermark:
+            done: Waiter[int] = Waiter()
+            done.set_result(0)
+            return done
+        effects = CollectGarbage(watermark)
+        return self.replicator.propose(self.group.group_id, encode_effects(effects), effects)
+
+    def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
+        """Collect garbage as ``DataGroup.collect``.
+
+        Sees to it that the engine commits what was removed.
+        """
+        following, removed = self.group.collect(position, limit)
+        if removed:
+            self.replicator.note_local_change(removed * REMOVED_BYTES)
+        return following, removed
+
+    def oldest_snapshot(self) -> int:
+        """Return the oldest timestamp that a running transaction may read at and still protects."""
+        earliest = self._clock.monotonic() - self._snapshot_age_seconds_max
+        snapshots = [s for t in self._active.values() for s in self.needed_snapshots(t, earliest)]
+        return min(snapshots, default=TIMESTAMP_MAX)
+
+
+def young_snapshot(transaction: Transaction, earliest: float) -> list[int]:
+    """Return a transaction's snapshot unless it is too old, or there is none."""
+    is_needed = transaction.snapshot and transaction.began >= earliest
+    return [transaction.snapshot] if is_needed else []
+
+
+def _always_applied(index: int) -> str:
+    del index
+    return ""
