@@ -47,12 +47,12 @@ _PROCESSED: Final = re.compile(r"actually processed: (\d+)")
 # fit none count for the one that called them.
 STAGES: Final = [
     ("send", r"nodedb/pgwire/driver\.py:_ClientProtocol\.write"),
-    ("decode", r"nodedb/pgwire/(templates|codec|parameters)\.py|nodedb/session/prepared\.py"),
+    ("decode", r"nodedb/pgwire/(templates|codec|parameters)\.py|nodedb/context/prepared\.py"),
     ("encode", r"nodedb/pgwire/(rows|backend|shapes)\.py|.*:Connection\.(_send_answer|flush)"),
     ("encode", r"<string>:make\.<locals>\.encode"),
     ("key", r"<string>:|nodedb/storage/key_codec\.py|nodedb/kv/keys\.py"),
     ("row codec", r"nodedb/(storage/row_codec|txn/table_codec)\.py"),
-    ("statistics, clock", r"nodedb/(latency|clock|session/statement_statistics)\.py"),
+    ("statistics, clock", r"nodedb/(latency|clock|context/statement_statistics)\.py"),
     ("statistics, clock", r".*:Step\._(note|begin)"),
     ("engine: commit, log recycling", r".*:Applier\.(commit|_on_commit_timer)"),
     ("flush", r"nodedb/storage/(wal.*|log_file)\.py"),
@@ -60,10 +60,12 @@ STAGES: Final = [
     ("engine: get, put", r"nodedb/(storage/lmdb_engine|kv/group)\.py"),
     ("locks", r"nodedb/kv/(locks|lock_queue)\.py"),
     ("commit", r"nodedb/kv/(applier|effects|replicator)\.py"),
-    ("commit", r"cluster/metadata/.*|nodedb/session/block\.py"),
+    ("commit", r"cluster/metadata/.*|nodedb/context/block\.py"),
     ("commit", r"nodedb/txn/manager\.py|.*:Step\.(_commit|finish)|.*:Connection\._committed"),
     ("write buffer", r"nodedb/txn/.*"),
-    ("plan lookup, execution", r"nodedb/session/.*|nodedb/sql/.*|nodedb/gateway/.*"),
+    ("plan lookup, execution", r"nodedb/(session|statements|copy|views|transaction_control)/.*"),
+    ("plan lookup, execution", r"nodedb/(admin|ddl|execution|context|variables)/.*"),
+    ("plan lookup, execution", r"nodedb/sql/.*|nodedb/gateway/.*"),
     ("protocol", r"nodedb/pgwire/.*|nodedb/waiter\.py"),
 ]
 _PATTERNS: Final = [(name, re.compile(pattern)) for name, pattern in STAGES]

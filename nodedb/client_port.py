@@ -15,8 +15,8 @@ from nodedb.config.hba import parse_rules
 from nodedb.pgwire.auth import mock_secret
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.tls import TlsOffer
-from nodedb.session.settings import node_setting
 from nodedb.storage.local_socket import open_local_socket
+from nodedb.variables.settings import node_setting
 
 if TYPE_CHECKING:
     from pathlib import Path

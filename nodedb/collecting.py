@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
     from nodedb.clock import Clock
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replicator import Replicator, Schedule, Timer
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule, Timer
 
 BATCH: Final = 2000
 ROUNDS_PER_TTL: Final = 4

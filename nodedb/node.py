@@ -30,6 +30,8 @@ from cluster.transport.api import TransportError
 from cluster.transport.credentials.driver import CredentialsError
 from cluster.transport.methods import EXECUTE
 from nodedb import preemption, stack
+from nodedb.admin.leaving import go_or_stay
+from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
 from nodedb.catalog.metadata import MetadataState
 from nodedb.catalog.virtual import virtual_tables
 from nodedb.certificates import CertificateError
@@ -99,10 +101,7 @@ from nodedb.pgwire.driver import PgWireServer
 from nodedb.pgwire.executor import FAULT_FORWARD, ExecutorHost, forward_to_itself
 from nodedb.pgwire.tls import TlsOffer
 from nodedb.reload import Reloads
-from nodedb.session.leaving import go_or_stay
 from nodedb.session.manager import SessionManager
-from nodedb.session.rebalancing import STEP_SECONDS, Rebalancer
-from nodedb.session.settings import BY_NAME, node_setting
 from nodedb.storage.engine_room import DirectoryBeside
 from nodedb.storage.lmdb_engine import MAP_RESERVE_BYTES_DEFAULT, LmdbEngine
 from nodedb.storage.local_socket import remove_local_socket
@@ -116,6 +115,7 @@ from nodedb.temporary_files import TemporaryFiles
 from nodedb.tracing import Tracer
 from nodedb.txn.checks import ALL_CHECKS, checks_of
 from nodedb.txn.manager import TransactionManager
+from nodedb.variables.settings import BY_NAME, node_setting
 from sql.ast.utility import MoveNode
 from sql.errors import SqlError
 

@@ -34,11 +34,24 @@ if TYPE_CHECKING:
 TICK_SECONDS: Final = 0.01
 _ROOT: Final = Path(__file__).parent.parent
 _OUTSIDE, _SQL, _VALUES, _SESSION, _NODE = range(5)
+_SESSION_FOLDERS: Final = (
+    "session",
+    "statements",
+    "copy",
+    "views",
+    "transaction_control",
+    "admin",
+    "ddl",
+    "execution",
+    "context",
+    "variables",
+)
+"""Their coroutines work for one session, and may wait wherever they call ``sql``."""
 _FOLDERS: Final = (
     (str(_ROOT / "sql" / "functions") + "/", _VALUES),
     (str(_ROOT / "sql" / "types") + "/", _VALUES),
     (str(_ROOT / "sql") + "/", _SQL),
-    (str(_ROOT / "nodedb" / "session") + "/", _SESSION),
+    *((str(_ROOT / "nodedb" / name) + "/", _SESSION) for name in _SESSION_FOLDERS),
     (str(_ROOT / "nodedb") + "/", _NODE),
     (str(_ROOT / "cluster") + "/", _NODE),
 )

@@ -4,7 +4,7 @@ Sessions see each other's catalog changes only after COMMIT, so two of them coul
 or change the same object. PostgreSQL finds that out at the statement, by waiting for the other
 transaction at a unique index or a row of its system tables. Here the statement, once planned into
 the overlay, locks what it has touched; if it had to wait for any of it, it is undone and planned
-again from the names on (``nodedb.session.ddl``). A conflict at COMMIT is then impossible.
+again from the names on (``nodedb.ddl.ddl``). A conflict at COMMIT is then impossible.
 
 Resources of the lock table, and their modes:
 

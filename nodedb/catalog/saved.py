@@ -4,7 +4,7 @@ Left out are temporary objects, indexes that are not finished (or never will be)
 is under way.
 
 Shape: MessagePack of ``[payload of a catalog change, [[sequence id, value, is called], ...]]``. A
-format on disk (``nodedb.session.backup_message.FORMAT_VERSION``).
+format on disk (``nodedb.copy.backup_message.FORMAT_VERSION``).
 """
 
 from __future__ import annotations

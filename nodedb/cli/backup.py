@@ -1,6 +1,6 @@
 """``nodedb backup DIR`` and ``nodedb backup verify DIR``.
 
-The server sends everything as of one timestamp in one statement (``nodedb.session.backup``); here
+The server sends everything as of one timestamp in one statement (``nodedb.copy.backup``); here
 it is written down and checked on the way (``nodedb.cli.backup_files``).
 """
 
@@ -91,7 +91,7 @@ def _back_up(arguments: argparse.Namespace, directory: Path) -> Manifest:
 
 def _attempt(url: str, directory: Path) -> Manifest:
     from nodedb.cli.backup_files import BackupWriter  # noqa: PLC0415  only this command
-    from nodedb.session.backup_message import decode_backup  # noqa: PLC0415
+    from nodedb.copy.backup_message import decode_backup  # noqa: PLC0415
 
     client = connect(url)
     try:

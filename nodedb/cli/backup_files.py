@@ -25,7 +25,7 @@ import msgspec
 from cluster.metadata.oracle import physical_ms
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.private_file import make_private_directory, open_private
-from nodedb.session.backup_message import (
+from nodedb.copy.backup_message import (
     FORMAT_VERSION,
     LENGTH_BYTES,
     REQUEST_BYTES_MAX,
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from nodedb.session.backup_message import BackupMessage
+    from nodedb.copy.backup_message import BackupMessage
 
 MANIFEST: Final = "manifest.json"
 CATALOG: Final = "catalog"

@@ -75,7 +75,7 @@ def _add_start(commands: Any) -> None:
 
 def _check_variables(config: NodeConfig) -> None:
     """Raise ConfigFaults for ``--set`` of what is no session variable or not one of its values."""
-    from nodedb.session.settings import Settings  # noqa: PLC0415  not needed to print a usage message
+    from nodedb.variables.settings import Settings  # noqa: PLC0415  not needed to print a usage message
     from sql.errors import SqlError  # noqa: PLC0415
 
     settings = Settings({}, is_superuser=lambda: True)

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from nodedb.cli.backup_files import BackupReader, Manifest, TableEntry
     from nodedb.cli.sql_client import SqlClient
-    from nodedb.session.backup_message import RestoreRequest
+    from nodedb.copy.backup_message import RestoreRequest
 
 RETRY_SECONDS: Final = 60.0
 """How long a restore waits for a cluster that has lost its leader, or for its connection."""
@@ -130,7 +130,7 @@ class Restore:
     def begin(self) -> None:
         """Have the staging tables made, if they are not there. CommandFailed when refused."""
         from nodedb.cli.sql_client import SqlFailed  # noqa: PLC0415
-        from nodedb.session.backup_message import BeginRestore  # noqa: PLC0415
+        from nodedb.copy.backup_message import BeginRestore  # noqa: PLC0415
 
         try:
             self._ask(BeginRestore(self._name, self._reader.catalog(), self._databases))
@@ -139,7 +139,7 @@ class Restore:
 
     def _finish(self) -> None:
         from nodedb.cli.sql_client import SqlFailed  # noqa: PLC0415
-        from nodedb.session.backup_message import FinishRestore  # noqa: PLC0415
+        from nodedb.copy.backup_message import FinishRestore  # noqa: PLC0415
 
         try:
             self._ask(FinishRestore(self._name, self._reader.catalog(), self._databases))
@@ -157,7 +157,7 @@ class Restore:
     def send_rows(self, table_id: int, rows: bytes) -> None:
         """Have rows loaded: in halves when the server finds them too much for a transaction."""
         from nodedb.cli.sql_client import SqlFailed  # noqa: PLC0415
-        from nodedb.session.backup_message import LoadRows, row_ends  # noqa: PLC0415
+        from nodedb.copy.backup_message import LoadRows, row_ends  # noqa: PLC0415
 
         try:
             self._ask(LoadRows(self._name, table_id, rows))
@@ -184,7 +184,7 @@ class Restore:
 
     def _digests(self) -> dict[int, tuple[int, str]]:
         """Return the number of rows and the digest of each table that the server has."""
-        from nodedb.session.backup_message import TableEnd, decode_backup  # noqa: PLC0415
+        from nodedb.copy.backup_message import TableEnd, decode_backup  # noqa: PLC0415
 
         found: dict[int, tuple[int, str]] = {}
 
@@ -199,7 +199,7 @@ class Restore:
     def _ask(self, request: RestoreRequest) -> None:
         """Have a request done, once or more often."""
         from nodedb.cli.sql_client import SqlFailed  # noqa: PLC0415
-        from nodedb.session.backup_message import FinishRestore, encode  # noqa: PLC0415
+        from nodedb.copy.backup_message import FinishRestore, encode  # noqa: PLC0415
 
         data = encode(request)
         attempts = 0

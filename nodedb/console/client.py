@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from types import TracebackType
 
+    from nodedb.context.api import FrontEndSession, SessionFactory
     from nodedb.pgwire.config import PgWireSettings
-    from nodedb.session.api import FrontEndSession, SessionFactory
     from nodedb.session.session import Session
 
 APPLICATION_NAME: Final = "nodedb console"

@@ -9,16 +9,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.console.client import Answer
-from nodedb.session.cluster_rows import show
 from nodedb.supervisor import loop_result
+from nodedb.views.cluster_rows import show
 from sql.ast.utility import ShowCluster
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.session.context import SessionContext
+    from nodedb.context.context import SessionContext
+    from nodedb.context.statement_statistics import Measure
     from nodedb.session.session import Session
-    from nodedb.session.statement_statistics import Measure
 
 ROWS_MAX: Final = 500
 TEXT_LENGTH_MAX: Final = 2000

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.clock import Clock
-    from nodedb.session.api import SessionFactory
+    from nodedb.context.api import SessionFactory
 
 IDLE_SECONDS: Final = 30 * 60.0
 LIFE_SECONDS: Final = 12 * 3600.0

@@ -9,10 +9,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 if TYPE_CHECKING:
+    from nodedb.context.cluster_view import ClusterView
     from nodedb.drain import DrainProgress
     from nodedb.http.phases import StartPhases
     from nodedb.http.services import HttpServices
-    from nodedb.session.cluster_view import ClusterView
 
 Body = dict[str, Any]
 _OK: Final = 200

@@ -10,10 +10,10 @@ import dataclasses
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
+from nodedb.context.cluster_view import ClusterView
 from nodedb.http.faults import FaultController
 from nodedb.http.phases import StartPhases
 from nodedb.metrics import MetricsRegistry
-from nodedb.session.cluster_view import ClusterView
 
 if TYPE_CHECKING:
     from nodedb.drain import DrainProgress

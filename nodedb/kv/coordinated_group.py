@@ -26,8 +26,9 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
     from nodedb.kv.served_group import NewestTimestamp
+    from nodedb.schedule import Schedule
 
 FENCE_SECONDS: Final = 0.02
 BAR_SECONDS: Final = 0.001

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
     from nodedb.kv.locks import LockRequest
-    from nodedb.kv.replicator import Schedule
     from nodedb.kv.request import Unlock
+    from nodedb.schedule import Schedule
     from nodedb.waiter import Waiter
 
 SILENCE_SECONDS: Final = 5.0

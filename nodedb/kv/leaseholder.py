@@ -54,7 +54,8 @@ if TYPE_CHECKING:
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.holders import Holder
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
 
 __all__ = ["Leaseholder", "NewestTimestamp"]
 ENTRY_SECONDS: Final = 1.0

@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from nodedb.kv import request as r
     from nodedb.kv.group import DataGroup
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
 
 
 class LocalLeader(CoordinatedGroup):

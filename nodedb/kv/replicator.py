@@ -43,7 +43,6 @@ from nodedb.kv.replica import (
     meta_space,
     stored_configuration,
 )
-from nodedb.schedule import Schedule, Timer
 from nodedb.storage.snapshot_install import settle_log
 from nodedb.storage.wal_format import ENTRY_BYTES_MAX
 from nodedb.waiter import Waiter
@@ -53,10 +52,9 @@ if TYPE_CHECKING:
 
     from cluster.multiraft.message import Beat
     from cluster.raft.message import ConfChange, Message
+    from nodedb.schedule import Schedule
     from nodedb.storage.engine import Engine
     from nodedb.storage.wal import Wal
-
-__all__ = ["Replicator", "Schedule", "Timer"]
 
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
 UNKNOWN_AFTER_SECONDS: Final = 5.0

@@ -27,7 +27,8 @@ if TYPE_CHECKING:
     from nodedb.kv.effects import ClearStorage, Intent, TransactionEffects
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks import LockTable
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
     from nodedb.waiter import Waiter
 
 WAIT_SECONDS_MAX: Final = 5.0

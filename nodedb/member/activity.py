@@ -16,13 +16,13 @@ import msgspec
 from cluster.membership.message import Ping, encode_message
 from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import PING, STATUS
+from nodedb.admin.backends import deliver_signal
+from nodedb.admin.range_rows import report_load
+from nodedb.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, Answer, Subject
 from nodedb.gateway.calls import begin_call
 from nodedb.gateway.signals import Signals
-from nodedb.session.activity_rows import report_sessions
-from nodedb.session.backends import deliver_signal
-from nodedb.session.range_rows import report_load
-from nodedb.session.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, Answer, Subject
-from nodedb.session.system_rows import report_databases
+from nodedb.views.activity_rows import report_sessions
+from nodedb.views.system_rows import report_databases
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,7 +37,7 @@ _DRAINING: Final = b"draining"
 
 
 class Activity:
-    """One node's side. Implements ``nodedb.session.reports.Colleagues``."""
+    """One node's side. Implements ``nodedb.context.reports.Colleagues``."""
 
     def __init__(
         self,

@@ -42,8 +42,8 @@ if TYPE_CHECKING:
     from cluster.transport.api import Peer
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replicator import Schedule
     from nodedb.member.member import Member
+    from nodedb.schedule import Schedule
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")

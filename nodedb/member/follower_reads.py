@@ -40,7 +40,8 @@ if TYPE_CHECKING:
     from cluster.transport.api import Peer, Transport
     from nodedb.catalog.metadata import MetadataState
     from nodedb.gateway.leadership import Leadership
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.follower_reads")

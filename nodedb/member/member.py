@@ -61,9 +61,10 @@ if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
     from nodedb.clock import Clock
     from nodedb.config import NodeConfig
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
     from nodedb.member.joining import Addresses, Entrance
     from nodedb.member.links import RaftLinks
+    from nodedb.schedule import Schedule
     from nodedb.storage.engine import Engine
     from nodedb.storage.snapshot_receive import SnapshotInbox
     from nodedb.storage.snapshot_source import SnapshotSources

@@ -26,7 +26,8 @@ from nodedb.waiter import Waiter
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Transport
     from nodedb.gateway.leadership import Leadership
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
     from nodedb.supervisor import Supervisor
     from nodedb.txn.manager import TransactionManager
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.clock import Clock
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
 
 _LOGGER: Final = logging.getLogger("nodedb.processor")
 LOOK_SECONDS: Final = 0.5

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.catalog.metadata import MetadataState
     from nodedb.clock import Clock, LineClock
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.timestamps")

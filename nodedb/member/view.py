@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.settings import LACKS_PROCESSOR
-from nodedb.session.cluster_view import GroupStatus, NodeStatus, PeerStatus
+from nodedb.context.cluster_view import GroupStatus, NodeStatus, PeerStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,7 +32,7 @@ class PeerSource(Protocol):
 
 
 class LiveClusterView:
-    """Implements ``nodedb.session.cluster_view.ClusterView`` over the running subsystems.
+    """Implements ``nodedb.context.cluster_view.ClusterView`` over the running subsystems.
 
     ``liveness_of`` is SWIM's word about a node; ``subsystem_states`` gives (name, is running,
     detail).

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from cluster.swim.counters import SwimCounters
-    from nodedb.session.cluster_view import ClusterView, GroupStatus
+    from nodedb.context.cluster_view import ClusterView, GroupStatus
 
 _LIVENESS: Final = ("alive", "suspect", "dead", "left")
 _STATES: Final = ("joining", "learner", "active", "draining", "decommissioned")

@@ -23,7 +23,7 @@ from nodedb.metrics.storage import collect_storage
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.session.context import NodeContext
+    from nodedb.context.context import NodeContext
 
 Collect = Callable[[], Iterable[Metric]]
 _LOGGER: Final = logging.getLogger("nodedb.metrics")

@@ -16,9 +16,9 @@ from cluster.follower_read import Refusal
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.context.context import NodeContext
     from nodedb.gateway.stale_reads import StaleReads
     from nodedb.latency import Latency
-    from nodedb.session.context import NodeContext
 
 
 def collect_sql(sessions: NodeContext) -> Iterator[Metric]:

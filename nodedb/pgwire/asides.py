@@ -14,7 +14,7 @@ from nodedb.pgwire.errors import error_fields, notice_fields
 from sql.errors import UntranslatableCharacter
 
 if TYPE_CHECKING:
-    from nodedb.session.api import FrontEndSession
+    from nodedb.context.api import FrontEndSession
     from sql.types.encoding import Encoding
 
 

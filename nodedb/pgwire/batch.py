@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.context.prepared import declared_type
 from nodedb.gateway.placement import Placement, changes_transaction, is_recordable
 from nodedb.pgwire import message as m
 from nodedb.pgwire.codec import KEPT_BYTES_MAX, FrontendDecoder
 from nodedb.session import placing
 from nodedb.session.placing import Placed
-from nodedb.session.prepared import declared_type
 from nodedb.session.state import checksum_of
 from sql.ast.utility import (
     Begin,

@@ -27,6 +27,10 @@ import logging
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Final, cast
 
+from nodedb.context.api import (
+    AnswerAtOnce,
+    FrontEndSession,
+)
 from nodedb.pgwire import asides, backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES, Share
@@ -59,11 +63,7 @@ from nodedb.pgwire.templates import (
     complete,
     head_of,
 )
-from nodedb.session.api import (
-    AnswerAtOnce,
-    FrontEndSession,
-)
-from nodedb.session.encoding import converted_encoding
+from nodedb.variables.encoding import converted_encoding
 from nodedb.waiter import Waiter
 from sql.errors import (
     SqlError,

@@ -25,11 +25,11 @@ from nodedb.pgwire.templates import (
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
+    from nodedb.context.api import FrontEndSession, Step
     from nodedb.pgwire import message as m
     from nodedb.pgwire.errors import FatalError
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.io import ConnectionIo
-    from nodedb.session.api import FrontEndSession, Step
     from nodedb.waiter import Waiter
 
 SYNC_TAG: Final = ord("S")

@@ -20,6 +20,7 @@ import ssl
 from typing import Final, cast
 
 from cluster.transport.accepting import Acceptor
+from nodedb.context.api import SessionFactory
 from nodedb.pgwire.client_socket import ClientSocket
 from nodedb.pgwire.closing import Closing
 from nodedb.pgwire.config import PgWireSettings
@@ -28,7 +29,6 @@ from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.handshake import Door
 from nodedb.pgwire.logins import LoginFailures
 from nodedb.pgwire.tls import TlsChannel, TlsOffer, tls_facts
-from nodedb.session.api import SessionFactory
 from nodedb.waiter import Waiter
 from sql.errors import (
     AdminShutdown,

@@ -12,6 +12,7 @@ Source: PostgreSQL docs, "Error and Notice Message Fields".
 import logging
 from typing import Final
 
+from nodedb.context.api import Notice
 from nodedb.errors import (
     DiskFull,
     LogCorrupted,
@@ -20,7 +21,6 @@ from nodedb.errors import (
     StoreCorrupted,
 )
 from nodedb.pgwire import sqlstate
-from nodedb.session.api import Notice
 from sql import errors as sql_errors
 from sql.errors import ProtocolViolation, SqlError
 

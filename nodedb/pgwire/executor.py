@@ -35,10 +35,10 @@ from sql.errors import SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Stream, Transport
+    from nodedb.context.api import CopyIn, FrontEndSession, Step
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.templates import Template
-    from nodedb.session.api import CopyIn, FrontEndSession, Step
     from nodedb.session.manager import SessionManager
 
 FAULT_FORWARD: Final = "NODEDB_FAULT_FORWARD"
@@ -380,7 +380,7 @@ class Executor:
     def let_go(self) -> None:
         """Executors have nothing elsewhere."""
 
-    # nodedb.session.node_services.FrontEnd
+    # nodedb.context.node_services.FrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Send what the session has pending if its client is idle."""

@@ -24,6 +24,7 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
+from nodedb.context.api import Notification
 from nodedb.errors import LeaderChanged
 from nodedb.gateway import message as f
 from nodedb.gateway.leadership import WithReplica
@@ -36,17 +37,16 @@ from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.link import SILENCE_SECONDS_MAX, ExecutorLink
 from nodedb.pgwire.local_batch import LocalBatch
 from nodedb.pgwire.lost_batches import is_settled_here, keep_parsed_of, outcome_unknown, pinned_lost
-from nodedb.session.api import Notification
 from nodedb.session.state import block_state, pinned_by
 from nodedb.waiter import Waiter
 from sql.errors import CannotConnectNow, QueryCanceled
 
 if TYPE_CHECKING:
     from cluster.follower_read import Choice
+    from nodedb.context.forwarding import Forwarding
     from nodedb.gateway.leadership import Leadership
     from nodedb.pgwire.gate import Gated
     from nodedb.schedule import Timer
-    from nodedb.session.forwarding import Forwarding
     from nodedb.session.session import Session
 
 COLLECT_BYTES_MAX: Final = 64 * 1024

@@ -11,6 +11,7 @@ import dataclasses
 from collections.abc import Callable
 
 from nodedb.config.hba import HbaRule, find_rule
+from nodedb.context.api import Credential, FrontEndSession, SessionFactory
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.auth import ScramServer, password_failed
@@ -24,7 +25,6 @@ from nodedb.pgwire.startup import (
     StartupMessage,
 )
 from nodedb.pgwire.tls import TlsChannel
-from nodedb.session.api import Credential, FrontEndSession, SessionFactory
 from nodedb.waiter import Waiter
 from sql.errors import InvalidAuthorizationSpecification, ProtocolViolation, SqlError
 

@@ -21,9 +21,9 @@ from nodedb.session.state import StateSync
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from nodedb.context.forwarding import Forwarding
     from nodedb.schedule import Timer
-    from nodedb.session.context import SessionContext
-    from nodedb.session.forwarding import Forwarding
 
 PING_SECONDS: Final = 0.5
 SILENCE_SECONDS_MAX: Final = 4.0

@@ -5,17 +5,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from cluster.follower_read import Strong
+from nodedb.execution.as_of import text_of
+from nodedb.execution.as_of import wanted as wanted_past
 from nodedb.gateway.placement import Placement
-from nodedb.session.past import text_of
-from nodedb.session.past import wanted as wanted_past
 from sql.ast.query import Select, SetOperation, Values
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
     from cluster.follower_read import Choice, ReadLevel
+    from nodedb.context.context import SessionContext as Session
     from nodedb.gateway.stale_reads import AsOf
     from nodedb.pgwire.batch import Batch
-    from nodedb.session.context import SessionContext as Session
 
 _STRONG: Final = Strong()
 _QUERIES: Final = (Select, SetOperation, Values)

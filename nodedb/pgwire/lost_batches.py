@@ -11,10 +11,10 @@ from nodedb.session.state import keep_parsed
 from sql.errors import AdminShutdown, StatementCompletionUnknown
 
 if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
     from nodedb.pgwire.batch import Batch
     from nodedb.pgwire.gate import Gated
     from nodedb.pgwire.link import ExecutorLink
-    from nodedb.session.context import SessionContext
     from nodedb.session.session import Session
 
 

@@ -10,6 +10,7 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Final
 
+from nodedb.context.api import CopyIn, CopyOut, FrontEndSession, Result
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES
@@ -18,7 +19,6 @@ from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.errors import ConnectionLost, FatalError, error_fields, framing_lost
 from nodedb.pgwire.rows import RowEncoder
 from nodedb.pgwire.shapes import Shapes
-from nodedb.session.api import CopyIn, CopyOut, FrontEndSession, Result
 from sql.errors import ProtocolViolation, SqlError
 from sql.types.base import Row
 

@@ -26,8 +26,8 @@ import struct
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from nodedb.context.api import FormatSettings, ResultColumn
 from nodedb.pgwire.binary_texts import Convert, binary_converter
-from nodedb.session.api import FormatSettings, ResultColumn
 from sql.errors import InvalidParameterValue, UntranslatableCharacter
 from sql.types import catalog
 from sql.types.base import Datum, Row, SqlType

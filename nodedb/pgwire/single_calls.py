@@ -12,7 +12,7 @@ from sql.errors import FeatureNotSupported
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.session.api import FrontEndSession
+    from nodedb.context.api import FrontEndSession
 
 
 async def _parse(session: FrontEndSession, message: m.Parse, out: bytearray) -> None:

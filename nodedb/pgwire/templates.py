@@ -19,9 +19,9 @@ from nodedb.waiter import Waiter
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from nodedb.context.api import Step, StepOutcome
     from nodedb.pgwire import message as m
     from nodedb.pgwire.rows import RowEncoder
-    from nodedb.session.api import Step, StepOutcome
 
 BIND_TAG: Final = ord("B")
 _QUERY_TAG: Final = ord("Q")

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.locks import LockRequest
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import IndexState

@@ -19,7 +19,7 @@ from sql.errors import DeadlockDetected, LockNotAvailable
 
 if TYPE_CHECKING:
     from nodedb.kv.locks import LockTable
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
     from nodedb.schema_change.progress import Progress
     from nodedb.waiter import Interrupts
 

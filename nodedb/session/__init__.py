@@ -1,1 +1,1 @@
-"""Sessions: variables, transaction block, prepared statements, portals and cursors."""
+"""Sessions as front ends see them: made, given requests, moved between nodes; the fast path."""

@@ -1,25 +1,26 @@
 """Point statements that may have to wait, without a portal.
 
 A client that executes a prepared statement sends Bind, Describe, Execute and Sync in one packet.
-What ``nodedb.session.steps`` declines, for a lock is taken or a timeout must be armed, comes here:
-the same work in a coroutine. Everything else returns None and takes the ordinary path.
+What ``nodedb.session.fast_path`` declines, for a lock is taken or a timeout must be armed, comes
+here: the same work in a coroutine. Everything else returns None and takes the ordinary path.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.session import past, point, restart, transactions
-from nodedb.session.committing import commit
+from nodedb.execution import as_of, point, restart
+from nodedb.transaction_control import transactions
+from nodedb.transaction_control.committing import commit
 from sql.ast.utility import Begin, Commit
 from sql.functions.long_calls import TakesLong
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.session.api import ResultColumn
-    from nodedb.session.context import SessionContext as Session
-    from nodedb.session.prepared import PreparedStatement
+    from nodedb.context.api import ResultColumn
+    from nodedb.context.context import SessionContext as Session
+    from nodedb.context.prepared import PreparedStatement
     from nodedb.session.request import Request
     from sql.types.base import Row
 
@@ -55,7 +56,7 @@ async def run_step(
     settings = session.settings
     if settings.statement_timeout_ms or settings.injects_errors or settings.logs_statements:
         return None
-    if past.text_of(session, prepared.statement):
+    if as_of.text_of(session, prepared.statement):
         return None
     plan = prepared.plan
     if plan is None:

@@ -5,22 +5,22 @@ from __future__ import annotations
 import secrets
 from typing import TYPE_CHECKING, Final
 
+from nodedb.admin.read_only import ReadOnlySetting
 from nodedb.catalog import acl
 from nodedb.clock import sql_timestamp
-from nodedb.session import assignment
-from nodedb.session.api import Credential
-from nodedb.session.auto_analyze import AutoAnalyze
-from nodedb.session.client import Client
-from nodedb.session.client_socket import ClientSocket
-from nodedb.session.context import SessionContext
-from nodedb.session.lock_rows import SessionLockNames
-from nodedb.session.newer_variables import known_here
-from nodedb.session.node_services import FrontEnd, NodeServices, StoreRoom
-from nodedb.session.read_only import ReadOnlySetting
+from nodedb.context import assignment
+from nodedb.context.api import Credential
+from nodedb.context.client import Client
+from nodedb.context.context import SessionContext
+from nodedb.context.node_services import FrontEnd, NodeServices, StoreRoom
 from nodedb.session.services import Services
 from nodedb.session.session import Session
-from nodedb.session.settings import node_setting_text
+from nodedb.statements.auto_analyze import AutoAnalyze
 from nodedb.txn.running import young_snapshot
+from nodedb.variables.client_socket import ClientSocket
+from nodedb.variables.newer_variables import known_here
+from nodedb.variables.settings import node_setting_text
+from nodedb.views.lock_rows import SessionLockNames
 from sql.errors import (
     CannotConnectNow,
     InsufficientPrivilege,
@@ -218,7 +218,7 @@ class SessionManager(NodeServices[SessionContext]):
                 raise TooManyConnections(f'too many connections for database "{database.name}"')
 
     def _start_settings(self, role: Role) -> dict[str, str]:
-        """Return the node's settings; ``nodedb.session.assignment.start`` adds the rest."""
+        """Return the node's settings; ``nodedb.context.assignment.start`` adds the rest."""
         settings = {**self._defaults, **self.read_only.defaults}
         settings = {name.lower(): value for name, value in settings.items()}
         settings["max_connections"] = str(self._connections_max)

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from nodedb.context.prepared import PreparedStatement, declared_type
+from nodedb.execution import as_of, preparing
 from nodedb.gateway.placement import Placement, place_statement
 from nodedb.gateway.plan_cache import is_dml
-from nodedb.session import past, preparing
-from nodedb.session.prepared import PreparedStatement, declared_type
 from sql.ast.query import FunctionCall
 from sql.ast.utility import Begin, SetTransaction
 from sql.ast.walk import walk
@@ -19,8 +19,8 @@ from sql.ast.walk import walk
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.session.context import SessionContext
-    from nodedb.session.prepared import ParsedSimple
+    from nodedb.context.context import SessionContext
+    from nodedb.context.prepared import ParsedSimple
     from sql.ast.query import DmlStatement
     from sql.ast.utility import ExecutePrepared, Statement
 
@@ -89,7 +89,7 @@ def _place_utility(session: SessionContext, statement: Statement | None) -> Plac
 
     is_in_block = session.block.state == "open"
     placement = place_statement(statement, place_query, place_execute, is_in_block=is_in_block)
-    if isinstance(statement, (Begin, SetTransaction)) and past.text_of(session, statement):
+    if isinstance(statement, (Begin, SetTransaction)) and as_of.text_of(session, statement):
         placement = Placement.ROWS  # Where the block can read.
     return Placed(placement, statement, tuple(relations))
 

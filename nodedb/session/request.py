@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 from nodedb.clock import POSTGRES_EPOCH_US
 from nodedb.errors import LeaderChanged
-from nodedb.session import plan_log
-from nodedb.session.statement_log import StatementLog
+from nodedb.execution import plan_log
+from nodedb.execution.statement_log import StatementLog
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
-    from nodedb.session.context import SessionContext
+    from nodedb.context.context import SessionContext
 
 
 class Request:

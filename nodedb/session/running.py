@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
+from nodedb.context.api import Result
+from nodedb.ddl.ddl import run_ddl
+from nodedb.execution import admission, cursors, planned, result_shape, rows
 from nodedb.gateway.placement import Placement
-from nodedb.session import admission, cursors, placing, planned, result_shape, rows
-from nodedb.session.api import Result
-from nodedb.session.ddl import run_ddl
-from nodedb.session.utility import UTILITY_CLASSES, columns_of, execute_utility
+from nodedb.session import placing
+from nodedb.statements.utility import UTILITY_CLASSES, columns_of, execute_utility
 from sql.ast import utility as u
 from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from nodedb.context.prepared import Portal
     from nodedb.gateway.plan_cache import PreparedPlan
-    from nodedb.session.context import SessionContext
-    from nodedb.session.prepared import Portal
     from sql.ast.ddl import DdlStatement
     from sql.ast.utility import Statement
 

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.session import activity_rows, backends, system_rows
-from nodedb.session.assignment import assign, check_examine
-from nodedb.session.cursors import current_key
-from nodedb.session.ddl import open_sequence
-from nodedb.session.lock_rows import has_transaction_id
+from nodedb.admin import backends
+from nodedb.context.assignment import assign, check_examine
+from nodedb.ddl.ddl import open_sequence
+from nodedb.execution.cursors import current_key
+from nodedb.views import activity_rows, system_rows
+from nodedb.views.lock_rows import has_transaction_id
 from nodedb.waiter import Waiter
 from sql.catalog.descriptor import Sequence, Table
 from sql.errors import ObjectNotInPrerequisiteState
@@ -19,7 +20,7 @@ from sql.errors import ObjectNotInPrerequisiteState
 if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
 
-    from nodedb.session.context import SessionContext
+    from nodedb.context.context import SessionContext
     from sql.types.base import Datum, Row
 
 _ROW_BYTES: Final = 64

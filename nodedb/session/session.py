@@ -4,10 +4,10 @@ The state is a ``SessionContext``; what is done with it is decided by the module
 joins. A statement goes: parse -> ``preparing.plan`` -> ``running.run`` -> ``Result``.
 
 * A query or DML statement is bound, planned and cached (``PlanCache``), then executed over a
-``StatementStore`` (``nodedb.session.planned``).
-* Point reads and writes by primary key run without building operators (``nodedb.session.point``).
+``StatementStore`` (``nodedb.execution.planned``).
+* Point reads and writes by primary key run without building operators (``nodedb.execution.point``).
 * DDL is executed against the transaction's catalog overlay; everything else by
-``nodedb.session.utility``.
+``nodedb.statements.utility``.
 
 Source: PostgreSQL docs, "Message Flow", "Extended Query".
 """
@@ -17,27 +17,19 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from nodedb.context import roles
+from nodedb.context.api import Notice, Notification, Result, ResultColumn, StatementDescription
+from nodedb.context.portals import close_execution, rewind
+from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_type
+from nodedb.ddl.temporary import drop_temporary
+from nodedb.execution import admission, cursors, preparing, restart
 from nodedb.gateway.plan_cache import is_dml
-from nodedb.session import (
-    admission,
-    cursors,
-    express,
-    placing,
-    preparing,
-    reading,
-    restart,
-    roles,
-    running,
-)
-from nodedb.session.api import Notice, Notification, Result, ResultColumn, StatementDescription
-from nodedb.session.committing import commit
-from nodedb.session.portals import close_execution, rewind
-from nodedb.session.prepared import ParsedSimple, Portal, PreparedStatement, declared_type
+from nodedb.session import express, placing, reading, running
+from nodedb.session.fast_path import Step, step_of
 from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
-from nodedb.session.steps import Step, step_of
-from nodedb.session.temporary import drop_temporary
-from nodedb.session.utility import columns_of
+from nodedb.statements.utility import columns_of
+from nodedb.transaction_control.committing import commit
 from sql.ast.utility import Begin, Commit, Rollback
 from sql.errors import (
     DuplicateCursor,
@@ -53,8 +45,8 @@ from sql.functions.reg import RegResolver
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.session.context import SessionContext
-    from nodedb.session.forwarding import Forwarding
+    from nodedb.context.context import SessionContext
+    from nodedb.context.forwarding import Forwarding
     from sql.types.base import Datum, SqlType
 
 _STEP_STATEMENTS: Final = (Begin, Commit, Rollback)
@@ -62,7 +54,7 @@ _STATUSES: Final = {"idle": b"I", "implicit": b"I", "open": b"T", "failed": b"E"
 
 
 class Session:
-    """A session after authentication. Implements ``nodedb.session.api.FrontEndSession``."""
+    """A session after authentication. Implements ``nodedb.context.api.FrontEndSession``."""
 
     __slots__ = (
         "_block",

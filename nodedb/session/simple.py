@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement
+from nodedb.execution import preparing
 from nodedb.gateway.plan_cache import is_dml
-from nodedb.session import preparing, reading
-from nodedb.session.prepared import ParsedSimple, Portal, PreparedStatement
-from nodedb.session.steps import Step, step_of
+from nodedb.session import reading
+from nodedb.session.fast_path import Step, step_of
 from sql.errors import SqlError
 from sql.parser import parse_statements
 from sql.parser.normalize import normalize_literals
@@ -22,7 +23,7 @@ from sql.types.io import text_input
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.session.context import SessionContext
+    from nodedb.context.context import SessionContext
     from nodedb.session.request import Request
     from sql.types.base import Datum, SqlType
 

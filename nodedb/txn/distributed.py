@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.effects import Write
     from nodedb.kv.leaseholder import NewestTimestamp
-    from nodedb.kv.replicator import Schedule
+    from nodedb.schedule import Schedule
     from nodedb.tracing import Span
 
 REQUEST_SECONDS: Final = 10.0

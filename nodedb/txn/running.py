@@ -45,7 +45,8 @@ if TYPE_CHECKING:
     from cluster.metadata.oracle import TimestampOracle
     from nodedb.clock import Clock
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
     from sql.catalog.descriptor import Table
 
 SNAPSHOT_AGE_SECONDS_MAX_DEFAULT: Final = 3600.0

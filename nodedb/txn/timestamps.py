@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 
     from cluster.metadata.oracle import TimestampOracle
     from nodedb.clock import Clock
-    from nodedb.kv.replicator import Replicator, Schedule
+    from nodedb.kv.replicator import Replicator
+    from nodedb.schedule import Schedule
     from sql.errors import SerializationFailure
 
 _LOGGER: Final = logging.getLogger("nodedb.timestamps")

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from nodedb.clock import Clock
     from nodedb.kv.locks import LockOwner, LockRequest, LockTable
-    from nodedb.kv.replicator import Schedule, Timer
+    from nodedb.schedule import Schedule, Timer
     from nodedb.txn.transaction import Transaction
     from nodedb.waiter import Waiter
 

@@ -15,7 +15,7 @@ import pytest
 
 from nodedb.cli.backup_files import BackupReader
 from nodedb.cli.restore import Restore
-from nodedb.session.backup_message import row_ends
+from nodedb.copy.backup_message import row_ends
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.node_process import NODEDB, NodeProcess, run_to_end, running
 from tests.e2e.test_ddl_dump import dump

@@ -7,7 +7,7 @@ import psycopg
 import pytest
 from psycopg import IsolationLevel, errors
 
-from nodedb.session.backup_message import End, Header, TableRows, decode_backup, split_rows
+from nodedb.copy.backup_message import End, Header, TableRows, decode_backup, split_rows
 from tests.e2e.node_process import NodeProcess, running
 
 pytestmark = [pytest.mark.timeout(120), pytest.mark.one_group]

@@ -13,7 +13,7 @@ from typing import Any, Final
 from statements import HERE, RECORDED, corpus_files, read_statements
 from without_effect_table import OPTIONS
 
-from nodedb.session.variable_table import WITHOUT_EFFECT
+from nodedb.variables.variable_table import WITHOUT_EFFECT
 
 PAGE: Final = HERE.parents[1] / "docs" / "compatibility.md"
 _CELL_CHARACTERS_MAX: Final = 160

@@ -15,7 +15,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 DISPATCHERS = {
-    "nodedb/session/utility.py": "nodedb.session.utility",
+    "nodedb/statements/utility.py": "nodedb.statements.utility",
     "nodedb/catalog/ddl/execute.py": "nodedb.catalog.ddl.execute",
 }
 CASE = re.compile(r"^        case (?!_)[^\n]*:\n(?:            [^\n]*\n|\n)*", re.MULTILINE)

@@ -1,6 +1,6 @@
 """Columns of the views in ``nodedb_internal``, and of the SHOW statements that they stand for.
 
-The rows are the session's (``nodedb.session.cluster_rows``), live at each execution. pg_catalog and
+The rows are the session's (``nodedb.views.cluster_rows``), live at each execution. pg_catalog and
 information_schema do not list these views: tools that copy or draw a database would take them for
 the user's.
 """

@@ -11,7 +11,7 @@ import pytest
 from nodedb.cli.backup_files import PIECE_BYTES, BackupReader, BackupWriter
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.main import main
-from nodedb.session.backup_message import (
+from nodedb.copy.backup_message import (
     End,
     Header,
     TableEnd,

@@ -5,8 +5,8 @@ from scramp import ScramClient
 
 from nodedb.console import sign_in
 from nodedb.console.sign_in import SignInRefused, SignIns, TooManyAttempts
+from nodedb.context.api import Credential
 from nodedb.pgwire.auth import make_scram_secret
-from nodedb.session.api import Credential
 
 ADDRESS = "10.0.0.1"
 

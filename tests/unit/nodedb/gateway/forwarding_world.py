@@ -119,7 +119,7 @@ class Server:
             self._thaw.append(waiter)
             await waiter
 
-    # nodedb.session.node_services.FrontEnd
+    # nodedb.context.node_services.FrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         self.clients[process_id].connection.deliver_asynchronous()

@@ -8,7 +8,7 @@ from forwarding_world import SYNC, Calls, Client, World, bind, execute, parse
 
 from cluster.transport.api import Peer, PeerHealth, RemoteError
 from cluster.transport.methods import PING, STATUS
-from nodedb.session import reports
+from nodedb.context import reports
 from tests.unit.nodedb.txn.simulation import Task
 
 ALL = "SELECT pid, state, wait_event, query FROM pg_stat_activity ORDER BY pid"
@@ -199,7 +199,7 @@ def test_requests_by_vshard_add_up(world: World, calls: Calls) -> None:
 
 
 def test_reports_are_bounded(world: World, calls: Calls, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nodedb.session.activity_rows.SESSIONS_MAX", 3)
+    monkeypatch.setattr("nodedb.views.activity_rows.SESSIONS_MAX", 3)
     clients = [world.client(2) for _ in range(5)]
     answers = world.client(3).run(ALL)
     own = [c for c in clients if [a for a in answers if a.startswith(f"D {c.process_id},")]]

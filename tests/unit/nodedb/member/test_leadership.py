@@ -12,10 +12,10 @@ from cluster.metadata.oracle import pack_timestamp
 from cluster.raft.config import RaftConfig
 from cluster.raft.message import ConfChange
 from nodedb.catalog.changes import IdAllocator
+from nodedb.context.block import TransactionBlock
 from nodedb.kv.effects import FinishPrepared, PreparedRows, RowWrites, encode_effects
 from nodedb.kv.locks import ROW_UPDATE
-from nodedb.session.block import TransactionBlock
-from nodedb.session.settings import Settings
+from nodedb.variables.settings import Settings
 from nodedb.waiter import Interrupts
 from sql.errors import SerializationFailure
 from tests.lib.small_cluster import SmallCluster, Task, row_key

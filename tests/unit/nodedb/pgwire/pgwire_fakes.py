@@ -18,13 +18,7 @@ psql itself looks for "copy from stdin" and "to stdout" in what it sends: they a
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from nodedb.errors import DiskFull, LogCorrupted, MapFull, StorageError, StoreCorrupted
-from nodedb.pgwire.auth import make_scram_secret
-from nodedb.pgwire.config import PgWireSettings
-from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.handshake import Door
-from nodedb.pgwire.tls import TlsChannel
-from nodedb.session.api import (
+from nodedb.context.api import (
     Credential,
     Notice,
     Notification,
@@ -32,6 +26,12 @@ from nodedb.session.api import (
     ResultColumn,
     StatementDescription,
 )
+from nodedb.errors import DiskFull, LogCorrupted, MapFull, StorageError, StoreCorrupted
+from nodedb.pgwire.auth import make_scram_secret
+from nodedb.pgwire.config import PgWireSettings
+from nodedb.pgwire.connection import Connection
+from nodedb.pgwire.handshake import Door
+from nodedb.pgwire.tls import TlsChannel
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import (
     AdminShutdown,

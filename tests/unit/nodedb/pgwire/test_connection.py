@@ -22,10 +22,10 @@ from pgwire_fakes import (
 )
 
 from nodedb.config.hba import parse_rule
+from nodedb.context.api import Notification, Result
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.tls import TlsChannel
-from nodedb.session.api import Notification, Result
 from nodedb.waiter import Waiter
 from sql.errors import (
     AdminShutdown,

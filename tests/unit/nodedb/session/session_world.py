@@ -22,8 +22,8 @@ from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Sequence
 
-    from nodedb.session.api import Result
-    from nodedb.session.context import SessionContext
+    from nodedb.context.api import Result
+    from nodedb.context.context import SessionContext
     from sql.errors import SqlError
 
 Answer = list[tuple[Any, ...]] | str
@@ -57,7 +57,7 @@ class Sessions:
     def user(self, name: str = "nodedb", **parameters: str) -> User:
         return User(self, name, parameters)
 
-    # nodedb.session.node_services.FrontEnd
+    # nodedb.context.node_services.FrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Nothing: tests ask for what is there."""

@@ -1,0 +1,65 @@
+"""Gathering the reports of all nodes (``nodedb.context.reports``).
+
+A statement that shows the whole cluster puts together what this node knows and what the others
+answer within a short deadline (``Colleagues``). Whoever does not answer is left out, and a warning
+names it: looking at the cluster must work best when the cluster does not.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, TypeVar
+
+import msgspec
+
+from nodedb.context.reports import Subject, type_of
+from nodedb.waiter import Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.context.context import NodeContext, SessionContext
+
+Report = TypeVar("Report")
+_MISSING: Final[dict[Subject, str]] = {
+    "sessions": "its sessions are not shown",
+    "databases": "what it has counted is not included",
+    "load": "its requests are not included",
+    "written": "the rows it has written are not included",
+}
+
+
+async def reports(
+    session: SessionContext, subject: Subject, own: Callable[[NodeContext], Awaitable[Report]]
+) -> list[Report]:
+    """Return the reports of all nodes, this one's first; warns of those that are missing."""
+    node = session.node
+    found = [await own(node)]
+    colleagues = node.colleagues
+    if colleagues is None:
+        return found
+    for answer in await colleagues.ask(subject, session.interrupts):
+        reason = answer.reason
+        if answer.payload is not None:
+            try:
+                found.append(msgspec.msgpack.decode(answer.payload, type=type_of(subject)))
+                continue
+            except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+                reason = f"its report cannot be read: {error}"
+        session.notice(
+            "WARNING",
+            "01000",
+            f"node {answer.node_id} at {answer.address} does not answer: {_MISSING[subject]}",
+            detail=f"{reason}.",
+        )
+    return found
+
+
+async def let_others_run(node: NodeContext) -> None:
+    """Go on in the next turn of the loop."""
+    turn: Waiter[None] = Waiter()
+    node.schedule.soon(lambda: _wake(turn))
+    await turn
+
+
+def _wake(waiter: Waiter[None]) -> None:
+    waiter.set_result(None)

@@ -1,0 +1,107 @@
+"""ALTER CLUSTER FORGET, DECOMMISSION and RECOMMISSION NODE: how nodes go, and stay after all.
+
+What is said here is an entry of the metadata group, and no more than its beginning. The leaders of
+the groups give the node's replicas to others, one safe step at a time, and the metadata group's
+leader ends it (``nodedb.member.placing``): so whoever said it may go away, and a statement that is
+cut short is simply run again.
+
+A node that is forgotten is lost for good: its id and store stay barred, for nobody knows what it
+has promised as a voter.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.metadata.command import NodeLeave, Recommission, StartDecommission
+from cluster.metadata.topology import check_decommission
+from nodedb.context.api import Result
+from sql.errors import (
+    ActiveSqlTransaction,
+    InsufficientPrivilege,
+    ObjectNotInPrerequisiteState,
+    UndefinedObject,
+)
+
+if TYPE_CHECKING:
+    from nodedb.context.context import NodeContext, SessionContext
+    from sql.ast.utility import MoveNode
+
+_GONE: Final = ("dead", "left")
+_TAG: Final = "ALTER CLUSTER"
+PAUSE_SECONDS: Final = 0.1
+GROUPS_SECONDS: Final = 60.0
+"""How long the groups may take to let go of a lost node."""
+
+
+async def move_node(
+    session: SessionContext, statement: MoveNode, *, in_multi_statement: bool
+) -> Result:
+    """Carry one of the three statements out, as far as it begins here.
+
+    Errors: 25001, 42501, 42704 for a node that there is not; 55000 with the reason when a group
+    cannot do without it, or its state does not allow it.
+    """
+    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
+        raise ActiveSqlTransaction(f"{_TAG} cannot run inside a transaction block")
+    if not session.catalog().is_superuser:
+        raise InsufficientPrivilege(f"must be superuser to execute {_TAG} command")
+    if statement.word == "forget":
+        await _forget(session, statement.node_id)
+        return Result(_TAG)
+    told = await go_or_stay(session.node, statement)
+    if told:
+        session.notice("NOTICE", "00000", told)
+    return Result(_TAG)
+
+
+async def go_or_stay(node: NodeContext, statement: MoveNode) -> str:
+    """Begin a decommission, take it back, or say what it would do. Errors: 42704, 55000."""
+    node_id = statement.node_id
+    cluster = node.metadata.cluster
+    if not cluster.nodes and node_id == node.node_id:
+        raise ObjectNotInPrerequisiteState(f"node {node_id} is the only one")
+    if node_id not in cluster.nodes:
+        raise UndefinedObject(f"node {node_id} does not exist")
+    if statement.word == "recommission":
+        await _order(node, Recommission(node_id))
+        return ""
+    command = StartDecommission(node_id)
+    if not statement.is_dry_run:
+        await _order(node, command)
+        return ""
+    refused = check_decommission(cluster, command)
+    if refused is not None:
+        raise ObjectNotInPrerequisiteState(refused.reason)
+    names = ", ".join(str(group_id) for group_id in cluster.groups_of_node(node_id))
+    return f"node {node_id} can go: it has replicas of groups {names or 'none'}"
+
+
+async def _forget(session: SessionContext, node_id: int) -> None:
+    """Take a dead node out of the cluster."""
+    node = session.node
+    if node_id in node.metadata.cluster.removed:
+        return
+    status = next((each for each in node.cluster.nodes() if each.node_id == node_id), None)
+    if status is None:
+        raise UndefinedObject(f"node {node_id} does not exist")
+    if status.liveness not in _GONE:
+        raise ObjectNotInPrerequisiteState(
+            f"node {node_id} is {status.liveness or 'not known to be dead'}",
+            hint="Only a node that is lost is forgotten: stop it, and wait until it is dead"
+            " in SHOW NODES.",
+        )
+    if status.state != "decommissioned":
+        await _order(node, StartDecommission(node_id, lost=True))
+    deadline = node.clock.monotonic() + GROUPS_SECONDS
+    while node.clock.monotonic() < deadline and node.metadata.cluster.groups_of_node(node_id):
+        await node.transactions.pause(PAUSE_SECONDS)
+        session.interrupts.check()
+    await _order(node, NodeLeave(node_id, lost=True))
+
+
+async def _order(node: NodeContext, command: StartDecommission | Recommission | NodeLeave) -> None:
+    index = await node.propose_metadata(command)
+    refusal = node.metadata.refusal(index)
+    if refusal:
+        raise ObjectNotInPrerequisiteState(refusal)

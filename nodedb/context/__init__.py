@@ -1,0 +1,1 @@
+"""A session's state (role, block, portals), and what the sessions of a node share."""

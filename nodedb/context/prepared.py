@@ -1,0 +1,286 @@
+"""Prepared statements and portals."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from sql.errors import CharacterNotInRepertoire, ProtocolViolation
+from sql.types.base import Datum, Row, SqlType
+from sql.types.catalog import INT2, INT4, INT8, TEXT, type_by_oid
+from sql.types.io import FormatContext, binary_input, text_input
+
+if TYPE_CHECKING:
+    from nodedb.context.api import ResultColumn
+    from nodedb.gateway.plan_cache import PreparedPlan
+    from sql.ast.utility import Statement
+    from sql.executor.pace import Pace
+    from sql.functions.context import ExecutionContext
+    from sql.planner import PhysicalPlan
+
+Decoder = Callable[[bytes], Datum]
+_INTEGER_LIMITS: Final = {INT2: 1 << 15, INT4: 1 << 31, INT8: 1 << 63}
+_DIGITS_MAX: Final = 20
+
+
+class PreparedStatement:
+    """A parsed statement under a name; its plan is looked up again when the catalog has changed."""
+
+    __slots__ = (
+        "_decoders",
+        "columns",
+        "declared_types",
+        "fixed_parameters",
+        "from_sql",
+        "is_unplanned",
+        "name",
+        "parameter_types",
+        "plan",
+        "plan_epoch",
+        "plan_key",
+        "plan_snapshot",
+        "prepared_at",
+        "statement",
+        "text",
+    )
+
+    def __init__(
+        self,
+        name: str,
+        text: str,
+        statement: Statement | None,
+        declared_types: tuple[SqlType | None, ...],
+    ) -> None:
+        self.name = name
+        self.text = text
+        self.statement = statement
+        self.declared_types = declared_types
+        self.parameter_types: tuple[SqlType, ...] = ()
+        self.plan: PreparedPlan | None = None
+        self.plan_key: object = None
+        self.plan_snapshot: object = None
+        self.plan_epoch = -1
+        self.columns: tuple[ResultColumn, ...] | None = None
+        self.fixed_parameters = False
+        self.from_sql = False
+        self.is_unplanned = False
+        """It came from another node, and has not been used here yet."""
+        self.prepared_at = 0
+        self._decoders: tuple[Sequence[int], FormatContext, tuple[Decoder, ...]] | None = None
+
+    def decode(
+        self, values: Sequence[bytes | None], formats: Sequence[int], context: FormatContext
+    ) -> tuple[Datum, ...]:
+        """Turn bound values into datums. Errors: 08P01 wrong count, 22P02, 22P03, 22021."""
+        if len(values) != len(self.parameter_types):
+            _check_formats(formats, len(values))
+            name = f'"{self.name}"' if self.name else '""'
+            raise ProtocolViolation(
+                f"bind message supplies {len(values)} parameters, "
+                f"but prepared statement {name} requires {len(self.parameter_types)}"
+            )
+        cached = self._decoders
+        if cached is None or cached[1] is not context or cached[0] != formats:
+            cached = self._decoders = (
+                formats,
+                context,
+                _make_decoders(self.parameter_types, formats, context),
+            )
+        return tuple(
+            [
+                None if value is None else decode(value)
+                for value, decode in zip(values, cached[2], strict=True)
+            ]
+        )
+
+
+def _make_decoders(
+    types: Sequence[SqlType], formats: Sequence[int], context: FormatContext
+) -> tuple[Decoder, ...]:
+    _check_formats(formats, len(types))
+    spread = [0] * len(types) if not formats else list(formats)
+    if len(spread) == 1:
+        spread = spread * len(types)
+    return tuple(
+        binary_input(sql_type, context) if code else _text_decoder(sql_type, context)
+        for sql_type, code in zip(types, spread, strict=True)
+    )
+
+
+def _check_formats(formats: Sequence[int], count: int) -> None:
+    """Refuse neither none, nor one for all, nor one for each of ``count`` parameters (08P01)."""
+    if len(formats) not in (0, 1, count):
+        raise ProtocolViolation(
+            f"bind message has {len(formats)} parameter formats but {count} parameters"
+        )
+
+
+def _text_decoder(sql_type: SqlType, context: FormatContext) -> Decoder:
+    convert = text_input(sql_type, context)
+
+    def decode(value: bytes) -> Datum:
+        try:
+            return convert(value.decode(), -1)
+        except UnicodeDecodeError as error:
+            raise CharacterNotInRepertoire(
+                f'invalid byte sequence for encoding "UTF8": 0x{value[error.start]:02x}'
+            ) from error
+
+    limit = _INTEGER_LIMITS.get(sql_type)
+    return decode if limit is None else _integer_decoder(decode, limit)
+
+
+def _integer_decoder(general: Decoder, limit: int) -> Decoder:
+    """Read plain decimal integers without a detour over text; leave the rest to ``general``."""
+
+    def decode(value: bytes) -> Datum:
+        digits = value[1:] if value[:1] == b"-" else value
+        if digits.isdigit() and len(digits) < _DIGITS_MAX:
+            number = int(value)
+            if -limit <= number < limit:
+                return number
+        return general(value)
+
+    return decode
+
+
+class PreparedNames(dict[str, PreparedStatement]):
+    """Prepared statements by name, and which names have changed since somebody asked."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.changed: dict[str, None] = {}
+
+    def __setitem__(self, name: str, prepared: PreparedStatement) -> None:
+        """Add a statement, or replace it."""
+        self.changed[name] = None
+        super().__setitem__(name, prepared)
+
+    def __delitem__(self, name: str) -> None:
+        """Remove a statement."""
+        self.changed[name] = None
+        super().__delitem__(name)
+
+    def pop(self, name: str, *default: Any) -> Any:
+        """Remove a statement and return it."""
+        if name in self:
+            self.changed[name] = None
+        return super().pop(name, *default)
+
+    def clear(self) -> None:
+        """Remove all statements."""
+        self.changed.update(dict.fromkeys(self))
+        super().clear()
+
+
+def declared_type(oid: int) -> SqlType | None:
+    """Return the type that a Parse message declares; None leaves it to the statement."""
+    if oid in (0, 705):
+        return None
+    found = type_by_oid(oid)
+    return TEXT if found is None else found
+
+
+class OpenedPlan(NamedTuple):
+    """A plan that is being executed, since a monotonic time."""
+
+    plan: PhysicalPlan
+    context: ExecutionContext
+    text: str
+    parameter_types: tuple[SqlType, ...]
+    began: float
+
+
+class Portal:
+    """A bound statement: executed once, its rows handed out in one go, or read in parts."""
+
+    __slots__ = (
+        "buffer",
+        "created_at",
+        "dropped",
+        "execution",
+        "finished",
+        "formats",
+        "is_active",
+        "is_binary",
+        "is_cursor",
+        "is_failed",
+        "is_held",
+        "is_scrollable",
+        "keeps_all",
+        "kept_bytes",
+        "name",
+        "opened_at",
+        "opened_plan",
+        "opened_undo",
+        "pace",
+        "parameters",
+        "position",
+        "prepared",
+        "query_text",
+        "row_keys",
+        "serial",
+        "snapshot",
+        "tag",
+        "was_committed",
+    )
+
+    def __init__(
+        self,
+        name: str,
+        prepared: PreparedStatement,
+        parameters: tuple[Datum, ...],
+        formats: Sequence[int],
+    ) -> None:
+        self.name = name
+        self.prepared = prepared
+        self.parameters = parameters
+        self.formats = formats
+        self.execution: object | None = None
+        self.snapshot = 0
+        """The timestamp that its execution reads at, taken at ``opened_at``, monotonic seconds."""
+        self.opened_at = 0.0
+        self.opened_undo = 0
+        """How long the transaction's undo list was then."""
+        self.opened_plan: OpenedPlan | None = None
+        """Of a cursor, if plans are logged."""
+        self.buffer: list[Row] = []
+        self.position = 0
+        """The row that it stands on, from 1; behind the last one once it is ``finished``."""
+        self.finished = False
+        """It has run as a whole, its rows handed out in one go."""
+        self.is_active = False
+        """Its own utility statement runs."""
+        self.is_cursor = False
+        """It is read in parts (``nodedb.execution.portal_rows``)."""
+        self.is_held = False
+        self.is_binary = False
+        self.is_scrollable = False
+        self.keeps_all = False
+        self.pace: Pace | None = None
+        self.row_keys: tuple[tuple[int, int, int], ...] = ()
+        """(table id, start, end) in the rows of its query: columns that are not shown."""
+        self.dropped = 0
+        """Rows that it has read and no longer keeps: ``buffer`` begins after them."""
+        self.kept_bytes = 0
+        self.is_failed = False
+        self.was_committed = False
+        self.serial = 0
+        self.tag = ""
+        """Its command tag, where it is known before the rows are given; the count may change."""
+        self.query_text = prepared.text
+        self.created_at = 0
+
+
+class ParsedSimple:
+    """One statement of a simple query.
+
+    ``portal`` is set when it was found planned, its literals as parameters.
+    """
+
+    __slots__ = ("portal", "statement", "text")
+
+    def __init__(self, statement: Statement, text: str, portal: Portal | None = None) -> None:
+        self.statement = statement
+        self.text = text
+        self.portal = portal

@@ -1,0 +1,123 @@
+"""What a node tells the others of itself when they ask: its sessions, transactions and load.
+
+Reports are bounded: ``SESSIONS_MAX`` sessions, with ``TEXTS_BYTES_MAX`` bytes of statements.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
+
+import msgspec
+
+from nodedb.txn.written_rows import Written
+
+if TYPE_CHECKING:
+    from nodedb.waiter import Interrupts
+
+SESSIONS_MAX: Final = 10_000
+TEXTS_BYTES_MAX: Final = 16 * 1024 * 1024
+SLICE_SESSIONS: Final = 200
+"""Described in one turn of the loop: a few milliseconds."""
+Subject = Literal["sessions", "databases", "load", "written"]
+
+
+class Activity(NamedTuple):
+    """A row of pg_stat_activity; the fields are its columns."""
+
+    datid: int
+    datname: str | None
+    pid: int
+    leader_pid: int | None
+    usesysid: int
+    usename: str | None
+    application_name: str
+    client_addr: Any
+    """Its text in a report, an inet in the view."""
+    client_hostname: str | None
+    client_port: int | None
+    backend_start: int | None
+    xact_start: int | None
+    query_start: int | None
+    state_change: int | None
+    wait_event_type: str | None
+    wait_event: str | None
+    state: str | None
+    backend_xid: int | None
+    backend_xmin: int | None
+    query_id: int | None
+    query: str
+    backend_type: str | None
+
+
+class SessionsReport(msgspec.Struct, frozen=True, array_like=True):
+    """The sessions that a node knows: those of its clients, and those it works for.
+
+    ``served`` are of the second kind: their clients are at other nodes, which report them too.
+    """
+
+    node_id: int
+    own: list[Activity]
+    served: list[Activity]
+    left_out: int
+    """How many there are beyond ``SESSIONS_MAX``."""
+
+
+class DatabaseCounts(NamedTuple):
+    """What a node has counted of a database since its start; sessions are its own clients'."""
+
+    database_id: int
+    backends: int
+    commits: int
+    rollbacks: int
+    deadlocks: int
+    sessions: int
+
+
+class Stored(NamedTuple):
+    """What a node's replica of a data group holds, by vshard."""
+
+    group_id: int
+    is_leader: bool
+    keys: list[int]
+    bytes: list[int]
+
+
+class LoadReport(msgspec.Struct, frozen=True, array_like=True):
+    """A node's requests by vshard (``nodedb.context.vshard_load``), and what it stores."""
+
+    totals: list[int]
+    seconds: float
+    recent: dict[int, int]
+    stored: list[Stored]
+    node_id: int = 0
+    cpu_share: float = 0.0
+    """Of one core, lately."""
+
+
+class Answer(NamedTuple):
+    """What another node has answered; ``payload`` None: nothing, for the reason given."""
+
+    node_id: int
+    address: str
+    payload: bytes | None
+    reason: str = ""
+
+
+class Colleagues(Protocol):
+    """The other nodes of the cluster."""
+
+    async def ask(self, subject: Subject, interrupts: Interrupts) -> list[Answer]:
+        """Ask all of them at once; an answer for each, after ``DEADLINE_SECONDS`` at the latest."""
+
+
+def type_of(subject: Subject) -> Any:
+    """Return what a report about a subject is decoded as."""
+    return _TYPES[subject]
+
+
+_TYPES: Final[dict[Subject, Any]] = {
+    "sessions": SessionsReport,
+    "databases": list[DatabaseCounts],
+    "load": LoadReport,
+    "written": dict[int, Written],
+}

@@ -1,0 +1,184 @@
+"""pg_stat_statements: what each statement text cost, by normalised text.
+
+The 99th percentile is that of the executions that ``nodedb.context.vshard_load`` looks at: all of
+them on a quiet node, one in 16 on a busy one, so that it costs nothing where it would matter.
+
+Bounded: the least called half goes when there are more than ``ENTRIES_MAX``, or when their texts
+have more than ``TEXTS_LENGTH_MAX`` characters together. A long text is cut. Passwords are not kept.
+"""
+
+from __future__ import annotations
+
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
+from zlib import crc32
+
+from nodedb.context.vshard_load import quantile_ms
+from nodedb.latency import BUCKET_COUNT
+from nodedb.statement_text import without_passwords
+from sql.functions.system_acl import PG_READ_ALL_STATS
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.catalog.session_catalog import SessionCatalog
+    from sql.types.base import Row
+
+ENTRIES_MAX: Final = 5000
+TEXT_LENGTH_MAX: Final = 16 * 1024
+TEXTS_LENGTH_MAX: Final = 4 * 1024 * 1024
+_SHARE: Final = 0.99
+Key = tuple[int, int, str]
+"""Role, database, text."""
+Measure = Literal["total_ms", "max_ms"]
+
+
+class Actor(Protocol):
+    """A session, as far as it says for whom is counted, and who may see the texts."""
+
+    user_id: int
+    database_id: int
+
+    def catalog(self) -> SessionCatalog:
+        """Return the catalog as its role sees it."""
+
+
+class Entry:
+    """One statement's counts. ``is_dropped``: it is counted no more, ask for another."""
+
+    __slots__ = (
+        "calls",
+        "is_dropped",
+        "max_ms",
+        "min_ms",
+        "rows",
+        "sum_of_squares",
+        "times",
+        "total_ms",
+    )
+
+    def __init__(self) -> None:
+        self.is_dropped = False
+        self.calls = 0
+        self.rows = 0
+        self.total_ms = 0.0
+        self.min_ms = float("inf")
+        self.max_ms = 0.0
+        self.sum_of_squares = 0.0
+        self.times: list[int] | None = None
+        """Executions after the first by bucket of ``nodedb.latency``, if they were looked at."""
+
+    def note_time(self, bucket: int, weight: int) -> None:
+        """Count an execution that was looked at for ``weight`` of them; call before ``add``.
+
+        The first is left out: it was also planned, and most texts that come once have no other.
+        """
+        if not self.calls:
+            return
+        if self.times is None:
+            self.times = [0] * BUCKET_COUNT
+        self.times[bucket] += weight
+
+    def percentile_ms(self) -> float | None:
+        """Return the 99th percentile, None as long as too little was looked at."""
+        if self.times is not None:
+            return min(quantile_ms(self.times, _SHARE), self.max_ms)
+        return self.max_ms if self.calls == 1 else None
+
+    def add(self, milliseconds: float, row_count: int) -> None:
+        """Add one execution."""
+        self.calls += 1
+        self.rows += row_count
+        self.total_ms += milliseconds
+        self.sum_of_squares += milliseconds * milliseconds
+        if milliseconds < self.min_ms:  # noqa: PLR1730  min() and max() cost four times as much
+            self.min_ms = milliseconds
+        if milliseconds > self.max_ms:  # noqa: PLR1730
+            self.max_ms = milliseconds
+
+
+class StatementStatistics:
+    """Counts per (role, database, text)."""
+
+    def __init__(self) -> None:
+        self._entries: dict[Key, Entry] = {}
+        self._texts_length = 0
+
+    def entry(self, session: Actor, text: str) -> Entry:
+        """Return the counts of a text as this session runs it."""
+        if len(text) > TEXT_LENGTH_MAX:
+            text = text[:TEXT_LENGTH_MAX]
+        key = (session.user_id, session.database_id, text)
+        entry = self._entries.get(key)
+        if entry is None and (shown := without_passwords(text)) != text:
+            text = shown
+            key = (session.user_id, session.database_id, text)
+            entry = self._entries.get(key)
+        if entry is None:
+            if len(self._entries) >= ENTRIES_MAX or self._texts_length >= TEXTS_LENGTH_MAX:
+                self._shrink()
+            self._texts_length += len(text)
+            entry = self._entries[key] = Entry()
+        return entry
+
+    def _shrink(self) -> None:
+        ranked = sorted(self._entries.items(), key=lambda item: item[1].calls, reverse=True)
+        self._entries = dict(ranked[: len(ranked) // 2])
+        for _, entry in ranked[len(ranked) // 2 :]:
+            entry.is_dropped = True
+        self._texts_length = sum(len(text) for _, _, text in self._entries)
+
+    def reset(self) -> None:
+        """Forget everything."""
+        for entry in self._entries.values():
+            entry.is_dropped = True
+        self._entries.clear()
+        self._texts_length = 0
+
+    def heaviest(
+        self, count: int, measure: Measure, *, least: float = 0.0, without: str = ""
+    ) -> list[tuple[Key, Entry]]:
+        """Return the ``count`` entries with the most of a measure, as far as it is ``least``.
+
+        Those whose text begins with ``without`` are left out of them.
+        """
+        value = attrgetter(measure)
+        values = sorted(map(value, self._entries.values()))
+        # Found in three quick passes: ranking the entries themselves takes three times as long.
+        bound = max(least, values[-count]) if len(values) > count else least
+        return [
+            (key, entry)
+            for key, entry in self._entries.items()
+            if value(entry) >= bound and not (without and key[2].startswith(without))
+        ]
+
+    def rows(self, session: Actor, entries: Iterable[tuple[Key, Entry]] | None = None) -> list[Row]:
+        """Return the view's rows, or some; other roles' texts are hidden from ordinary roles."""
+        catalog = session.catalog()
+        may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
+        result: list[Any] = []
+        for (user_id, database_id, text), entry in (
+            self._entries.items() if entries is None else entries
+        ):
+            if not entry.calls:
+                continue
+            mean = entry.total_ms / entry.calls
+            variance = max(entry.sum_of_squares / entry.calls - mean * mean, 0.0)
+            visible = may_see_all or user_id == session.user_id
+            result.append(
+                (
+                    user_id,
+                    database_id,
+                    crc32(text.encode()),
+                    text if visible else "<insufficient privilege>",
+                    entry.calls,
+                    entry.total_ms,
+                    entry.min_ms,
+                    entry.max_ms,
+                    mean,
+                    variance**0.5,
+                    entry.rows,
+                    entry.percentile_ms(),
+                )
+            )
+        return result

@@ -1,0 +1,1 @@
+"""COPY and its formats; backup and restore, which travel in it."""

@@ -1,0 +1,78 @@
+"""COPY FROM's way from fields to datums, column by column.
+
+What fails in a chunk is done again row by row, to name the line and the column as PostgreSQL's
+error context does.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from nodedb.copy.copy_columns import FieldInput, column_input
+from nodedb.copy.copy_format import Fault, shortened
+from sql.errors import SqlError
+from sql.types.io import FormatContext, binary_input, text_input
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sql.catalog.descriptor import Column
+    from sql.types.base import Datum, Row
+
+
+class FieldReader:
+    """Turns rows of fields into rows of datums."""
+
+    def __init__(
+        self, columns: Sequence[Column], relation: str, context: FormatContext, *, binary: bool
+    ) -> None:
+        self._columns = columns
+        self._relation = relation
+        self._binary = binary
+        self._fields: list[FieldInput]
+        if binary:
+            self._fields = [binary_input(c.type, context) for c in columns]
+        else:
+            self._fields = [_field_input(c, context) for c in columns]
+        self._inputs = [
+            column_input(None if binary else c, field)
+            for c, field in zip(columns, self._fields, strict=True)
+        ]
+
+    def read(
+        self, rows: Sequence[Sequence[Any]], numbers: Sequence[int]
+    ) -> tuple[Sequence[Row], Fault | None]:
+        """Return the rows up to the first with a field at fault, and what is wrong with it."""
+        if not rows or not self._inputs:
+            return [()] * len(rows), None
+        try:
+            columns = zip(*rows, strict=True)
+            made = [read(fields) for read, fields in zip(self._inputs, columns, strict=True)]
+            return list(zip(*made, strict=True)), None
+        except SqlError:
+            pass
+        good: list[Row] = []
+        for row, number in zip(rows, numbers, strict=True):
+            datums, fault = self.read_one(row, number)
+            if fault is not None:
+                return good, fault
+            good.append(datums)
+        return good, None
+
+    def read_one(self, row: Sequence[Any], number: int) -> tuple[Row, Fault | None]:
+        """Read a row's fields, of which the last may be missing."""
+        datums: list[Datum] = []
+        for at, (read, field) in enumerate(zip(self._fields, row, strict=False)):
+            try:
+                datums.append(None if field is None else read(field))
+            except SqlError as error:
+                shown = "" if self._binary else f': "{shortened(field)}"'
+                where = f"COPY {self._relation}, line {number}, column {self._columns[at].name}"
+                error.where = error.where or where + shown
+                return (), Fault(error, number, "" if self._binary else field, at)
+        return tuple(datums), None
+
+
+def _field_input(column: Column, context: FormatContext) -> FieldInput:
+    convert, typmod = text_input(column.type, context), column.typmod
+    return lambda text: convert(text, typmod)

@@ -1,0 +1,353 @@
+"""COPY FROM's way from rows of datums to stored rows, a chunk at a time.
+
+Rows are completed by defaults, filtered by WHERE, verified (generated columns, NOT NULL, CHECK) and
+stored in batches. Each stage stops before the first row that it finds at fault, and the next stages
+get the rows before it: so the error is that of the first row at fault, as if one row went all the
+way after the other.
+
+A taken unique key shows when its batch is stored. Batches end where PostgreSQL's do, since that
+decides whether it is reported before what is wrong with a later row. Foreign keys are checked once,
+when all rows are in, as PostgreSQL's triggers do.
+
+Source: PostgreSQL docs, "COPY".
+"""
+
+from __future__ import annotations
+
+from itertools import accumulate, compress
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from nodedb.copy.copy_format import Fault, shortened
+from nodedb.execution import admission
+from sql.ast.query import ColumnRef, Expression
+from sql.ast.walk import walk
+from sql.binder import bind_expression
+from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
+from sql.errors import InvalidColumnReference, SqlError, UniqueViolation
+from sql.executor.foreign_keys import ForeignKeyWork
+from sql.planner import walk as bound_walk
+from sql.planner.codegen import Compiled, condition_function, row_function, value_function
+from sql.planner.modify import verify_rows_function
+from sql.planner.tables import bind_defaults, bind_target, table_access
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.context.context import SessionContext
+    from sql.catalog.descriptor import Column, Table
+    from sql.types.base import Row
+
+BATCH_ROWS_MAX: Final = 1000
+BATCH_BYTES_MAX: Final = 65535
+_NOBODYS_FAULT: Final = ("40", "55", "57")
+"""Classes of errors that no row has caused: deadlocks, lock timeouts, cancellations."""
+
+
+class _NoTargets:
+    """Cascades write other tables; inserts cause none."""
+
+    def of_table(self, table: Table) -> Any:
+        """Return nothing, ever."""
+        raise AssertionError(table.name)
+
+    def defaults(self, table: Table, columns: tuple[int, ...]) -> Any:
+        """Return nothing, ever."""
+        raise AssertionError((table.name, columns))
+
+
+_NO_TARGETS: Final = _NoTargets()
+"""Lives as long as deferred checks may wait: whoever has them knows it by a weak reference."""
+
+
+class Lines(NamedTuple):
+    """Where rows come from: their line numbers, and how they stood there (nothing for binary)."""
+
+    numbers: Sequence[int]
+    texts: Sequence[str]
+
+    def cut(self, start: int, end: int) -> Lines:
+        """Return those of some of the rows."""
+        return Lines(self.numbers[start:end], self.texts[start:end])
+
+    def chosen(self, selectors: Sequence[bool]) -> Lines:
+        """Return those of the selected rows."""
+        return Lines(list(compress(self.numbers, selectors)), list(compress(self.texts, selectors)))
+
+
+class RowSink:
+    """Takes rows of the copied columns' datums and inserts them."""
+
+    def __init__(
+        self,
+        session: SessionContext,
+        table: Table,
+        columns: Sequence[Column],
+        where: Expression | None,
+    ) -> None:
+        catalog = session.catalog()
+        self._session = session
+        self._table = table
+        self._access = table_access(catalog, table)
+        given = [column.position for column in columns]
+        self._is_whole = given == list(range(len(table.columns)))
+        defaults = _lacking_defaults(table, columns, catalog)
+        self._fill = _fill_function(table, columns, defaults)
+        self._constants = [e for e in defaults.values() if _is_computed_constant(e)]
+        is_volatile = _is_volatile(tuple(defaults.values()), but="nextval")
+        self._condition = None
+        if where is not None:
+            self._condition, may_change = _condition(table, where, catalog)
+            is_volatile = is_volatile or may_change
+        self._stores_at_once = is_volatile
+        """What is computed might look at the table, so each row is stored before the next."""
+        target = bind_target(table, catalog)
+        target.written.update(given)
+        self._verify = verify_rows_function(target, catalog).call
+        work = ForeignKeyWork.of(table, catalog, _NO_TARGETS)
+        self._changes = None if work is None or not work.outgoing else work.begin()
+        self._context: Any = None
+        self._batch: list[Row] = []
+        self._batch_numbers: list[int] = []
+        self._batch_bytes = 0
+        self.count = 0
+
+    async def begin(self, plan: Any) -> None:
+        """Check privileges and take the table lock before any data flows."""
+        context = self._context = await admission.new_context(self._session, (), plan)
+        if self._constants:
+            # PostgreSQL computes them while it plans: what fails does so without any row.
+            compute = value_function(self._constants, None)
+            if compute.is_async:
+                await compute.call(context)
+            else:
+                compute.call(context)
+
+    async def take(self, values: Sequence[Row], lines: Lines, fault: Fault | None) -> Fault | None:
+        """Take rows of datums; ``fault`` is what is wrong with the row behind them, if anything.
+
+        Returns what is wrong with the first row at fault. Raises UniqueViolation (23505) of a row
+        before it.
+        """
+        rows, earlier = await self._complete(values, lines)
+        fault = earlier or fault
+        rows, lines, earlier = await self._sift(rows, lines)
+        fault = earlier or fault
+        if self._stores_at_once:
+            await self._store(rows, lines)
+        else:
+            await self._add(rows, lines)
+        return fault
+
+    async def _complete(
+        self, values: Sequence[Row], lines: Lines
+    ) -> tuple[Sequence[Row], Fault | None]:
+        """Return the whole rows: defaults are evaluated here, once for each row."""
+        if self._is_whole:
+            return values, None
+        fill, context = self._fill, self._context
+        complete = fill.call
+        rows: list[Row] = []
+        add = rows.append
+        try:
+            if fill.is_async:
+                for row in values:
+                    add(await complete(row, context))
+            else:
+                for row in values:
+                    add(complete(row, context))
+        except SqlError as error:
+            return rows, self._located(error, lines, len(rows))
+        return rows, None
+
+    async def _sift(
+        self, rows: Sequence[Row], lines: Lines
+    ) -> tuple[Sequence[Row], Lines, Fault | None]:
+        """Return the rows that WHERE lets in, verified."""
+        try:
+            return *await self._checked(rows, lines), None
+        except SqlError as error:
+            if error.sqlstate[:2] in _NOBODYS_FAULT:
+                raise
+        good: list[Row] = []
+        numbers: list[int] = []
+        texts: list[str] = []
+        for at in range(len(rows)):
+            try:
+                checked, kept = await self._checked(rows[at : at + 1], lines.cut(at, at + 1))
+            except SqlError as error:
+                return good, Lines(numbers, texts), self._located(error, lines, at)
+            good += checked
+            numbers += kept.numbers
+            texts += kept.texts
+        return good, Lines(numbers, texts), None
+
+    async def _checked(self, rows: Sequence[Row], lines: Lines) -> tuple[Sequence[Row], Lines]:
+        context, condition = self._context, self._condition
+        if condition is not None:
+            check = condition.call
+            if condition.is_async:
+                chosen = [await check(row, context) for row in rows]
+            else:
+                chosen = [check(row, context) for row in rows]
+            rows, lines = list(compress(rows, chosen)), lines.chosen(chosen)
+        return self._verify(rows, context), lines
+
+    async def _add(self, rows: Sequence[Row], lines: Lines) -> None:
+        """Add rows to the batch, and store it whenever it is full."""
+        at = 0
+        while at < len(rows):
+            end = min(at + BATCH_ROWS_MAX - len(self._batch), len(rows))
+            texts = lines.texts[at:end]
+            joined = "".join(texts)
+            size = len(joined) if joined.isascii() else len(joined.encode())
+            if self._batch_bytes + size >= BATCH_BYTES_MAX:
+                sizes = accumulate(
+                    (len(text.encode()) for text in texts), initial=self._batch_bytes
+                )
+                end = at + next(n for n, size in enumerate(sizes) if size >= BATCH_BYTES_MAX)
+                size = BATCH_BYTES_MAX
+            self._batch += rows[at:end]
+            self._batch_numbers += lines.numbers[at:end]
+            self._batch_bytes += size
+            if len(self._batch) >= BATCH_ROWS_MAX or self._batch_bytes >= BATCH_BYTES_MAX:
+                await self._store_batch()
+            at = end
+
+    async def _store_batch(self) -> None:
+        rows, numbers = self._batch, self._batch_numbers
+        self._batch, self._batch_numbers, self._batch_bytes = [], [], 0
+        await self._store(rows, Lines(numbers, ()))
+
+    async def _store(self, rows: Sequence[Row], lines: Lines) -> None:
+        """Insert verified rows. Raises UniqueViolation (23505) of the first with a taken key."""
+        for start in range(0, len(rows), BATCH_ROWS_MAX):
+            end = start + BATCH_ROWS_MAX
+            await self._store_some(rows[start:end], lines.cut(start, end))
+            await self._session.checkpoint()
+
+    async def _store_some(self, rows: Sequence[Row], lines: Lines) -> None:
+        session, store = self._session, self._context.store
+        transaction = session.block.transaction
+        assert transaction is not None
+        mark = transaction.mark()
+        try:
+            await store.insert(self._access, rows)
+        except SqlError as error:
+            if error.sqlstate[:2] in _NOBODYS_FAULT:
+                raise
+            session.node.transactions.rollback_to(transaction, mark, release_locks=False)
+            for at, row in enumerate(rows):
+                try:
+                    await store.insert(self._access, (row,))
+                except SqlError as fault:
+                    raise self._located(self._with_schema(fault), lines, at).error from None
+        if self._changes is not None:
+            self._changes.inserted(rows)
+        self.count += len(rows)
+
+    async def finish(self) -> None:
+        """All rows are in: check deferrable keys, then the foreign keys."""
+        if self._batch:
+            await self._store_batch()
+        try:
+            self._session.end_command()
+        except UniqueViolation as error:
+            raise self._with_schema(error) from None
+        if self._changes is not None:
+            context = await admission.new_context(self._session, (), None)
+            await self._changes.work.finish(self._changes, context)
+
+    def _with_schema(self, error: SqlError) -> SqlError:
+        if isinstance(error, UniqueViolation):
+            error.schema = self._session.catalog().schema_name(self._table.schema_id)
+        return error
+
+    def _located(self, error: SqlError, lines: Lines, at: int) -> Fault:
+        """Let an error say which row it is about."""
+        number, text = lines.numbers[at], lines.texts[at] if lines.texts else ""
+        if not error.where and error.sqlstate[:2] not in _NOBODYS_FAULT:
+            error.where = f"COPY {self._table.name}, line {number}"
+            if lines.texts:
+                error.where += f': "{shortened(text)}"'
+        return Fault(error, number, text)
+
+
+def _lacking_defaults(
+    table: Table, columns: Sequence[Column], catalog: Any
+) -> dict[int, BoundExpr]:
+    """Return the defaults, by position, of the columns that the data lacks."""
+    given = {column.position for column in columns}
+    lacking = tuple(
+        c.position
+        for c in table.columns
+        if c.position not in given and not c.dropped and c.generated is None
+    )
+    return dict(zip(lacking, bind_defaults(table, lacking, catalog), strict=True))
+
+
+def _fill_function(
+    table: Table, columns: Sequence[Column], defaults: dict[int, BoundExpr]
+) -> Compiled:
+    """Compile ``f(datums, context)``: the whole row, with defaults for what the data lacks."""
+    given = {column.position: number for number, column in enumerate(columns)}
+    expressions: list[BoundExpr] = []
+    for column in table.columns:
+        if column.position in given:
+            expressions.append(ColumnVar(given[column.position], column.type, column.typmod))
+        else:
+            expressions.append(defaults.get(column.position, Const(None, column.type)))
+    return row_function(expressions, {n: f"row[{n}]" for n in range(len(columns))}, None)
+
+
+def _is_computed_constant(expression: BoundExpr) -> bool:
+    """Tell whether only immutable functions make the value, and at least one does."""
+    return isinstance(expression, CallExpr) and all(
+        isinstance(node, Const)
+        or (isinstance(node, CallExpr) and node.function.volatility == "immutable")
+        for node in bound_walk.walk(expression)
+    )
+
+
+def _is_volatile(expressions: Any, *, but: str = "") -> bool:
+    """Tell whether a volatile function is called, one excepted."""
+    return any(
+        isinstance(node, CallExpr)
+        and node.function.volatility == "volatile"
+        and node.function.name != but
+        for node in bound_walk.walk(expressions)
+    )
+
+
+def _condition(table: Table, where: Expression, catalog: Any) -> tuple[Any, bool]:
+    """Compile ``f(row, context)`` of COPY ... WHERE over the table's whole row.
+
+    Tells too whether it is volatile.
+    """
+    columns = tuple(
+        OutputColumn(c.position, c.name, c.type, c.typmod)
+        for c in table.columns
+        if not c.dropped and not c.hidden
+    )
+    bound = bind_expression(
+        where,
+        columns,
+        catalog,
+        purpose="copy",
+        relation=table.name,
+        collations=[c.collation for c in table.columns if not c.dropped and not c.hidden],
+    )
+    _refuse_generated(table, where)
+    function = condition_function(
+        bound, {c.position: f"row[{c.position}]" for c in table.columns}, None
+    )
+    return function, _is_volatile(bound)
+
+
+def _refuse_generated(table: Table, expression: Expression) -> None:
+    for node in walk(expression):
+        column = table.column_by_name.get(node.parts[-1]) if isinstance(node, ColumnRef) else None
+        if column is not None and column.generated is not None:
+            raise InvalidColumnReference(
+                "generated columns are not supported in COPY FROM WHERE conditions",
+                detail=f'Column "{column.name}" is a generated column.',
+            )

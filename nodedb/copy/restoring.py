@@ -1,0 +1,163 @@
+"""``COPY nodedb_internal.restore FROM STDIN``: one request of ``nodedb restore``.
+
+Each is a transaction of its own, and may be sent again when nobody knows what became of it: a
+restore that has begun begins again without effect, rows replace themselves, and what finishes it
+finds nothing to finish the second time.
+
+Source: nodedb's own; docs/adr/0027.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.catalog import restored_catalog
+from nodedb.catalog.restored_catalog import RestoredCatalog, staged_tables
+from nodedb.catalog.saved import decode_saved
+from nodedb.context.api import CopyIn, Result
+from nodedb.copy.backup import RESTORE, require_alone
+from nodedb.copy.backup_message import (
+    REQUEST_BYTES_MAX,
+    BeginRestore,
+    FinishRestore,
+    LoadRows,
+    decode_request,
+    split_rows,
+)
+from nodedb.ddl.ddl import change_catalog
+from nodedb.execution import admission
+from nodedb.kv.locks import ACCESS_EXCLUSIVE
+from nodedb.transaction_control import committing
+from nodedb.txn.loading import put_stored
+from sql.catalog.descriptor import Sequence
+from sql.errors import (
+    BadCopyFileFormat,
+    ObjectNotInPrerequisiteState,
+    ProgramLimitExceeded,
+    QueryCanceled,
+)
+from sql.planner.tables import table_access
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from nodedb.ddl.ddl_environment import SessionDdlEnvironment
+
+ROWS_PER_SLICE: Final = 500
+"""So many rows are decoded and encoded before others get a turn."""
+
+
+async def receive_restore(session: SessionContext) -> Result:
+    """Begin to take a request."""
+    require_alone(session, RESTORE)
+    session.check_writable("COPY FROM")
+    session.node.ensure_room()
+    session.block.ensure_transaction(session.query_start)
+    result = Result("COPY")
+    result.copy_in = _RequestIn(session)
+    return result
+
+
+class _RequestIn(CopyIn):
+    """Collects a request, and does it at its end."""
+
+    format_binary = True
+    column_count = 1
+
+    def __init__(self, session: SessionContext) -> None:
+        self._session = session
+        self._data = bytearray()
+
+    async def data(self, chunk: bytes) -> None:
+        """Take some data."""
+        if len(self._data) + len(chunk) > REQUEST_BYTES_MAX:
+            raise ProgramLimitExceeded(f"a request is limited to {REQUEST_BYTES_MAX} bytes")
+        self._data += chunk
+
+    async def done(self) -> str:
+        """Do what is asked."""
+        session = self._session
+        try:
+            request = decode_request(self._data)
+        except msgspec.DecodeError as error:
+            raise BadCopyFileFormat(f"not a request of a restore: {error}") from error
+        self._data = bytearray()
+        match request:
+            case BeginRestore():
+                await change_catalog(session, lambda env: _begin(env, request), in_block=True)
+            case LoadRows():
+                await _load(session, request)
+            case FinishRestore():
+                await change_catalog(session, lambda env: _finish(env, request), in_block=True)
+        session.end_command()
+        await committing.end_copy(session)
+        return "COPY"
+
+    def fail(self, message: str) -> None:
+        """Take the client's refusal to go on."""
+        raise QueryCanceled(f"COPY from stdin failed: {message}")
+
+
+async def _begin(env: SessionDdlEnvironment, request: BeginRestore) -> str:
+    """Make the staging tables. Errors: those of ``RestoredCatalog``, 55006, 22023."""
+    overlay = env.overlay
+    if staged_tables(overlay.snapshot, request.name) is None:
+        saved = decode_saved(request.catalog)
+        plan = RestoredCatalog(
+            saved.snapshot, overlay.snapshot, request.databases, overlay.allocate_id
+        )
+        for descriptor in plan.staging(request.name):
+            overlay.put(descriptor)
+        overlay.statements.append("BEGIN RESTORE")
+    return "COPY"
+
+
+async def _load(session: SessionContext, request: LoadRows) -> None:
+    """Put rows into a staging table. 55000 when there is none: the restore was given up."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    await manager.bar_guests(transaction)
+    while True:
+        staged = staged_tables(session.catalog().snapshot, request.name) or {}
+        table = staged.get(request.table_id)
+        if table is None:
+            raise _not_begun()
+        if manager.locks.try_acquire(transaction, table.id, ACCESS_EXCLUSIVE):
+            break
+        await manager.wait_for_lock(transaction, table.id, ACCESS_EXCLUSIVE)
+    await admission.new_context(session, (), None)  # In a turn in which this node may serve.
+    access = table_access(session.catalog(), table)
+    try:
+        rows = split_rows(request.rows)
+    except ValueError as error:
+        raise BadCopyFileFormat(str(error)) from error
+    for start in range(0, len(rows), ROWS_PER_SLICE):
+        put_stored(transaction, access, rows[start : start + ROWS_PER_SLICE])
+        await session.checkpoint()
+
+
+async def _finish(env: SessionDdlEnvironment, request: FinishRestore) -> str:
+    """Make everything of what was loaded. Errors as of ``_begin``, 55000 without a restore."""
+    overlay = env.overlay
+    target = overlay.snapshot
+    staged = staged_tables(target, request.name)
+    if staged is None:
+        raise _not_begun()
+    saved = decode_saved(request.catalog)
+    plan = RestoredCatalog(saved.snapshot, target, request.databases, overlay.allocate_id)
+    plan.adopt(staged)
+    for gone in (*restored_catalog.staging_ids(target), *plan.surplus()):
+        overlay.delete(gone)
+    values = {plan.id_of(value.id): value for value in saved.sequences}
+    for descriptor in plan.descriptors():
+        overlay.put(descriptor)
+        if isinstance(descriptor, Sequence):
+            value = values[descriptor.id]
+            await env.begin_sequence(descriptor, value.last_value, is_called=value.is_called)
+    overlay.statements.append("RESTORE")
+    return "COPY"
+
+
+def _not_begun() -> ObjectNotInPrerequisiteState:
+    return ObjectNotInPrerequisiteState("no such restore is under way")

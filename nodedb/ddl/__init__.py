@@ -1,0 +1,1 @@
+"""DDL in a session's transaction: its locks, and its work on rows."""

@@ -1,0 +1,74 @@
+"""The end of temporary tables: with each COMMIT, if they say so, and with their session.
+
+ON COMMIT DELETE ROWS empties them, ON COMMIT DROP drops them, inside the transaction that commits.
+Source: PostgreSQL docs, "CREATE TABLE", "DISCARD".
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from nodedb.catalog.ddl.execute import execute_ddl
+from nodedb.context.roles import acting_as
+from nodedb.ddl.ddl import change_catalog, run_ddl
+from nodedb.kv.keys import storage_prefix
+from sql.ast.ddl import Drop
+from sql.ast.query import QualifiedName
+from sql.catalog.descriptor import SUPERUSER_ID, Schema, Table
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+
+
+async def before_commit(session: SessionContext) -> None:
+    """Carry out the ON COMMIT actions of the session's temporary tables; commit follows."""
+    block = session.block
+    transaction = block.transaction
+    if transaction is None or block.state == "failed":
+        return
+    catalog = session.catalog()
+    tables = [
+        table
+        for table in catalog.snapshot.all(Table)
+        if table.on_commit and table.schema_id == catalog.temp_schema_id
+    ]
+    for table in tables:
+        if table.on_commit == "delete rows":
+            prefix = storage_prefix(table.storage_id)
+            if not any(key.startswith(prefix) for key in transaction.writes):
+                continue
+            overlay = block.ensure_overlay()
+            overlay.put(
+                msgspec.structs.replace(table, storage_id=overlay.allocate_id(), statistics=None)
+            )
+            transaction.cleared.append(prefix)
+    dropped = tuple(
+        QualifiedName(table.name, "pg_temp") for table in tables if table.on_commit == "drop"
+    )
+    if dropped:
+        await run_ddl(
+            session,
+            Drop("table", dropped, if_exists=False, behavior="cascade"),
+            in_multi_statement=True,
+        )
+
+
+async def drop_temporary(session: SessionContext) -> None:
+    """Drop the session's temporary schema with what is in it, as a part of the transaction.
+
+    In a read-only one too, and whoever the session acts as.
+    """
+    catalog = session.catalog()
+    if not catalog.temp_schema_id:
+        return
+    schema = catalog.snapshot.get(catalog.temp_schema_id)
+    assert isinstance(schema, Schema)
+    drop = Drop("schema", (QualifiedName(schema.name),), if_exists=True, behavior="cascade")
+    notice_count = len(session.notices)
+    with acting_as(session, SUPERUSER_ID):
+        await change_catalog(session, partial(execute_ddl, drop), in_block=True)
+    session.end_command()
+    del session.notices[notice_count:]

@@ -1,0 +1,1 @@
+"""Queries and DML: prepared, admitted, executed, read by cursors, logged."""

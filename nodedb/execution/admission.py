@@ -1,0 +1,166 @@
+"""What a statement checks, locks and waits for before it touches rows."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.errors import LeaderChanged
+from nodedb.gateway.placement import Placement
+from nodedb.gateway.retry import HERE, budget_seconds
+from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
+from sql.errors import ObjectNotInPrerequisiteState, SerializationFailure
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from nodedb.gateway.plan_cache import PreparedPlan
+    from nodedb.txn.transaction import Transaction
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum
+
+
+def table_mode(plan: PreparedPlan) -> int:
+    """Return the table lock a plan's statement takes."""
+    if plan.is_read_only:
+        return ACCESS_SHARE
+    return ROW_EXCLUSIVE if plan.is_writing else ROW_SHARE
+
+
+async def new_context(
+    session: SessionContext,
+    parameters: tuple[Datum, ...],
+    plan: PreparedPlan | None,
+    *,
+    will_run: bool = True,
+) -> ExecutionContext:
+    """Prepare one execution: privileges, room, table locks, snapshot.
+
+    EXPLAIN alone does not run its plan.
+    """
+    transaction = session.block.ensure_transaction(session.query_start)
+    if plan is not None:
+        if not plan.checked_privileges:
+            plan.check_privileges(session.catalog())
+        if not plan.is_read_only and will_run:
+            if plan.bound.kind != "delete":
+                session.node.ensure_room()
+            if session.settings.is_read_only and not plan.writes_only_temporary(session.catalog()):
+                session.check_writable(plan.written_name)
+        await lock_relations(session, plan)
+        # Asked after every wait, in the turn that takes the snapshot (PROTOCOL rule 37).
+        if plan.placement is not Placement.HERE and not session.leadership.may_serve:
+            await wait_until_served(session)
+        if session.block.read_timestamp:
+            check_definitions(session, plan)
+    if plan is not None and plan.materialized and will_run:
+        check_materialized(session, plan, transaction)
+    store = session.node.transactions.statement_store(transaction)
+    if session.trace is not None:
+        session.trace_transaction()
+    return session.make_context(parameters, store.newest() if session.reads_newest else store)
+
+
+async def wait_until_served(session: SessionContext) -> None:
+    """Return in a turn in which this node may serve rows.
+
+    Raises LeaderChanged (40001) when the running transaction's leader is no more, and
+    CannotConnectNow (57P03) when that stays unknown for too long.
+    """
+    if session.block.is_placed:
+        return
+    forwarding = session.forwarding
+    while not session.leadership.may_serve:
+        transaction, manager = session.block.transaction, session.node.transactions
+        if not manager.tenure or (transaction and transaction.tenure != manager.tenure):
+            raise LeaderChanged
+        if forwarding is None:
+            # For another node's client: the leases ran out while the groups slept, or a change
+            # of definitions is about to show. If the lead is lost, the tenure ends with it.
+            await session.interrupts.wait(session.leadership.changed())
+            continue
+        await forwarding.retry.until_served(
+            _here_only,
+            leadership=session.leadership,
+            budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
+            interrupts=session.interrupts,
+        )
+
+
+def check_definitions(session: SessionContext, plan: PreparedPlan) -> None:
+    """Refuse to read in the past what was defined otherwise then (PROTOCOL rule 49; 55000)."""
+    timestamp = session.block.read_timestamp
+    changed = session.node.metadata.changed
+    for relation_id in plan.bound.relations:
+        if changed.newest_of((relation_id,)) > timestamp:
+            relation = session.catalog().snapshot.get(relation_id)
+            name = "" if relation is None else relation.name
+            raise ObjectNotInPrerequisiteState(
+                f'relation "{name}" has been changed since the time that is to be read',
+                hint="Definitions are kept only as they are now: read a later time.",
+            )
+
+
+def check_materialized(
+    session: SessionContext, plan: PreparedPlan, transaction: Transaction
+) -> None:
+    """Refuse to read materialized views without rows (55000), or whose rows are all too new.
+
+    That is 40001: a refresh leaves nothing for a snapshot older than itself, and the view would
+    look empty. One between BEGIN and the snapshot counts too: nobody has noted when that was.
+    """
+    has_snapshot = transaction.is_snapshot and transaction.snapshot > 0
+    for view in plan.materialized:
+        assert view.stored_query is not None, view.id
+        if not view.stored_query.is_populated:
+            raise ObjectNotInPrerequisiteState(
+                f'materialized view "{view.name}" has not been populated',
+                hint="Use the REFRESH MATERIALIZED VIEW command.",
+            )
+        before = session.block.first_catalog.table(view.id)
+        now = session.node.metadata.catalog.table(view.id)
+        if (
+            has_snapshot
+            and now is not None
+            and now.storage_id == view.storage_id  # Else our own transaction has refreshed it.
+            and (before is None or before.storage_id != now.storage_id)
+        ):
+            raise SerializationFailure("could not serialize access due to concurrent update")
+
+
+async def lock_relations(session: SessionContext, plan: PreparedPlan) -> bool:
+    """Lock the plan's tables in the mode its statement needs, until the transaction ends.
+
+    Tells whether it had to wait: who held them may have changed them.
+    """
+    has_waited = False
+    mode = table_mode(plan)
+    transaction = session.block.transaction
+    assert transaction is not None
+    locks = session.node.transactions.locks
+    for relation_id in plan.lock_relations:
+        if not locks.try_acquire(transaction, relation_id, mode):
+            await session.node.transactions.wait_for_lock(transaction, relation_id, mode)
+            has_waited = True
+    for relation_id in plan.checked_relations:
+        if not locks.try_acquire(transaction, relation_id, ROW_SHARE):
+            await session.node.transactions.wait_for_lock(transaction, relation_id, ROW_SHARE)
+            has_waited = True
+    return has_waited
+
+
+async def has_waited_for(session: SessionContext, plan: PreparedPlan) -> bool:
+    """Wait, at Parse or Bind, for who is changing a plan's tables: it would not run as it is.
+
+    What was described would not be what is sent, so PostgreSQL locks this early too.
+    """
+    mode = table_mode(plan)
+    is_free = session.node.transactions.locks.is_free
+    if all(is_free(relation_id, mode) for relation_id in plan.lock_relations):
+        return False
+    session.block.ensure_transaction(session.query_start)
+    return await lock_relations(session, plan)
+
+
+async def _here_only(target: str, _seconds: float) -> None:
+    """Succeed if it is this node that serves the rows; LeaderChanged when another one does."""
+    if target != HERE:
+        raise LeaderChanged

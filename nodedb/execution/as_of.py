@@ -1,0 +1,125 @@
+"""AS OF SYSTEM TIME: transactions that read what was committed up to a time, and write nothing.
+
+On a SELECT it is for that statement, on BEGIN and SET TRANSACTION for the block, and as the
+variable ``nodedb.as_of_system_time`` for all transactions of a session. What may stand there says
+``nodedb.variables.written_times``.
+
+Times are those of the timestamp oracle, to the millisecond; it follows the wall clock of the node
+that leads the metadata group, or a line of its own after that was ahead
+(``cluster.metadata.time_line``). A node whose replicas have the time closed answers by itself
+(``nodedb.gateway.stale_reads``). Elsewhere the leader does: it waits for commits on their way that
+may come to lie below the time, and refuses one that is still to come (PROTOCOL rule 12).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.follower_read import BoundedStaleness
+from cluster.metadata.oracle import LEAD_MS_MAX, WINDOW_MS, pack_timestamp, physical_ms
+from cluster.metadata.time_line import time_line_of
+from nodedb.execution import admission
+from nodedb.gateway.stale_reads import AsOf
+from nodedb.variables.written_times import read_time
+from sql.ast import utility as u
+from sql.errors import (
+    ActiveSqlTransaction,
+    FeatureNotSupported,
+    InvalidParameterValue,
+)
+from sql.types.calendar import UNIX_EPOCH_USECS
+from sql.types.catalog import TIMESTAMPTZ
+from sql.types.io import text_output
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from sql.ast.utility import Statement
+
+CLOCKS_AGREE_MS: Final = LEAD_MS_MAX + WINDOW_MS + 2_000
+"""The timestamps' window is at most so far ahead of the clock that they follow."""
+FOR_THE_LEADER: Final = pack_timestamp(1 << 45)
+"""A time that no replica has closed: the leader reads the text again."""
+
+
+def text_of(session: SessionContext, statement: Statement | None) -> str:
+    """Return what a statement asks for, by itself or for its session; "" for the present."""
+    if isinstance(statement, u.Explain):
+        return text_of(session, statement.statement)
+    if isinstance(statement, u.SetTransaction):
+        return "" if statement.session else statement.modes.as_of
+    if isinstance(statement, u.Begin):
+        return statement.modes.as_of or session.settings.as_of
+    text: str = getattr(statement, "as_of", "")
+    return text or (session.settings.as_of if session.block.state != "open" else "")
+
+
+def wanted(session: SessionContext, statement: Statement | None) -> AsOf | BoundedStaleness | None:
+    """Return the same as a value, None for the present. Raises 22023."""
+    text = text_of(session, statement)
+    if not text:
+        return None
+    now_us = session.node.clock.wall_us()
+    past = read_time(text, now_us, session.settings.format)
+    if isinstance(past, BoundedStaleness):
+        return past
+    cluster = session.node.metadata.cluster
+    line = time_line_of(cluster)
+    ahead_ms = physical_ms(cluster.timestamp_window) - line.at(now_us // 1000)
+    if ahead_ms > CLOCKS_AGREE_MS and not session.leadership.tenure:
+        return AsOf(FOR_THE_LEADER)  # By its clock, not by this node's, which differs.
+    return AsOf(line.timestamp(past.timestamp))
+
+
+async def enter(session: SessionContext, statement: Statement | None) -> None:
+    """Have the transaction of a statement that is about to run read where the statement asks.
+
+    Errors: 22023 bad, or in the future; 25001 too late in its block; 0A000.
+    """
+    past = wanted(session, statement)
+    if past is None:
+        return
+    is_query = not isinstance(statement, (u.Begin, u.SetTransaction))
+    block = session.block
+    if is_query and block.state == "open":
+        raise FeatureNotSupported(
+            "AS OF SYSTEM TIME is for a whole transaction block",
+            hint="Give it with BEGIN or SET TRANSACTION.",
+        )
+    if isinstance(statement, u.SetTransaction) and (block.has_snapshot or block.is_touched):
+        raise ActiveSqlTransaction(
+            "SET TRANSACTION AS OF SYSTEM TIME must be called before any query"
+        )
+    if isinstance(past, BoundedStaleness) and not is_query:
+        raise FeatureNotSupported("with_max_staleness can only be used with a single SELECT")
+    if isinstance(past, AsOf) and not session.is_stale_read:
+        await admission.wait_until_served(session)
+        await _settle(session, past.timestamp)
+        block.read_at(past.timestamp)
+    if is_query:
+        block.ensure_transaction(session.query_start)
+        forbid_writes(session)
+
+
+def forbid_writes(session: SessionContext) -> None:
+    """Make the running transaction read only."""
+    session.settings.set("transaction_read_only", "on", local=True, internal=True)
+    session.block.follow_isolation()
+
+
+async def _settle(session: SessionContext, timestamp: int) -> None:
+    """Wait at the leader until nothing can be committed at or below a timestamp any more."""
+    manager = session.node.transactions
+    if manager.timestamps.is_ahead:
+        await manager.timestamps.ready(session.interrupts)
+    newest = manager.allocate_timestamp()
+    if timestamp > newest:
+        asked, now = (_shown(session, each) for each in (timestamp, newest))
+        raise InvalidParameterValue(
+            f"AS OF SYSTEM TIME: cannot specify timestamp in the future ({asked} > {now})"
+        )
+    await manager.settle_at(timestamp, session.interrupts)
+
+
+def _shown(session: SessionContext, timestamp: int) -> str:
+    at = physical_ms(timestamp) * 1000 + UNIX_EPOCH_USECS
+    return text_output(TIMESTAMPTZ, session.settings.format)(at)

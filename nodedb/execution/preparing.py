@@ -1,0 +1,155 @@
+"""Preparing statements: finding them by name, and planning them, or finding their plans still good.
+
+A plan is good for as long as the key stays that ``plan_key`` gives: catalog, role, search path and
+whatever else changes what a text means.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.context.prepared import PreparedStatement
+from nodedb.execution.result_shape import changed_result_type, has_same_shape
+from nodedb.gateway.plan_cache import as_dml, is_dml
+from nodedb.schema_change import index_visibility
+from sql.ast import utility as u
+from sql.ast.ddl import CreateTableAs
+from sql.errors import InvalidSqlStatementName
+
+if TYPE_CHECKING:
+    from nodedb.catalog.session_catalog import SessionCatalog
+    from nodedb.context.context import SessionContext
+    from nodedb.gateway.plan_cache import PreparedPlan
+    from sql.functions.context import ExecutionContext
+    from sql.planner import PhysicalPlan
+    from sql.types.base import SqlType
+
+PARAMETRIZED: Final = (u.DeclareCursor, u.Explain)
+"""Utility statements whose query may have parameters."""
+
+
+def plan_key(session: SessionContext) -> tuple[object, ...] | None:
+    """Return what a plan depends on beside its text, the catalog's version first.
+
+    None while uncommitted DDL makes caching unsafe.
+    """
+    overlay = session.block.overlay
+    if overlay is not None and overlay.is_changed:
+        return None
+    catalog = session.catalog()
+    if _readable_catalog(session) is not catalog:
+        return None
+    settings = session.settings
+    return (
+        catalog.snapshot.schema_version,
+        session.database_id,
+        session.user_id,
+        settings.search_path_version if catalog.temp_schema_id else 0,
+        settings.meaning,
+        session.process_id if catalog.temp_schema_id else 0,
+    )
+
+
+def _readable_catalog(session: SessionContext) -> SessionCatalog:
+    """Return the catalog to plan with: for an old snapshot, without indexes it cannot read."""
+    catalog, transaction = session.catalog(), session.block.transaction
+    if transaction is None or not transaction.is_snapshot or not transaction.snapshot:
+        return catalog
+    readable = index_visibility.readable_catalog(catalog.snapshot, session.block.first_catalog)
+    return catalog if readable is catalog.snapshot else catalog.over(readable)
+
+
+def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Plan a statement, or find its plan still good."""
+    settings = session.settings
+    key = plan_key(session)
+    known = prepared.plan
+    if known is not None and key is not None and key == prepared.plan_key:
+        prepared.plan_epoch = settings.search_path_version
+        return known
+    assert prepared.statement is not None
+    made = session.node.plans.plan(
+        as_dml(prepared.statement),
+        prepared.text,
+        prepared.declared_types,
+        _readable_catalog(session),
+        plan_key=key,
+        fixed_parameters=prepared.fixed_parameters,
+        rules=settings.rules,
+        avoided=settings.avoided_methods,
+    )
+    columns = session.result_columns(made)
+    if prepared.columns is not None and columns is not None and known is not None:
+        if not has_same_shape(prepared.columns, columns):
+            raise changed_result_type()
+    else:
+        prepared.columns = columns
+    if known is None or made.bound.parameters != prepared.parameter_types:
+        prepared.parameter_types = made.bound.parameters
+    prepared.plan = made
+    prepared.plan_key = key
+    prepared.plan_snapshot = None if key is None else session.catalog().snapshot
+    prepared.plan_epoch = settings.search_path_version
+    return made
+
+
+def suited_plan(
+    session: SessionContext, prepared: PreparedPlan, context: ExecutionContext
+) -> PhysicalPlan:
+    """Return the plan that suits an execution's values."""
+    if not prepared.plan.guesses:
+        return prepared.plan
+    mode = session.settings.get("plan_cache_mode")
+    return prepared.suited(context, _readable_catalog(session), mode)
+
+
+def find(session: SessionContext, name: str) -> PreparedStatement:
+    """Find a prepared statement. Raises InvalidSqlStatementName (26000)."""
+    found = session.prepared.get(name)
+    if found is None:
+        if not name:
+            raise InvalidSqlStatementName("unnamed prepared statement does not exist")
+        error = InvalidSqlStatementName(f'prepared statement "{name}" does not exist')
+        error.routine = "FetchPreparedStatement"  # postgres.js prepares again by that.
+        raise error
+    if found.is_unplanned:
+        plan_restored(session, found)
+    return found
+
+
+def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
+    """Plan a statement that came from another node; raises what planning it raises."""
+    statement = prepared.statement
+    if isinstance(statement, PARAMETRIZED):
+        prepared.parameter_types = wrapped_parameters(session, statement, prepared.declared_types)
+    else:
+        plan_by_itself(session, prepared)
+    prepared.is_unplanned = False
+
+
+def plan_by_itself(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Plan a statement that PREPARE may have made.
+
+    The text of a PREPARE is not that of the statement, so nothing is cached for it.
+    """
+    text, prepared.text = prepared.text, "" if prepared.from_sql else prepared.text
+    try:
+        return plan(session, prepared)
+    finally:
+        prepared.text = text
+
+
+def wrapped_parameters(
+    session: SessionContext,
+    statement: u.DeclareCursor | u.Explain,
+    declared: tuple[SqlType | None, ...],
+) -> tuple[SqlType, ...]:
+    """Plan the query that a statement carries; returns the types of its parameters."""
+    query = statement.query if isinstance(statement, u.DeclareCursor) else statement.statement
+    if isinstance(query, (u.DeclareCursor, CreateTableAs)):
+        query = query.query
+    if not is_dml(query):
+        return ()
+    carried = PreparedStatement("", "", query, declared)
+    plan(session, carried)
+    return carried.parameter_types

@@ -1,0 +1,1 @@
+"""Utility statements: their dispatch, SET, EXECUTE, EXPLAIN, ANALYZE and VACUUM."""

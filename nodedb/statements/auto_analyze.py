@@ -1,0 +1,392 @@
+"""ANALYZE by itself, of tables of which much has changed: what PostgreSQL's autovacuum does.
+
+Every ``autovacuum_naptime`` the node that leads the data looks at what was written to each table
+since its statistics were gathered. Tables beyond their threshold are sampled one after the other
+(``nodedb.kv.sampling``), in small steps with pauses, from this node's replicas, without a lock or a
+snapshot: nobody waits for it, and nothing is kept for it. What was found is committed together, for
+each change of the catalog has every statement planned anew. Tables that are locked or altered at
+that moment are left for the next round.
+
+Each change also goes through the metadata group's log. So a table has its turn at most every
+``INTERVAL_SECONDS``, but for one that has outgrown all that is known of it.
+
+The counts of what was written live in memory. Of a table without statistics it is looked up once in
+a tenure whether it has rows at all; changes before a restart are otherwise not known.
+
+Source: PostgreSQL docs, "The Autovacuum Daemon"; docs/adr/0044.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import random
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from cluster.ids import VSHARD_COUNT
+from nodedb.catalog.changes import Author, CatalogOverlay
+from nodedb.catalog.claims import object_resource
+from nodedb.catalog.ddl.rewrite import columns_in
+from nodedb.clock import sql_timestamp
+from nodedb.context.reports import type_of
+from nodedb.errors import StorageError
+from nodedb.fibers import FiberRunner
+from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import HEADER, HEADER_BYTES, storage_prefix
+from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.sampling import Reservoir, sample_range
+from nodedb.schema_change.lockers import pause_for
+from nodedb.txn.table_codec import codec_of
+from nodedb.txn.transaction import Transaction
+from nodedb.waiter import Interrupts
+from sql.catalog.descriptor import (
+    ColumnStatistics,
+    Database,
+    Schema,
+    StatisticsObject,
+    Table,
+    TableStatistics,
+)
+from sql.errors import SqlError
+from sql.executor.analyze import analyzed_columns, column_statistics, sample_rows
+from sql.executor.combinations import analyzed_object
+from sql.planner.tables import statistics_makers
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.context.context import NodeContext
+    from nodedb.schedule import Timer
+    from nodedb.txn.written_rows import Written
+    from sql.types.base import Row
+
+INTERVAL_SECONDS: Final = 600.0
+"""Between two automatic ANALYZEs of a table."""
+SAMPLE_BYTES_MAX: Final = 32 << 20
+TABLES_MAX: Final = 100
+"""Analysed in one round, and committed together."""
+STEP_SECONDS: Final = 0.002
+"""It works for so long before others have their turn..."""
+REST_SECONDS: Final = 0.006
+"""...and for so long they have it to themselves."""
+DECODED_ROWS: Final = 1024
+COUNTED_ROWS_MAX: Final = 1000
+"""Of a transaction that has written more, all rows are taken to be the table's."""
+_LOGGER: Final = logging.getLogger("nodedb.autovacuum")
+
+
+class Stopped(Exception):
+    """The node stops, or leads no more."""
+
+
+class _Found(NamedTuple):
+    """What was found out about a table, and what had been written to it before."""
+
+    table: Table
+    statistics: TableStatistics
+    written: Written
+    objects: tuple[StatisticsObject, ...]
+
+
+class _Turn(NamedTuple):
+    """When a table was last analysed, and the most rows it has had when it was."""
+
+    at: float
+    rows_max: int
+
+
+class AutoAnalyze:
+    """The rounds of one node. ``setting`` returns a setting of the node in its own unit."""
+
+    def __init__(self, node: NodeContext, setting: Callable[[str], str]) -> None:
+        self._node = node
+        self._setting = setting
+        self._random = random.Random()
+        self._interrupts = Interrupts()
+        self._timer: Timer | None = None
+        self._is_stopped = False
+        self._tenure = 0
+        self._looked_at: set[int] = set()
+        """Tables without statistics whose rows were counted, in this tenure."""
+        self._turns: dict[int, _Turn] = {}
+        self._step_ends = 0.0
+
+    def run(self) -> None:
+        """Begin with the rounds."""
+        if not self._is_stopped:
+            pause = float(self._setting("autovacuum_naptime"))
+            self._timer = self._node.schedule.later(pause, self._begin_round)
+
+    def stop(self) -> None:
+        """End a round amid its work, and begin no other."""
+        self._is_stopped = True
+        if self._timer is not None:
+            self._timer.cancel()
+        self._interrupts.interrupt(Stopped())
+
+    def _begin_round(self) -> None:
+        self._timer = None
+        catalog = self._node.metadata.catalog
+        self._node.transactions.written.forget_dropped(lambda i: catalog.table(i) is not None)
+        for table_id in [i for i in self._turns if catalog.table(i) is None]:
+            del self._turns[table_id]
+        tenure = self._node.transactions.tenure
+        if not tenure or self._setting("autovacuum") == "off" or self._node.is_draining:
+            self.run()
+            return
+        if tenure != self._tenure:
+            self._tenure, self._looked_at = tenure, set()
+        runner = FiberRunner(self._round(), self._on_end)
+        runner.on_pause = partial(pause_for, self._node.schedule, self._interrupts, 0)
+        runner.step()
+
+    def _on_end(self, error: BaseException | None) -> None:
+        if isinstance(error, (SqlError, StorageError)):
+            _LOGGER.info("automatic analyze goes on in the next round: %s", error)
+        elif error is not None and not isinstance(error, Stopped):
+            _LOGGER.error("automatic analyze ended unexpectedly", exc_info=error)
+        self.run()
+
+    async def _round(self) -> None:
+        """Analyse the tables that need it, and commit what was found."""
+        self._step_ends = 0.0
+        await self._hear_of_others()
+        found: list[_Found] = []
+        for table in self._node.metadata.catalog.all(Table):
+            if self._is_due(table) and not self._is_busy(table):
+                found.append(await self._analyze(table))
+            if len(found) == TABLES_MAX:
+                break
+            await self._let_others_run()
+        if found:
+            await self._commit(found)
+
+    async def _hear_of_others(self) -> None:
+        """Learn what other nodes have written, where they run statements on rows themselves."""
+        node = self._node
+        if node.colleagues is None or not node.metadata.cluster.has_several_groups:
+            return
+        for answer in await node.colleagues.ask("written", self._interrupts):
+            if answer.payload is not None:
+                with contextlib.suppress(msgspec.MsgspecError):
+                    written = msgspec.msgpack.decode(answer.payload, type=type_of("written"))
+                    node.transactions.written.note_others(answer.node_id, written)
+
+    # Which tables
+
+    def _is_due(self, table: Table) -> bool:
+        """Tell whether more has changed than a table's threshold, and it is its turn."""
+        options = dict(table.options)
+        if table.temporary_session or not _is_on(options.get("autovacuum_enabled", "on")):
+            return False
+        known = table.statistics
+        rows = 0 if known is None else known.rows
+        threshold = float(self._parameter(options, "autovacuum_analyze_threshold"))
+        threshold += float(self._parameter(options, "autovacuum_analyze_scale_factor")) * rows
+        new = self._node.transactions.written.since_analyze(table.id)
+        if sum(new) - self._uncommitted(table) <= threshold:
+            return known is None and self._has_more_rows(table, int(threshold))
+        turn = self._turns.get(table.id)
+        return (
+            turn is None
+            or self._node.clock.monotonic() - turn.at >= INTERVAL_SECONDS
+            or rows + new.inserted - new.deleted > 2 * turn.rows_max
+        )
+
+    def _parameter(self, options: dict[str, str], name: str) -> str:
+        return options.get(name) or self._setting(name)
+
+    def _has_more_rows(self, table: Table, count: int) -> bool:
+        """Look, once in a tenure, whether a table that was never analysed has rows."""
+        if table.id in self._looked_at:
+            return False
+        self._looked_at.add(table.id)
+        start, end = codec_of(table).rows.whole()
+        return any(
+            len(group.rows.scan_values(start, end, count + 1, SAMPLE_BYTES_MAX)[0]) > count
+            for group in self._groups()
+        )
+
+    def _uncommitted(self, table: Table) -> int:
+        """Return how many of the rows written are still to be committed, or a few more."""
+        writers = self._node.transactions.locks.holders(table.id, SHARE)
+        prefix = storage_prefix(table.storage_id)
+        count = 0
+        for writer in writers:
+            if isinstance(writer, Transaction):
+                if len(writer.writes) > COUNTED_ROWS_MAX:
+                    count += len(writer.writes)
+                else:
+                    count += sum(key.startswith(prefix) for key in writer.writes)
+        return count
+
+    def _is_busy(self, table: Table) -> bool:
+        """Tell whether a table is locked, or very many rows are being committed to it."""
+        locks = self._node.transactions.locks
+        return bool(locks.holders(table.id, SHARE_UPDATE_EXCLUSIVE)) or any(
+            isinstance(writer, Transaction) and writer.encoded_counts
+            for writer in locks.holders(table.id, SHARE)
+        )
+
+    # The statistics
+
+    async def _analyze(self, table: Table) -> _Found:
+        """Gather a table's statistics, as ``sql.executor.analyze`` does from all rows."""
+        clock, written = self._node.clock, self._node.transactions.written.total(table.id)
+        # What is not committed yet will still have to be looked at.
+        written = written._replace(inserted=written.inserted - self._uncommitted(table))
+        began = clock.monotonic()
+        codec = codec_of(table)
+        start, end = codec.rows.whole()
+        sample = Reservoir(sample_rows(table), SAMPLE_BYTES_MAX, self._random)
+        estimate, seen = 0.0, 0
+        for group in self._groups():
+            vshards = self._vshards_of(group)
+            is_row = _in_vshards(vshards) if len(vshards) < VSHARD_COUNT else _is_there
+            steps = sample_range(group.rows, start, end, sample, self._random, is_row)
+            while True:
+                try:
+                    next(steps)
+                except StopIteration as ended:
+                    estimate += ended.value
+                    seen += len(vshards)
+                    break
+                await self._let_others_run()
+        count = round(estimate * VSHARD_COUNT / max(seen, 1))
+        values = sample.values()
+        columns: list[ColumnStatistics] = []
+        for column in analyzed_columns(table):
+            decode = codec.batch_decoder(frozenset((column.position,)))
+            rows: list[Row] = []
+            for at in range(0, len(values), DECODED_ROWS):
+                rows += decode(values[at : at + DECODED_ROWS], HEADER_BYTES)
+                await self._let_others_run()
+            columns.append(await column_statistics(column, rows, count, self._let_others_run))
+        objects = await self._look_together(table, values, count)
+        self._log(table, clock.monotonic() - began)
+        now = sql_timestamp(clock.wall_us())
+        statistics = TableStatistics(
+            rows=count, columns=tuple(columns), analyzed_at=now, is_automatic=True
+        )
+        return _Found(table, statistics, written, objects)
+
+    async def _look_together(
+        self, table: Table, values: list[bytes], count: int
+    ) -> tuple[StatisticsObject, ...]:
+        """Return the table's statistics objects with what the sample tells."""
+        if not table.statistics_objects:
+            return ()
+        codec, result = codec_of(table), []
+        makers = statistics_makers(self._node.catalog_for(table), table)
+        for each, make in zip(table.statistics_objects, makers, strict=True):
+            positions = {key.position for key in each.keys if key.position >= 0}
+            for key in each.keys:
+                if key.expression is not None:
+                    names = columns_in(key.expression)
+                    positions.update(table.column_by_name[name].position for name in names)
+            decode = codec.batch_decoder(frozenset(positions))
+            rows: list[Row] = []
+            for at in range(0, len(values), DECODED_ROWS):
+                rows += decode(values[at : at + DECODED_ROWS], HEADER_BYTES)
+                await self._let_others_run()
+            try:
+                found = await analyzed_object(table, each, make, rows, count, self._let_others_run)
+            except SqlError as error:
+                _LOGGER.warning('statistics object "%s" stays as it was: %s', each.name, error)
+                found = each
+            result.append(found)
+        return tuple(result)
+
+    def _groups(self) -> list[DataGroup]:
+        """Return the data groups that this node has a replica of."""
+        return [
+            replica.machine
+            for replica in self._node.transactions.replicator.replicas.values()
+            if isinstance(replica.machine, DataGroup)
+            and self._node.node_id in replica.core.configuration.voters
+        ]
+
+    def _vshards_of(self, group: DataGroup) -> frozenset[int]:
+        """Return the vshards whose rows a group has; those it had before may still lie there."""
+        cluster = self._node.metadata.cluster
+        if not cluster.has_several_groups:
+            return frozenset(range(VSHARD_COUNT))
+        return frozenset(
+            v for v, owner in enumerate(cluster.vshard_groups()) if owner == group.group_id
+        )
+
+    async def _let_others_run(self) -> None:
+        """Pause if it has worked for long enough. Raises Stopped."""
+        clock = self._node.clock
+        if clock.monotonic() < self._step_ends:
+            return
+        await pause_for(self._node.schedule, self._interrupts, REST_SECONDS)
+        if self._node.transactions.tenure != self._tenure:
+            raise Stopped
+        self._step_ends = clock.monotonic() + STEP_SECONDS
+
+    def _log(self, table: Table, seconds: float) -> None:
+        """Say what took longer than ``log_autovacuum_min_duration``."""
+        least = dict(table.options).get("log_autovacuum_min_duration")
+        least_ms = int(least or self._setting("log_autovacuum_min_duration"))
+        if not 0 <= least_ms <= seconds * 1000:
+            return
+        catalog = self._node.metadata.catalog
+        schema = catalog.get(table.schema_id)
+        assert isinstance(schema, Schema), table
+        database = catalog.get(schema.database_id)
+        assert isinstance(database, Database), schema
+        name = f"{database.name}.{schema.name}.{table.name}"
+        _LOGGER.info('automatic analyze of table "%s" elapsed: %.2f s', name, seconds)
+
+    async def _commit(self, found: list[_Found]) -> None:
+        """Commit the statistics of all tables that nobody has locked or altered meanwhile."""
+        node, manager = self._node, self._node.transactions
+        transaction = manager.begin(node.take_process_id(), self._interrupts)
+        try:
+            catalog = node.metadata.catalog
+            overlay = CatalogOverlay(catalog)
+            stored = []
+            for each in found:
+                table = each.table
+                if catalog.table(table.id) is table and all(
+                    manager.locks.try_acquire(transaction, resource, SHARE_UPDATE_EXCLUSIVE)
+                    for resource in (table.id, object_resource(table.id))
+                ):
+                    overlay.put(
+                        msgspec.structs.replace(
+                            table, statistics=each.statistics, statistics_objects=each.objects
+                        )
+                    )
+                    stored.append(each)
+            overlay.statements.append("ANALYZE")
+            changes = overlay.changes(Author(committed_at=sql_timestamp(node.clock.wall_us())))
+            if changes is None:
+                manager.rollback(transaction)
+                return
+            await manager.commit(transaction, lambda: changes.encode(manager.allocate_timestamp()))
+        except BaseException:
+            manager.rollback(transaction)
+            raise
+        now = node.clock.monotonic()
+        for table, statistics, written, _ in stored:
+            at = statistics.analyzed_at
+            manager.written.note_analyzed(table.id, written, at, is_automatic=True)
+            turn = self._turns.get(table.id, _Turn(now, 0))
+            self._turns[table.id] = _Turn(now, max(turn.rows_max, statistics.rows))
+
+
+def _is_on(word: str) -> bool:
+    """Read a boolean as storage parameters have them: any beginning of true, yes or on."""
+    return word.lower()[:1] in ("t", "y", "1") or word.lower() == "on"
+
+
+def _is_there(_value: bytes) -> bool:
+    return True
+
+
+def _in_vshards(vshards: frozenset[int]) -> Callable[[bytes], bool]:
+    return lambda value: HEADER.unpack_from(value)[1] in vshards

@@ -1,0 +1,158 @@
+"""BEGIN, COMMIT, ROLLBACK, SET TRANSACTION and their relatives, as statements.
+
+The block itself is ``nodedb.context.block``. A transaction's characteristics (isolation level, read
+only, deferrable) are variables local to it, so savepoints and rollbacks treat them as they treat
+every other variable.
+
+Source: PostgreSQL docs, "BEGIN", "COMMIT", "ROLLBACK", "SET TRANSACTION".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.context.api import Result
+from nodedb.context.characteristics import apply_modes
+from nodedb.execution import as_of
+from nodedb.transaction_control.committing import commit as commit_transaction
+from sql.errors import (
+    ActiveSqlTransaction,
+    NoActiveSqlTransaction,
+    ObjectNotInPrerequisiteState,
+    SqlError,
+    UndefinedObject,
+)
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from sql.ast import utility as u
+
+
+def begin(session: SessionContext, statement: u.Begin) -> Result:
+    """BEGIN and START TRANSACTION."""
+    has_begun = session.block.begin(session.now())
+    if has_begun:
+        session.settings.set_characteristics(session.settings.characteristics())
+    else:
+        session.notice("WARNING", "25001", "there is already a transaction in progress")
+    try:
+        apply_modes(session, statement.modes)
+    except SqlError:
+        if has_begun:
+            session.rollback()  # Who gets an error is in no block.
+        raise
+    return Result("START TRANSACTION" if statement.start else "BEGIN")
+
+
+async def begin_in_past(session: SessionContext, statement: u.Begin) -> Result:
+    """BEGIN AS OF SYSTEM TIME, or as its session says: the block cannot write."""
+    if session.block.state in ("open", "failed"):
+        return begin(session, statement)
+    await as_of.enter(session, statement)
+    result = begin(session, statement)
+    as_of.forbid_writes(session)
+    return result
+
+
+async def set_transaction_in_past(session: SessionContext, statement: u.SetTransaction) -> Result:
+    """SET TRANSACTION AS OF SYSTEM TIME."""
+    if session.block.state != "open":
+        return set_transaction(session, statement)
+    await as_of.enter(session, statement)
+    result = set_transaction(session, statement)
+    as_of.forbid_writes(session)
+    return result
+
+
+async def commit(session: SessionContext, statement: u.Commit) -> Result:
+    """COMMIT; of a failed block it is a ROLLBACK."""
+    block = session.block
+    if block.state in ("idle", "implicit"):
+        if statement.chain:
+            raise NoActiveSqlTransaction("COMMIT AND CHAIN can only be used in transaction blocks")
+        session.notice("WARNING", "25P01", "there is no transaction in progress")
+        if block.state == "implicit":
+            await commit_transaction(session)
+        return Result("COMMIT")
+    failed = block.state == "failed"
+    characteristics = session.settings.characteristics()
+    await commit_transaction(session)
+    if statement.chain:
+        _chain(session, characteristics)
+    return Result("ROLLBACK" if failed else "COMMIT")
+
+
+def rollback(session: SessionContext, statement: u.Rollback) -> Result:
+    """ROLLBACK."""
+    if session.block.state in ("idle", "implicit"):
+        if statement.chain:
+            raise NoActiveSqlTransaction(
+                "ROLLBACK AND CHAIN can only be used in transaction blocks"
+            )
+        session.notice("WARNING", "25P01", "there is no transaction in progress")
+        session.rollback()
+        return Result("ROLLBACK")
+    characteristics = session.settings.characteristics()
+    session.rollback()
+    if statement.chain:
+        _chain(session, characteristics)
+    return Result("ROLLBACK")
+
+
+def _chain(session: SessionContext, characteristics: tuple[str, str, str]) -> None:
+    """Begin the next block with the characteristics of the one that ended."""
+    session.block.begin(session.now())
+    session.settings.set_characteristics(characteristics)
+    session.block.follow_isolation()
+
+
+def prepare_transaction(
+    session: SessionContext, statement: u.PrepareTransaction, *, in_multi_statement: bool
+) -> Result:
+    """PREPARE TRANSACTION ends the block.
+
+    There are no prepared transactions to commit or roll back.
+    """
+    if statement.action != "prepare":
+        if session.block.state == "open" or in_multi_statement:
+            verb = statement.action.upper()
+            raise ActiveSqlTransaction(f"{verb} PREPARED cannot run inside a transaction block")
+        raise UndefinedObject(
+            f'prepared transaction with identifier "{statement.gid}" does not exist'
+        )
+    state = session.block.state
+    if state == "open":
+        session.rollback()
+        raise ObjectNotInPrerequisiteState(
+            "prepared transactions are disabled",
+            hint="Set max_prepared_transactions to a nonzero value.",
+        )
+    if state != "failed":
+        session.notice("WARNING", "25P01", "there is no transaction in progress")
+    session.rollback()
+    return Result("ROLLBACK")
+
+
+def set_transaction(session: SessionContext, statement: u.SetTransaction) -> Result:
+    """SET TRANSACTION and SET SESSION CHARACTERISTICS."""
+    modes = statement.modes
+    if statement.session:
+        settings = session.settings
+        if modes.isolation is not None:
+            settings.set("default_transaction_isolation", modes.isolation, local=False)
+        if modes.read_only is not None:
+            settings.set(
+                "default_transaction_read_only", "on" if modes.read_only else "off", local=False
+            )
+        if modes.as_of:
+            settings.set("nodedb.as_of_system_time", modes.as_of, local=False)
+        if modes.deferrable is not None:
+            settings.set(
+                "default_transaction_deferrable", "on" if modes.deferrable else "off", local=False
+            )
+        return Result("SET")
+    if session.block.state != "open":
+        session.notice("WARNING", "25P01", "SET TRANSACTION can only be used in transaction blocks")
+        return Result("SET")
+    apply_modes(session, modes)
+    return Result("SET")

@@ -1,0 +1,1 @@
+"""Session variables: their table, their values, and what follows from setting them."""

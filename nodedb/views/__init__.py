@@ -1,0 +1,1 @@
+"""Rows about live state: system views, and SHOW about the cluster."""

@@ -1,0 +1,246 @@
+"""Rows of the system views that show live state.
+
+Sessions, locks, settings, prepared statements, cursors and statistics.
+
+Shapes: the column order of PostgreSQL 15's views (docs, "The Statistics Collector", "System
+Views").
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.admin.gathering import reports
+from nodedb.clock import sql_timestamp
+from nodedb.context.assignment import may_examine
+from nodedb.context.reports import DatabaseCounts
+from nodedb.execution.preparing import plan_restored
+from nodedb.variables.settings import BY_NAME
+from nodedb.views.activity_rows import activity_rows
+from nodedb.views.cluster_rows import SYSTEM_ROWS, view_rows
+from nodedb.views.lock_rows import lock_rows
+from nodedb.views.tls_rows import tls_rows
+from sql.catalog.descriptor import Database
+from sql.errors import InsufficientPrivilege, SqlError
+from sql.types.array import ArrayValue
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from nodedb.context.context import NodeContext, SessionContext
+    from sql.types.base import Row
+
+
+_NO_COUNTS: Final = (0,) * (len(DatabaseCounts._fields) - 1)
+
+
+def rows(session: SessionContext, view: str) -> list[Row]:
+    """Return a live view's rows; views without any state here are empty."""
+    make = _VIEWS.get(view)
+    return [] if make is None else make(session)
+
+
+async def cluster_rows(session: SessionContext, view: str) -> Sequence[Row]:
+    """Return the rows of a live view that all nodes add to."""
+    return await _CLUSTER_VIEWS[view](session)
+
+
+def _settings(session: SessionContext) -> list[Row]:
+    result: list[Row] = []
+    for _, variable in sorted(BY_NAME.items()):
+        if not variable.category or not may_examine(session, variable.name):
+            continue
+        values = variable.values.split("/") if variable.values else None
+        value = session.settings.get(variable.name)
+        array = None if values is None else ArrayValue(tuple(values), (len(values),), (1,))
+        result.append(
+            (
+                variable.name,
+                value,
+                variable.unit or None,
+                variable.category,
+                variable.description,
+                None,
+                variable.context,
+                variable.kind,
+                "default" if value == variable.default else "session",
+                variable.minimum or None,
+                variable.maximum or None,
+                array,
+                variable.default,
+                variable.default,
+                None,
+                None,
+                False,
+            )
+        )
+    return result
+
+
+def _prepared(session: SessionContext) -> list[Row]:
+    for prepared in session.prepared.values():
+        if prepared.is_unplanned:
+            with contextlib.suppress(SqlError):  # Its types are not known then.
+                plan_restored(session, prepared)
+    return [
+        (
+            p.name,
+            p.text,
+            p.prepared_at,
+            ArrayValue(tuple(t.oid for t in p.parameter_types), (len(p.parameter_types),), (1,))
+            if p.parameter_types
+            else ArrayValue((), (), ()),
+            p.from_sql,
+            0,
+            0,
+        )
+        for p in session.prepared.values()
+        if p.name
+    ]
+
+
+def _cursors(session: SessionContext) -> list[Row]:
+    """List the cursors, and the portals that the extended protocol made.
+
+    The unnamed one exists only while it runs what asks for this list: all else replaces it.
+    """
+    return [
+        (
+            p.name,
+            p.query_text,
+            p.is_held,
+            p.is_binary,
+            p.is_scrollable,
+            p.created_at or session.query_start,
+        )
+        for p in session.portals.values()
+        if p.name or p.query_text == session.query_text
+    ]
+
+
+def _statements(session: SessionContext) -> list[Row]:
+    return session.node.statement_statistics.rows(session)
+
+
+async def _databases(session: SessionContext) -> list[Row]:
+    """Return a row for what belongs to no database, then one per database, of all nodes."""
+    sums: dict[int, list[int]] = {}
+    for report in await reports(session, "databases", report_databases):
+        for number, *counts in report:
+            sums[number] = [
+                a + b for a, b in zip(sums.get(number, _NO_COUNTS), counts, strict=True)
+            ]
+    names: list[tuple[int, str | None]] = [(0, None)]
+    names += [(d.id, d.name) for d in session.node.metadata.catalog.all(Database)]
+    result: list[Row] = []
+    for number, name in names:
+        backends, commits, rollbacks, deadlocks, sessions = sums.get(number, _NO_COUNTS)
+        result.append(
+            (
+                number,
+                name,
+                backends,
+                commits,
+                rollbacks,
+                *(0,) * 7,  # Blocks and rows.
+                0,  # Nothing recovers beside the sessions, so nothing conflicts with them.
+                0,
+                0,
+                deadlocks,
+                None,
+                None,
+                *(0.0,) * 5,
+                sessions,
+                *(0,) * 3,
+                None,
+            )
+        )
+    return result
+
+
+async def report_databases(node: NodeContext) -> list[DatabaseCounts]:
+    """Return what a node has counted of each database; number 0 is of none."""
+    backends = Counter(session.database_id for session in node.sessions.values())
+    deadlocks = node.transactions.locks.deadlocks
+    result = []
+    for number in (0, *(database.id for database in node.metadata.catalog.all(Database))):
+        outcomes = node.outcomes[number]
+        result.append(
+            DatabaseCounts(
+                number,
+                backends[number],
+                outcomes.commits,
+                outcomes.rollbacks,
+                deadlocks.get(number, 0),
+                outcomes.sessions,
+            )
+        )
+    return result
+
+
+def _channels(session: SessionContext) -> list[Row]:
+    return [(channel,) for channel in session.node.notifications.channels(session)]
+
+
+def _index_builds(session: SessionContext) -> list[Row]:
+    return session.node.schema_changes.rows()
+
+
+def _start_time(session: SessionContext) -> list[Row]:
+    return [(sql_timestamp(session.node.started_us),)]
+
+
+def _written_rows(session: SessionContext) -> list[Row]:
+    """Return (table id, rows inserted, updated, deleted, the same since ANALYZE, its counts)."""
+    written = session.node.transactions.written
+    return [
+        (
+            table,
+            *written.total(table),
+            *written.since_analyze(table),
+            *written.analyses(table)[1:],
+        )
+        for table in written.tables()
+    ]
+
+
+def _ddl_audit(session: SessionContext) -> list[Row]:
+    """Return who committed which catalog changes, oldest first; for superusers."""
+    if not session.catalog().is_superuser:
+        raise InsufficientPrivilege("permission denied for view nodedb_ddl_audit")
+    return [
+        (
+            record.index,
+            record.committed_at or None,
+            record.user,
+            record.process_id or None,
+            record.client or None,
+            ArrayValue(record.statements, (len(record.statements),), (1,))
+            if record.statements
+            else ArrayValue((), (), ()),
+        )
+        for record in session.node.metadata.audit.records()
+    ]
+
+
+_VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
+    "pg_locks": lock_rows,
+    "pg_settings": _settings,
+    "pg_prepared_statements": _prepared,
+    "pg_cursors": _cursors,
+    "pg_stat_statements": _statements,
+    "pg_stat_ssl": tls_rows,
+    "pg_listening_channels": _channels,
+    "nodedb_ddl_audit": _ddl_audit,
+    "pg_stat_progress_create_index": _index_builds,
+    "start time": _start_time,
+    "written rows": _written_rows,
+}
+_CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
+    "pg_stat_activity": activity_rows,
+    "pg_stat_database": _databases,
+    **{name: partial(view_rows, view=view) for name, view in SYSTEM_ROWS},
+}
