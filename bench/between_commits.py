@@ -49,11 +49,11 @@ class Figures:
         this, other, peer = self.rates[THIS], self.rates[OTHER], self.rates.get(PEER)
         against = [f"{_against(each, peer):>7.2f}" for each in (this, other)] if peer else []
         thrift = [
-            _quartiles(self.thrifts[each], self.thrifts[OTHER])
+            quartiles(self.thrifts[each], self.thrifts[OTHER])
             for each in (THIS, CONTROL)
             if each in self.thrifts
         ]
-        return f"{' '.join(against):>15}  {_quartiles(this, other)}  {'  '.join(thrift)}"
+        return f"{' '.join(against):>15}  {quartiles(this, other)}  {'  '.join(thrift)}"
 
 
 def measure_in_turn(
@@ -73,7 +73,7 @@ def measure_in_turn(
             figures.thrifts[server.name].append(pace.operations / max(spent, CPU_SECONDS_MIN))
 
 
-def _quartiles(this: list[float], other: list[float]) -> str:
+def quartiles(this: list[float], other: list[float]) -> str:
     """Return the median of this / other, and the middle half of the rounds."""
     shares = sorted(ours / theirs for ours, theirs in zip(this, other, strict=True))
     quarter = len(shares) // 4

@@ -108,7 +108,10 @@ def spent_ms(server: Server) -> float:
     """Return the CPU time that a server has spent on its clients so far."""
     if server.name != "postgresql":
         return cpu_ns(server.process_id) / 1e6
-    alive = sum(cpu_ns(process_id) for process_id in _backends(server)) / 1e6
+    alive = 0.0
+    for process_id in _backends(server):
+        with contextlib.suppress(OSError):  # It has just ended, and is counted below.
+            alive += cpu_ns(process_id) / 1e6
     fields = Path(f"/proc/{server.process_id}/stat").read_text().rsplit(")", 1)[1].split()
     ended_ticks = int(fields[13]) + int(fields[14])
     return alive + ended_ticks * 1e3 / os.sysconf("SC_CLK_TCK")

@@ -133,20 +133,23 @@ def postgres(folder: Path, more: Mapping[str, str]) -> Iterator[Server]:
 
 
 @contextlib.contextmanager
-def nodedb(folder: Path, *, program: Path = NODEDB, name: str = "nodedb") -> Iterator[Server]:
+def nodedb(
+    folder: Path, *, program: Path = NODEDB, name: str = "nodedb", groups: int = 0
+) -> Iterator[Server]:
     """Run a node for the length of a block, on the store in ``folder`` or a new one.
 
-    ``program`` may be another clone's.
+    ``program`` may be another clone's. With so many data ``groups`` it is a cluster of one.
     """
     folder.mkdir(parents=True, exist_ok=True)
-    port = free_port()
+    port, rpc = free_port(), f"127.0.0.1:{free_port() if groups else 0}"
     flags = [
         "--sql-addr",
         f"127.0.0.1:{port}",
         "--http-addr",
         "127.0.0.1:0",
         "--rpc-addr",
-        "127.0.0.1:0",
+        rpc,
+        *(("--join", rpc, "--num-groups", str(groups)) if groups else ()),
     ]
     with (folder / "server.log").open("wb") as log:
         process = subprocess.Popen(

@@ -71,7 +71,8 @@ class TimestampOracle:
         """
         assert count > 0
         timestamp = now_ms << COUNTER_BITS
-        self._seen = max(self._seen, timestamp)
+        if timestamp > self._seen:  # noqa: PLR1730  max() costs four times as much
+            self._seen = timestamp
         if timestamp <= self.last:
             timestamp = self.last + 1
         self.last = timestamp + count - 1
@@ -94,8 +95,8 @@ class TimestampOracle:
 
         For an oracle whose window takes a quorum to raise: asked for ahead, nobody waits for it.
         """
-        newest = max(now_ms, physical_ms(self.last))
-        if physical_ms(self.reserved_until) - newest > WINDOW_MS // 2:
+        newest = max(now_ms, self.last >> COUNTER_BITS)
+        if (self.reserved_until >> COUNTER_BITS) - newest > WINDOW_MS // 2:
             return None
         self.reserved_until = pack_timestamp(newest + WINDOW_MS)
         return self.reserved_until

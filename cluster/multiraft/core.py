@@ -17,7 +17,9 @@ Left to the driver: the log, the clock, the transport, applying.
 """
 
 from collections.abc import Iterable
-from typing import Final, NamedTuple
+from typing import Final
+
+import msgspec
 
 from cluster.multiraft.message import Beat, digest_of
 from cluster.raft.config import RaftConfig
@@ -27,7 +29,7 @@ from cluster.raft.message import EntryId, Message
 DISAGREEMENTS_MAX: Final = 3
 
 
-class Turn(NamedTuple):
+class Turn(msgspec.Struct, frozen=True):
     """What follows from one turn; everything it promises is durable."""
 
     outbox: dict[int, list[Message]]

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.completions import Completion
     from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.store import StatementStore
     from nodedb.txn.transaction import Mark, Transaction
     from nodedb.variables.settings import Settings
     from nodedb.waiter import Interrupts, Waiter
@@ -99,6 +100,7 @@ class TransactionBlock:
         "on_rollback",
         "outcomes",
         "overlay",
+        "point_store",
         "read_timestamp",
         "started_at",
         "state",
@@ -136,6 +138,8 @@ class TransactionBlock:
         self.executor_state: BlockState = "idle"
         """The state of the block that the session has open at another node."""
         self.transaction: Transaction | None = None
+        self.point_store: StatementStore | None = None
+        """For the fast path: its statements read the newest rows, or the one snapshot."""
         self.overlay: CatalogOverlay | None = None
         self.first_catalog = metadata.catalog
         """The catalog when the transaction began: no newer than its snapshot."""
@@ -169,24 +173,27 @@ class TransactionBlock:
 
     def ensure_transaction(self, now: int) -> Transaction:
         """Return the running transaction, starting an implicit one if there is none."""
-        if self.transaction is None:
-            self.transaction = self._manager.begin(self._process_id, self._interrupts)
-            self.transaction.defers = self._is_index_deferred
-            self.transaction.snapshot = self.read_timestamp or self.guest_timestamp
-            self.transaction.is_guest = self.guest_timestamp > 0
+        transaction, settings = self.transaction, self._settings
+        if transaction is None:
+            transaction = self.transaction = self._manager.begin(self._process_id, self._interrupts)
+            transaction.defers = self._is_index_deferred
+            if self.read_timestamp or self.guest_timestamp:
+                transaction.snapshot = self.read_timestamp or self.guest_timestamp
+                transaction.is_guest = self.guest_timestamp > 0
             self.first_catalog = self._metadata.catalog
             self.started_at = now
             self.has_snapshot = False
             if self.state == "idle":
                 self.state = "implicit"
-        elif self.transaction.tenure != self._manager.tenure:
-            self._follow_tenure(self.transaction)
-        self.transaction.lock_timeout_ms = self._settings.lock_timeout_ms
-        self.transaction.log_waits_ms = self._settings.log_waits_ms
-        if self.transaction.bytes_max != self._settings.transaction_bytes_max:
-            self.transaction.limit(self._settings.transaction_bytes_max)
-        self.follow_isolation()
-        return self.transaction
+        elif transaction.tenure != self._manager.tenure:
+            self._follow_tenure(transaction)
+        transaction.lock_timeout_ms = settings.lock_timeout_ms
+        transaction.log_waits_ms = settings.log_waits_ms
+        if transaction.bytes_max != settings.transaction_bytes_max:
+            transaction.limit(settings.transaction_bytes_max)
+        if settings.is_snapshot or transaction.is_snapshot or self.read_timestamp:
+            self.follow_isolation()
+        return transaction
 
     def begin(self, now: int) -> bool:
         """BEGIN; False when a block is open already (the caller warns).
@@ -242,6 +249,7 @@ class TransactionBlock:
         if self.is_touched and not self.read_timestamp:
             self._manager.check_tenure(transaction)
         transaction.tenure = self._manager.tenure
+        self.point_store = None
 
     @property
     def may_repeat(self) -> bool:
@@ -330,7 +338,7 @@ class TransactionBlock:
     def validate(self) -> None:
         """Fail (40001) if COMMIT would, as things stand: a serializable transaction's reads."""
         transaction = self.transaction
-        if transaction is not None and transaction.writes:
+        if transaction is not None and transaction.reads is not None and transaction.writes:
             self._manager.validate(transaction)
 
     def restart(self) -> None:
@@ -338,6 +346,7 @@ class TransactionBlock:
         assert self.transaction is not None
         self.undo_callbacks(CallbackMark(0, 0, 0))
         self._manager.restart(self.transaction)
+        self.point_store = None
         self.overlay = None
         self.deferred = DeferredChecks(self._is_deferred)
         self._settings.rollback_to(0)
@@ -464,7 +473,7 @@ class TransactionBlock:
             else:
                 self.outcomes.rollbacks += 1
         self.state = "idle"
-        self.transaction = None
+        self.transaction = self.point_store = None
         self.started_at = 0
         self.read_timestamp = self.guest_timestamp = 0
         self.overlay = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.errors import CharacterNotInRepertoire, ProtocolViolation
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
 Decoder = Callable[[bytes], Datum]
 _INTEGER_LIMITS: Final = {INT2: 1 << 15, INT4: 1 << 31, INT8: 1 << 63}
 _DIGITS_MAX: Final = 20
+_SAFE_DIGITS: Final = {INT2: 4, INT4: 9, INT8: 18}
+_UNROLLED_MAX: Final = 16
 
 
 class PreparedStatement:
@@ -66,7 +69,9 @@ class PreparedStatement:
         self.is_unplanned = False
         """It came from another node, and has not been used here yet."""
         self.prepared_at = 0
-        self._decoders: tuple[Sequence[int], FormatContext, tuple[Decoder, ...]] | None = None
+        self._decoders: (
+            tuple[Sequence[int], FormatContext, Callable[..., tuple[Datum, ...]]] | None
+        ) = None
 
     def decode(
         self, values: Sequence[bytes | None], formats: Sequence[int], context: FormatContext
@@ -84,27 +89,44 @@ class PreparedStatement:
             cached = self._decoders = (
                 formats,
                 context,
-                _make_decoders(self.parameter_types, formats, context),
+                _make_decoder(self.parameter_types, formats, context),
             )
-        return tuple(
-            [
-                None if value is None else decode(value)
-                for value, decode in zip(values, cached[2], strict=True)
-            ]
-        )
+        return cached[2](values)
 
 
-def _make_decoders(
+def _make_decoder(
     types: Sequence[SqlType], formats: Sequence[int], context: FormatContext
-) -> tuple[Decoder, ...]:
+) -> Callable[..., tuple[Datum, ...]]:
     _check_formats(formats, len(types))
     spread = [0] * len(types) if not formats else list(formats)
     if len(spread) == 1:
         spread = spread * len(types)
-    return tuple(
-        binary_input(sql_type, context) if code else _text_decoder(sql_type, context)
-        for sql_type, code in zip(types, spread, strict=True)
+    pairs = list(zip(types, spread, strict=True))
+    decoders = [
+        binary_input(t, context) if code else _text_decoder(t, context) for t, code in pairs
+    ]
+    if 0 < len(pairs) <= _UNROLLED_MAX:
+        return _unrolled(tuple(0 if code else _SAFE_DIGITS.get(t, 0) for t, code in pairs))(
+            *decoders
+        )
+    return lambda values: tuple(
+        [None if v is None else decode(v) for v, decode in zip(values, decoders, strict=True)]
     )
+
+
+@lru_cache(maxsize=256)
+def _unrolled(digits: tuple[int, ...]) -> Callable[..., Callable[..., tuple[Datum, ...]]]:
+    """Compile what joins decoders into one; so many digits of each value are simply an integer."""
+    items = [
+        f"None if (v := values[{n}]) is None else "
+        + (f"int(v) if len(v) <= {count} and v.isdigit() else " if count else "")
+        + f"decode{n}(v),"
+        for n, count in enumerate(digits)
+    ]
+    names = ", ".join(f"decode{n}" for n in range(len(digits)))
+    source = f"lambda {names}: lambda values: ({' '.join(items)})"
+    made: Callable[..., Callable[..., tuple[Datum, ...]]] = eval(source)  # noqa: S307  of numbers
+    return made
 
 
 def _check_formats(formats: Sequence[int], count: int) -> None:

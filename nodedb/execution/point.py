@@ -253,6 +253,8 @@ async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> 
             continue
         if old is None:
             await store.acquire(*store.contended, purpose)
+            if not store.checks.looks_again and (seen := await store.get(point.table, key)):
+                old = seen
             if store.where_now(encoded, purpose) != encoded:
                 return None
     if not old:

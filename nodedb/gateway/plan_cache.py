@@ -33,6 +33,7 @@ from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
 from sql.errors import ReadOnlySqlTransaction, SqlSyntaxError
 from sql.parser import parse_statements
+from sql.parser.normalize import NumberShapes
 from sql.parser.rules import STANDARD
 from sql.planner import PhysicalPlan, plan_statement
 from sql.planner.variants import Variants, plan_for_values
@@ -318,6 +319,7 @@ class PlanCache:
         self._plans: LruCache[PreparedPlan] = LruCache(entries_max)
         self._lasting: LruCache[tuple[Answers, PreparedPlan]] = LruCache(LASTING_MAX)
         """Plans of queries of system tables, which outlive the catalog."""
+        self.number_shapes = NumberShapes()
         self.normalized: LruCache[Any] = LruCache(entries_max)
         """Prepared statements of simple-protocol texts whose literals became parameters."""
         self.hits = 0

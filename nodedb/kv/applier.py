@@ -13,6 +13,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Final
 
 import msgspec
+from msgspec.structs import astuple
 
 from nodedb.errors import StorageError
 from nodedb.kv.fates import surely_not_applied
@@ -146,7 +147,7 @@ class Applier:
         while index < upto:
             index += 1
             if proposed and proposed[0].at == index:
-                _, proposed_term, value, waiter, byte_count = proposed[0]
+                _, proposed_term, value, waiter, byte_count = astuple(proposed[0])
                 if proposed_term == own_term or proposed_term == term_at(group_id, index):
                     slices = machine.apply(value, index)
                     if slices is not None:

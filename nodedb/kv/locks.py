@@ -171,7 +171,14 @@ class LockTable:
             return True
         else:
             lock = self._inflate(resource, current)
-        if lock.holders.get(owner, 0) & mode:
+        held = lock.holders.get(owner, 0)
+        if held & mode:
+            return True
+        if not (held or lock.queue or lock.modes & CONFLICTS[mode]):
+            # A table that others use too: every transaction comes here for each of its own.
+            lock.holders[owner] = mode
+            lock.modes |= mode
+            owner.held.append(resource)
             return True
         if not lock.is_free(owner, mode):
             return False

@@ -9,11 +9,12 @@ from __future__ import annotations
 import math
 import sys
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 
 from cluster.raft.message import Configuration, Entry, HardState
+from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -21,7 +22,6 @@ if TYPE_CHECKING:
     from cluster.raft.core import RaftCore
     from nodedb.storage.engine import Engine, Space
     from nodedb.storage.wal import Wal
-    from nodedb.waiter import Waiter
 
 CONFIGURATION_KEY: Final = b"raft-configuration"
 CONF_CHANGE: Final = 0xFF
@@ -47,7 +47,7 @@ class StateMachine(Protocol):
         """Write what is kept in memory into the engine's open transaction, before it commits."""
 
 
-class Proposed(NamedTuple):
+class Proposed(msgspec.Struct, frozen=True):
     """An entry of this node's own that is in the log and not applied yet."""
 
     at: int

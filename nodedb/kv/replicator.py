@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import logging
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -63,7 +63,7 @@ REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
 
 
-class _Proposal(NamedTuple):
+class _Proposal(msgspec.Struct, frozen=True):
     group_id: int
     payload: bytes
     value: Any
@@ -443,9 +443,11 @@ class Replicator:
                     if not core.is_leader or core.transferring_to:
                         refused += [each.waiter for each in bundle]
                         break
-            proposals = [each for each in proposals if each.waiter not in refused]
+            if refused:
+                proposals = [each for each in proposals if each.waiter not in refused]
         propose = self.raft.propose
-        for group_id, payload, value, waiter in proposals:
+        for proposal in proposals:
+            group_id, payload, waiter = proposal.group_id, proposal.payload, proposal.waiter
             try:
                 term, index = propose(group_id, payload)
             except (NotLeader, TransferInProgress):
@@ -455,7 +457,7 @@ class Replicator:
             if replica.proposed and replica.proposed[-1].at >= index:
                 # From an earlier time as the leader; others have truncated the log since.
                 replica.set_aside(index)
-            replica.proposed.append(Proposed(index, term, value, waiter, len(payload)))
+            replica.proposed.append(Proposed(index, term, proposal.value, waiter, len(payload)))
         return refused
 
     def _take_back(self, proposals: list[_Proposal], error: DiskFull) -> None:

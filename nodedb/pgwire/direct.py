@@ -7,6 +7,7 @@ for input meanwhile; whatever is not as expected is left to it.
 from __future__ import annotations
 
 from abc import abstractmethod
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from nodedb.errors import SurelyNotCommitted
@@ -36,6 +37,11 @@ SYNC_TAG: Final = ord("S")
 READ_TAG: Final = "SELECT"
 """Other statements may be committed when they are answered: it is too late to refuse that."""
 _TEMPLATES_MAX: Final = 256
+
+
+@lru_cache(maxsize=256)
+def _without_rows(head: bytes, tag: str, status: bytes) -> bytes:
+    return head + backend.command_complete(tag) + backend.READY_FOR_QUERY[status]
 
 
 class DirectAnswers(ResultWriter):
@@ -169,6 +175,10 @@ class DirectAnswers(ResultWriter):
         self.steps += 1
         out = self.out
         columns = step.columns
+        if columns is None and not out and not session.has_asynchronous:
+            head = b"" if template is None else template.head
+            self.io.write(_without_rows(head, step.tag, session.transaction_status))
+            return
         encode = None
         if template is not None:
             out += template.head

@@ -10,14 +10,16 @@ Source: PostgreSQL docs, "Message Formats": Bind.
 
 from __future__ import annotations
 
+import re
 import struct
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire import backend
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from nodedb.context.api import Step, StepOutcome
     from nodedb.pgwire import message as m
@@ -37,6 +39,19 @@ EXECUTE_SYNC: Final = b"E\0\0\0\x09\0\0\0\0\0" + SYNC
 DESCRIBE_EXECUTE_SYNC: Final = b"D\0\0\0\x06P\0" + EXECUTE_SYNC
 
 _int32 = struct.Struct("!i").unpack_from
+_SHORT_BYTES: Final = 16
+_SHORT_VALUES_MAX: Final = 8
+
+
+@cache
+def _short_values(
+    count: int, *, has_text: bool
+) -> Callable[[bytes, int, int], re.Match[bytes] | None]:
+    """Return what takes short parameters apart in one call: a length, then as many bytes."""
+    byte = rb"[\x01-\x7f]" if has_text else b"."
+    lengths = b"|".join(rb"(?<=\x%02x)%s{%d}" % (n, byte, n) for n in range(1, _SHORT_BYTES + 1))
+    pattern = rb"\0\0\0.(%s)" % lengths * count if count <= _SHORT_VALUES_MAX else b"(?!)"
+    return re.compile(pattern, re.DOTALL).fullmatch
 
 
 class Template:
@@ -51,9 +66,11 @@ class Template:
         "_count",
         "_first",
         "_has_text",
+        "_match_short",
         "_prefix",
         "_suffix",
         "_suffix_bytes",
+        "_whole",
         "encode",
         "formats",
         "head",
@@ -81,17 +98,23 @@ class Template:
         self._bind_end = len(following) + 1
         self._count = len(bind.parameters)
         self._has_text = 0 in codes or not codes
+        self._match_short = _short_values(
+            min(self._count, _SHORT_VALUES_MAX + 1), has_text=self._has_text
+        )
+        self._whole = None if self._count else data
         self.formats: Sequence[int] = codes
         self.result_formats: Sequence[int] = bind.result_formats
         self.step = step
         self.head = head
         self.encode = encode
 
-    def values_of(self, data: bytes) -> list[bytes | None] | None:
+    def values_of(self, data: bytes) -> Sequence[bytes | None] | None:
         """Return the parameters of an execution, None when the packet is anything else.
 
         Text beyond ASCII, which has to be checked, counts as something else too.
         """
+        if data == self._whole:
+            return ()
         if (
             not data.startswith(self._prefix, _BODY_OFFSET)
             or not data.endswith(self._suffix)
@@ -100,6 +123,9 @@ class Template:
             return None
         offset = self._first
         end = len(data) - self._suffix_bytes
+        short = self._match_short(data, offset, end)
+        if short is not None and offset <= end:
+            return short.groups()
         values: list[bytes | None] = []
         for _ in range(self._count):
             # The suffix is longer than a length, so there is something to read up to ``end``.

@@ -135,6 +135,8 @@ class Step:
         session, prepared = self._session, self._prepared
         if session.prepared.get(prepared.name) is not prepared:
             return None
+        if not (values or formats or prepared.parameter_types):
+            return self.run_with(())
         try:
             parameters = prepared.decode(values, formats, session.settings.format)
         except SqlError:
@@ -246,11 +248,12 @@ class _ControlStep(Step):
 class _BeginStep(_ControlStep):
     """BEGIN outside a block."""
 
-    __slots__ = ("_statement",)
+    __slots__ = ("_is_plain", "_statement")
 
     def __init__(self, session: Session, prepared: PreparedStatement, statement: Begin) -> None:
         super().__init__(session, prepared, "START TRANSACTION" if statement.start else "BEGIN")
         self._statement = statement
+        self._is_plain = statement.modes == _PLAIN_MODES
 
     def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
         session = self._session
@@ -258,7 +261,7 @@ class _BeginStep(_ControlStep):
         if block.state != "idle" or not self._is_free(parameters):
             return None
         now = self._begin()
-        if self._statement.modes == _PLAIN_MODES:
+        if self._is_plain:
             block.begin(now)
         else:
             transactions.begin(session, self._statement)
@@ -401,7 +404,7 @@ class _ReadStep(_PointStep):
 class _WriteStep(_PointStep):
     """INSERT, UPDATE or DELETE of one row, in a block or committing by itself."""
 
-    __slots__ = ("_is_temporary", "_kind", "_makers", "_taken", "_waiting", "_written")
+    __slots__ = ("_is_temporary", "_makers", "_tags", "_taken", "_waiting", "_written")
 
     def __init__(
         self,
@@ -411,7 +414,8 @@ class _WriteStep(_PointStep):
         point: PointPlan,
     ) -> None:
         super().__init__(session, prepared, plan, point)
-        self._kind = "INSERT 0" if point.kind == "insert" else point.kind.upper()
+        verb = "INSERT 0" if point.kind == "insert" else point.kind.upper()
+        self._tags = f"{verb} 0", f"{verb} 1"
         self._makers = dict(point.access.makers)
         self._is_temporary = bool(point.table.temporary_session)
         self._written = self._manager.written.of(point.table.id)
@@ -446,7 +450,7 @@ class _WriteStep(_PointStep):
                 return None
             return self._queue(transaction, parameters)
         transaction.command += 1
-        self.tag = f"{self._kind} {count}"
+        self.tag = self._tags[count]
         if is_alone:
             self._row_count = count
             return self._commit()
@@ -490,7 +494,7 @@ class _WriteStep(_PointStep):
         if count is None:
             return self._queue(transaction, parameters)
         transaction.command += 1
-        self.tag = f"{self._kind} {count}"
+        self.tag = self._tags[count]
         self._note(count)
         return True
 
@@ -501,10 +505,14 @@ class _WriteStep(_PointStep):
         self._taken = None
         if not self._manager.locks.try_acquire(transaction, self._table_id, ROW_EXCLUSIVE):
             return None
-        context = self._context(parameters, now, self._session.block.started_at)
+        block = self._session.block
+        store = block.point_store
+        if store is None:
+            store = block.point_store = self._manager.statement_store(transaction)
+        context = self._context(parameters, now, block.started_at)
         before = len(transaction.undo)
         try:
-            row = self._write_row(transaction, context)
+            row = self._write_row(store, context)
             if transaction.reads is not None:
                 self._manager.validate(transaction)
             if row and self.columns is not None:
@@ -521,7 +529,7 @@ class _WriteStep(_PointStep):
         self.rows = _NO_ROWS
         return None if row is None else 0
 
-    def _write_row(self, transaction: Transaction, context: Any) -> Row | None:
+    def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         """Return the row written, () when there was none to write; None declines."""
         raise NotImplementedError
 
@@ -530,12 +538,11 @@ class _InsertStep(_WriteStep):
     __slots__ = ()
 
     @gives_up()
-    def _write_row(self, transaction: Transaction, context: Any) -> Row | None:
+    def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         self._node.ensure_room()
         point = self._point
         row: Row = point.make_row(None, context)
         self._key = self._codec.clustering_of(row) if self._codec.rowid_position < 0 else None
-        store = self._manager.statement_store(transaction)
         return row if store.insert_row(self._codec, self._makers, row) else None
 
 
@@ -545,7 +552,7 @@ class _ChangeStep(_WriteStep):
     __slots__ = ()
 
     @gives_up()
-    def _write_row(self, transaction: Transaction, context: Any) -> Row | None:
+    def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         point = self._point
         is_delete = point.kind == "delete"
         if not is_delete:
@@ -554,7 +561,6 @@ class _ChangeStep(_WriteStep):
         if key is None:
             return ()
         codec, encoded = self._codec, self._encode_key(key)
-        store = self._manager.statement_store(transaction)
         old = lock_row(store, point, codec, encoded, key, context)
         if not old:
             self._taken = store.contended if old is None else None

@@ -132,13 +132,20 @@ class SimpleQueries:
         step = self._steps.get(text)
         if step is not None:
             return step, ()
+        shapes = self._session.node.plans.number_shapes
+        numbered = shapes.find(text)
+        if numbered is not None:
+            known = self._normalized_steps.get(numbered[0])
+            return None if known is None else (known[0], numbered[1])
         found = normalize_literals(text)
         if found is None:
             return None
         template, literals = found
-        known = self._normalized_steps.get((template, tuple([kind for kind, _ in literals])))
+        key = template, tuple([kind for kind, _ in literals])
+        known = self._normalized_steps.get(key)
         if known is None:
             return None
+        shapes.learn(text, key)
         step, prepared = known
         parameters = self._values(literals, prepared)
         return None if parameters is None else (step, parameters)

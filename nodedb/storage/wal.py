@@ -23,6 +23,8 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple, Protocol
 
+import msgspec
+
 from nodedb.errors import DiskFull, LogCorrupted, StorageError
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (
@@ -81,7 +83,7 @@ class SegmentInfo(NamedTuple):
     live_bytes: int
 
 
-class Mark(NamedTuple):
+class Mark(msgspec.Struct, frozen=True):
     """How far a pending batch was filled; see ``Wal.mark``."""
 
     batch: Batch

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks import LockOwner
     from nodedb.kv.recent_writes import ReadSet
+    from nodedb.txn.checks import Checks
     from nodedb.txn.routed_keys import RoutedKeys, ShardedKey
     from nodedb.txn.running import RunningTransactions
     from sql.catalog.descriptor import Table
@@ -81,6 +82,11 @@ class RowLocks:
         self._reads = reads
         self.timestamp = timestamp
         self.before_command = before_command
+
+    @property
+    def checks(self) -> Checks:
+        """What keeps transactions apart; tests of the tests leave some out."""
+        return self._manager.checks
 
     def read_payload(self, key: bytes) -> bytes | None:
         """Return what a key holds for this statement."""
@@ -146,7 +152,7 @@ class RowLocks:
             return write[PAYLOAD] or None
         if routed is not None:
             return routed.read_now(key, codec.vshard(key, clustering))
-        if transaction.is_snapshot or not self._manager.checks.looks_again:
+        if transaction.is_snapshot:
             return self.read_payload(key)
         return self._group.newest(key)
 

@@ -143,7 +143,7 @@ class RunningTransactions:
         self.finishing_count = 0
         for transaction in list(self._active.values()):
             if transaction.is_active:
-                if transaction.held or transaction.writes or transaction.reads is not None:
+                if transaction.held or transaction.writes or transaction.snapshot:
                     transaction.tenure = _VOID_TENURE  # This one may begin again, in the same term.
                 self.locks.forget(transaction)
                 transaction.has_lost_locks = bool(transaction.held)

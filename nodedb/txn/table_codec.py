@@ -17,8 +17,10 @@ from __future__ import annotations
 
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from zlib import crc32
 
-from nodedb.kv.keys import PREFIX, index_prefix, vshard_of
+from cluster.ids import VSHARD_COUNT
+from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of
 from nodedb.storage.key_codec import (
     KeyColumn,
     is_decodable,
@@ -321,7 +323,7 @@ class TableCodec:
         """Return the vshard of a row's key."""
         if self.vshard_positions:
             return vshard_of(self.rows.partial(clustering[: self.vshard_positions])[6:])
-        return vshard_of(key[6:])
+        return VSHARDS[crc32(key[6:]) % VSHARD_COUNT]  # ``vshard_of``, for every row written.
 
     def entry_vshard(self, unique_key: bytes | None, clustering: Values) -> int:
         """Return the vshard of an index entry: its unique key's, or without one its row's."""

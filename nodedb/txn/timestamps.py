@@ -96,10 +96,10 @@ class LocalTimestamps:
         and then needs no new window; what only has to be unique (row ids) may be ahead of it, for
         the commit that follows is not. Who may wait does so first, by ``ready``.
         """
-        oracle = self._oracle
-        timestamp, reserve_until = oracle.allocate(self._clock.wall_us() // 1000, count)
+        oracle, now_ms = self._oracle, self._clock.wall_us() // 1000
+        timestamp, reserve_until = oracle.allocate(now_ms, count)
         if reserve_until is None and self.is_replicated:
-            reserve_until = oracle.renewal(self._clock.wall_us() // 1000)
+            reserve_until = oracle.renewal(now_ms)
         if reserve_until is not None:
             self._raise_window(oracle, reserve_until)
         return timestamp

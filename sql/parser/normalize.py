@@ -18,12 +18,18 @@ same for every statement of one shape.
 import re
 from functools import lru_cache
 from itertools import pairwise
-from typing import Final, Literal
+from struct import Struct
+from typing import TYPE_CHECKING, Final, Literal
 
 from sql.parser.lexer import tokenize
 from sql.parser.type_names import SPECIAL_TYPES
 
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
 LiteralKind = Literal["int4", "int8", "numeric", "string"]
+ShapeKey = tuple[str, tuple[LiteralKind, ...]]
+"""A text with parameters for its literals, and their kinds."""
 
 LITERALS_MAX: Final = 64
 """More literals than this come from bulk loads, each with a shape of its own."""
@@ -40,6 +46,7 @@ _CUT: Final = re.compile(
     re.VERBOSE,
 )
 """Begins with a set of characters, which ``re`` finds without trying the pattern at each place."""
+_DIGITS_ALIKE: Final = bytes.maketrans(b"123456789", b"0" * 9)
 _MARKERS: Final = tuple(f"${number}" for number in range(1, LITERALS_MAX + 2))
 _VERBS: Final = frozenset(("select", "insert", "update", "delete"))
 _MAY_PRECEDE: Final = frozenset(
@@ -142,6 +149,46 @@ def normalize_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], .
         parts[index] = _MARKERS[len(literals) - 1]
     shape = _shape("".join(parts))
     return None if shape is None else (shape, tuple(literals))
+
+
+class NumberShapes:
+    """Does as ``normalize_literals`` for texts whose literals are all small whole numbers, quicker.
+
+    Texts that differ in nothing but digits have their literals at the same places.
+    """
+
+    def __init__(self) -> None:
+        self._known: dict[
+            bytes, tuple[Callable[[bytes], tuple[bytes, ...]], tuple[bytes, ...], ShapeKey]
+        ] = {}
+
+    def find(self, text: str) -> tuple[ShapeKey, tuple[int, ...]] | None:
+        """Return the shape and the numbers of a text like one that was learned."""
+        data = text.encode()
+        known = self._known.get(data.translate(_DIGITS_ALIKE))
+        if known is None:
+            return None
+        cut, between, key = known
+        parts = cut(data)
+        # Names have digits too.
+        return (key, tuple(map(int, parts[1::2]))) if parts[::2] == between else None
+
+    def learn(self, text: str, key: ShapeKey) -> None:
+        """Take note of a text that ``normalize_literals`` has made this of."""
+        if set(key[1]) != {"int4"} or text.encode().translate(_DIGITS_ALIKE) in self._known:
+            return
+        parts = [b""]
+        for index, part in enumerate(_CUT.split(text)):
+            if index % 2 == 0 or part[0] == '"':
+                parts[-1] += part.encode()
+            elif len(part) < 10:
+                parts += [part.encode(), b""]
+            else:
+                return  # Other digits in its place may be another type.
+        if len(self._known) >= VERDICTS_MAX:
+            self._known.clear()
+        cut = Struct("".join(f"{len(part)}s" for part in parts)).unpack
+        self._known[text.encode().translate(_DIGITS_ALIKE)] = cut, tuple(parts[::2]), key
 
 
 def _number_kind(text: str) -> LiteralKind:
