@@ -24,8 +24,8 @@ from sql.binder.bound import (
     ParameterRef,
     RowExpr,
 )
-from sql.binder.composite import literal_row, note_rows
 from sql.binder.literal import read_literal
+from sql.binder.row_shapes import note_rows
 from sql.binder.tree import location
 from sql.errors import CannotCoerce, DatatypeMismatch, SqlError
 from sql.functions.collated import collatable
@@ -53,12 +53,13 @@ from sql.types.catalog import (
     VARCHAR,
     type_by_name,
 )
+from sql.types.record_literal import record_fields
 from sql.types.typmod import apply_typmod
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.binder.state import BindState
+    from sql.binder.state import BindState, RecordShape
     from sql.functions.registry import Cast, CastContext
 
 _WITH_TYPMOD = frozenset(
@@ -79,7 +80,7 @@ def coerce(
         return expression
     if source is UNKNOWN:
         if isinstance(expression, Const):
-            row = literal_row(state, expression) if target is RECORD else None
+            row = _literal_row(state, expression) if target is RECORD else None
             return _read(state, expression, target) if row is None else row
         if isinstance(expression, ParameterRef):
             return state.fix_parameter(expression, target, span)
@@ -374,3 +375,44 @@ __all__ = [
     "type_by_name",
     "with_typmod",
 ]
+
+
+def coerce_row(
+    state: BindState,
+    values: Sequence[BoundExpr],
+    shape: RecordShape,
+    span: Span,
+    presence: tuple[BoundExpr, ...] = (),
+) -> RowExpr:
+    """Make a row of ``shape``, each value cast explicitly to the type of its field."""
+    items = tuple(
+        coerce_explicit(state, value, sql_type, typmod, span)
+        for value, (_, sql_type, typmod) in zip(values, shape, strict=True)
+    )
+    names = tuple(name for name, _, _ in shape)
+    return RowExpr(items, names, RECORD, span=span, presence=presence)
+
+
+def null_row(state: BindState, shape: RecordShape, span: Span) -> RowExpr:
+    """Make the NULL of a row type: it still tells what fields a row has."""
+    nothing = Const(None, UNKNOWN, span=span)
+    return coerce_row(state, [nothing] * len(shape), shape, span, presence=(Const(None, RECORD),))
+
+
+def read_row(state: BindState, literal: Const, shape: RecordShape) -> RowExpr:
+    """Read an unknown literal as a row; 22P02 or what its fields raise, at its place."""
+    if literal.value is None:
+        return null_row(state, shape, literal.span)
+    assert isinstance(literal.value, str)
+    try:
+        fields = record_fields(literal.value, len(shape))
+    except SqlError as error:
+        raise error.of_literal(literal.span) from None
+    values = [Const(field, UNKNOWN, span=literal.span) for field in fields]
+    return coerce_row(state, values, shape, literal.span)
+
+
+def _literal_row(state: BindState, literal: Const) -> BoundExpr | None:
+    """Return a noted literal as the row that it is; None for all others."""
+    noted = state.row_literals.get(id(literal))
+    return None if noted is None else read_row(state, literal, noted[1])

@@ -25,6 +25,7 @@ from sql.binder.bound import (
     BoolExpr,
     BoundExpr,
     CaseOperand,
+    ColumnVar,
     Const,
     DistinctExpr,
     FieldExpr,
@@ -35,10 +36,12 @@ from sql.binder.bound import (
     ScalarArrayExpr,
     SubqueryExpr,
 )
+from sql.binder.calls import call_by_name
 from sql.binder.coerce import coerce, coerce_to_common
-from sql.binder.composite import note_rows
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.operators import EQUALS, NOT_EQUALS, call_operator, find_operator, make_operator
+from sql.binder.outputs import output_expression
+from sql.binder.row_shapes import note_rows
 from sql.binder.tree import location, walk
 from sql.errors import (
     DatatypeMismatch,
@@ -96,8 +99,6 @@ def _between(state: BindState, node: Between, scope: Scope) -> BoundExpr:
 
 
 def _like(state: BindState, node: Like, scope: Scope) -> BoundExpr:
-    from sql.binder.calls import call_by_name  # noqa: PLC0415
-
     operand = bind(state, node.operand, scope)
     pattern = bind(state, node.pattern, scope)
     function = "similar_to_escape" if node.kind == "similar" else "like_escape"
@@ -193,8 +194,6 @@ def _in_list(state: BindState, node: InList, scope: Scope) -> BoundExpr:
 
 
 def _has_columns(expression: BoundExpr) -> bool:
-    from sql.binder.bound import ColumnVar  # noqa: PLC0415
-
     return any(type(n) is ColumnVar for n in walk(expression))
 
 
@@ -277,8 +276,6 @@ def bind_row_subquery(
     state: BindState, node: ScalarSubquery, scope: Scope
 ) -> tuple[BoundExpr, ...]:
     """Bind a sub-query of one row and several columns; returns the fields of that row."""
-    from sql.binder.query import output_expression  # noqa: PLC0415
-
     if state.forbidden_subquery:
         raise FeatureNotSupported(state.forbidden_subquery, span=node.span)
     bound = state.bind_query(state, node.query, scope)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.query import ColumnRef, ConflictTarget, OnConflict
+from sql.binder.assignments import bind_assignments
 from sql.binder.bound import BoolExpr, BoundExpr, ConflictPlan, TargetTable
 from sql.binder.coerce import coerce_to_boolean
 from sql.binder.dispatch import bind
@@ -18,12 +19,7 @@ from sql.binder.scope import Item, Scope
 from sql.binder.table_target import row_columns
 from sql.binder.tree import expression_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
-from sql.errors import (
-    InvalidColumnReference,
-    SqlSyntaxError,
-    UndefinedObject,
-    WrongObjectType,
-)
+from sql.errors import InvalidColumnReference, SqlSyntaxError, UndefinedObject, WrongObjectType
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
@@ -58,8 +54,6 @@ def bind_conflict(
         destination.require(state, "r")
     if node.action == "nothing":
         return ConflictPlan("nothing", arbiters, tests=tuple(tests.items()))
-    from sql.binder.dml import bind_assignments  # noqa: PLC0415
-
     destination.require(state, "w")
     existing = row_columns(state, table)
     excluded = row_columns(state, table)

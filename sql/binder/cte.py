@@ -22,7 +22,11 @@ from sql.ast.query import (
     WithClause,
 )
 from sql.binder.bound import CteDefinition, OutputColumn
+from sql.binder.outputs import check_widths, output_expression, with_types
 from sql.binder.scope import CteEntry
+from sql.binder.state import BoundQuery
+from sql.binder.traversal import expand_traversal
+from sql.binder.tree import location
 from sql.errors import (
     DatatypeMismatch,
     DuplicateAlias,
@@ -38,7 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sql.binder.scope import Scope
-    from sql.binder.state import BindState, BoundQuery
+    from sql.binder.state import BindState
 
 _MODIFICATIONS = (Insert, Update, Delete)
 
@@ -214,8 +218,6 @@ def _bind_recursive(state: BindState, table: CommonTable, scope: Scope) -> CteEn
 
 
 def _bind_traversal(state: BindState, table: CommonTable, scope: Scope) -> CteEntry:
-    from sql.binder.traversal import expand_traversal  # noqa: PLC0415
-
     return _bind_plain(state, expand_traversal(state, table, scope), scope)
 
 
@@ -236,16 +238,7 @@ def _check_recursive_clauses(node: SetOperation) -> None:
 def _bind_step(
     state: BindState, node: SetOperation, name: str, start: BoundQuery, scope: Scope
 ) -> BoundQuery:
-    from sql.binder.query import (  # noqa: PLC0415
-        bind_query,
-        check_widths,
-        output_expression,
-        with_types,
-    )
-    from sql.binder.state import BoundQuery as Result  # noqa: PLC0415
-    from sql.binder.tree import location  # noqa: PLC0415
-
-    bound = bind_query(state, node.right, scope, resolve=False)
+    bound = state.bind_query(state, node.right, scope, resolve=False)
     check_widths(node, start, bound)
     pairs = zip(start.columns, bound.columns, strict=True)
     for index, (first, second) in enumerate(pairs, 1):
@@ -266,7 +259,7 @@ def _bind_step(
                 hint="Cast the output of the non-recursive term to the correct type.",
             )
     typed = with_types(state, bound, list(start.columns), "UNION")
-    return Result(typed, typed.columns)
+    return BoundQuery(typed, typed.columns)
 
 
 @contextmanager

@@ -1,7 +1,7 @@
 """Where the binder's modules meet: the handler of each expression class.
 
 ``expression``, ``comparison``, ``calls`` and ``subquery`` are mutually recursive; each adds its
-handlers here and calls ``bind`` for operands, so none imports another.
+handlers here and calls ``bind`` for operands, so their imports point one way.
 """
 
 from __future__ import annotations

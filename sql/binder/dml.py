@@ -10,23 +10,23 @@ from typing import TYPE_CHECKING
 
 from sql.ast.node import Node
 from sql.ast.query import (
-    Assignment,
     DefaultMarker,
     Delete,
-    DmlStatement,
     Expression,
     FunctionCall,
     Insert,
-    Merge,
     Query,
-    RowConstructor,
-    ScalarSubquery,
     Select,
     SetOperation,
-    Star,
     Target,
     Update,
     Values,
+)
+from sql.binder.assignments import (
+    assigned_twice,
+    bind_assignments,
+    forbid_default_part,
+    value_or_default,
 )
 from sql.binder.bound import (
     BoolExpr,
@@ -48,23 +48,18 @@ from sql.binder.bound import (
     WithPlan,
 )
 from sql.binder.coerce import coerce_to_boolean, resolve_unknown
-from sql.binder.comparison import bind_row_subquery
 from sql.binder.conflict import bind_conflict
 from sql.binder.cte import bind_with
 from sql.binder.dispatch import bind
 from sql.binder.from_clause import bind_from, scan_table
+from sql.binder.outputs import output_expression
 from sql.binder.scope import Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, Tracker, var_of
 from sql.binder.subscript_target import Slot, slot_of
-from sql.binder.targets import bind_targets, expand_row_items
+from sql.binder.targets import bind_targets
 from sql.binder.tree import location, walk
 from sql.binder.view_target import Destination, NotWritable, find_destination
-from sql.errors import (
-    DuplicateColumn,
-    FeatureNotSupported,
-    GeneratedAlways,
-    SqlSyntaxError,
-)
+from sql.errors import DuplicateColumn, FeatureNotSupported, GeneratedAlways, SqlSyntaxError
 from sql.span import NO_SPAN
 from sql.types.catalog import BOOL, UNKNOWN
 
@@ -75,24 +70,11 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Column
 
 
-def bind_modification(state: BindState, node: DmlStatement, parent: Scope | None) -> BoundQuery:
-    """Bind a data-modifying statement; its output columns are those of RETURNING."""
-    if isinstance(node, Insert):
-        return _bind_insert(state, node, parent)
-    if isinstance(node, Update):
-        return _bind_update(state, node, parent)
-    if isinstance(node, Merge):
-        from sql.binder.merge import bind_merge  # noqa: PLC0415
-
-        return bind_merge(state, node, parent)
-    assert isinstance(node, Delete)
-    return _bind_delete(state, node, parent)
-
-
 # --- INSERT ---
 
 
-def _bind_insert(state: BindState, node: Insert, parent: Scope | None) -> BoundQuery:
+def bind_insert(state: BindState, node: Insert, parent: Scope | None) -> BoundQuery:
+    """Bind an INSERT below ``parent``."""
     scope = Scope(parent, "values")
     definitions = () if node.with_clause is None else bind_with(state, node.with_clause, scope)
     destination = find_destination(state, node.table, "insert")
@@ -138,7 +120,7 @@ def insert_columns(node: Insert, destination: Destination) -> list[Slot]:
         slot = slot_of(destination.writable(name, span), steps, span)
         if slot.position in whole or (not steps and slot.position in parts):
             if node.columns.count(name) == 1:  # Two columns of a view over the same one.
-                raise _assigned_twice(destination, slot.column)
+                raise assigned_twice(destination, slot.column)
             raise DuplicateColumn(f'column "{name}" specified more than once', span=span)
         (parts if steps else whole).add(slot.position)
         result.append(slot)
@@ -191,12 +173,6 @@ def _forbid_defaults(row: tuple[Expression, ...]) -> None:
             )
 
 
-def _assigned_twice(destination: Destination, column: Column) -> SqlSyntaxError:
-    """Return the error for two columns of a view over one of the table, which has its name."""
-    name = destination.table.columns[column.position].name
-    return SqlSyntaxError(f'multiple assignments to same column "{name}"')
-
-
 def check_count(
     node: Insert,
     columns: list[Slot],
@@ -214,7 +190,7 @@ def check_count(
         seen: set[int] = set()
         for slot in columns[: len(items)]:
             if slot.position in seen:
-                raise _assigned_twice(destination, slot.column)
+                raise assigned_twice(destination, slot.column)
             seen.add(slot.position)
     if node.columns and len(items) < len(columns):
         spans = node.column_spans
@@ -231,21 +207,16 @@ def single_row(
 ) -> Given:
     """Bind the values of one row."""
     given: Given = {}
-    values = [_value_or_default(state, item, scope) for item in row]
+    values = [value_or_default(state, item, scope) for item in row]
     for item, bound, column in zip(row, values, columns, strict=False):
         if bound is None:
-            _forbid_default_part(column)
+            forbid_default_part(column)
             given[column.position] = None
             continue
         _check_writable(state, node, column.column)
         value = column.coerce(state, bound, item.span)
         given[column.position] = column.stored(state, value, given.get(column.position), scope)
     return given
-
-
-def _forbid_default_part(slot: Slot) -> None:
-    if slot.subscripts:
-        raise FeatureNotSupported("cannot set an array element to DEFAULT", span=slot.span)
 
 
 def _check_writable(state: BindState, node: Insert, column: Column) -> None:
@@ -284,7 +255,7 @@ def _many_rows(
     rows = []
     for number, row in enumerate(source.rows):
         # All of a row is read before any of it is assigned: so faults come in PostgreSQL's order.
-        items = [_value_or_default(state, item, scope) for item in row]
+        items = [value_or_default(state, item, scope) for item in row]
         if len(row) != width:
             raise SqlSyntaxError("VALUES lists must all be the same length", span=row[0].span)
         if number == 0:
@@ -297,7 +268,7 @@ def _many_rows(
             if item is not None:
                 values.append(column.coerce(state, item, row[i].span))
                 continue
-            _forbid_default_part(column)
+            forbid_default_part(column)
             if column.column.identity and node.overriding == "user":
                 values.append(Const(None, column.type))  # The row's own is drawn later.
             else:
@@ -326,9 +297,7 @@ def _from_query(
     scope: Scope,
     destination: Destination,
 ) -> tuple[LogicalPlan, Given]:
-    from sql.binder.query import bind_query  # noqa: PLC0415
-
-    bound = bind_query(state, source, scope, resolve=False)
+    bound = state.bind_query(state, source, scope, resolve=False)
     places = [location(e) for e in _query_expressions(bound)]
     items: list[BoundExpr] = [var_of(c, span=p) for c, p in zip(bound.columns, places, strict=True)]
     check_count(node, columns, items, destination)
@@ -346,8 +315,6 @@ def _from_query(
 
 
 def _query_expressions(bound: BoundQuery) -> tuple[BoundExpr, ...]:
-    from sql.binder.query import output_expression  # noqa: PLC0415
-
     if isinstance(bound.plan, ProjectPlan):
         return bound.plan.expressions
     return tuple(output_expression(bound, i) for i in range(len(bound.columns)))
@@ -452,7 +419,8 @@ def _bind_returning(
 # --- UPDATE ---
 
 
-def _bind_update(state: BindState, node: Update, parent: Scope | None) -> BoundQuery:
+def bind_update(state: BindState, node: Update, parent: Scope | None) -> BoundQuery:
+    """Bind an UPDATE below ``parent``."""
     scope = Scope(parent)
     definitions = () if node.with_clause is None else bind_with(state, node.with_clause, scope)
     alias: Alias | None = node.table.alias
@@ -519,105 +487,11 @@ def _with_from(
     return JoinPlan("inner", scan, right, None)
 
 
-def bind_assignments(
-    state: BindState, assignments: tuple[Assignment, ...], destination: Destination, scope: Scope
-) -> tuple[tuple[int, BoundExpr], ...]:
-    """Bind SET: (position, value) in the order written; 42601 for a column set twice."""
-    result: dict[int, BoundExpr] = {}
-    whole: set[int] = set()
-    target = scope.items[0]
-    # All values are read before any is assigned: so faults come in PostgreSQL's order.
-    given = [_assigned_values(state, assignment, scope) for assignment in assignments]
-    for assignment, values in zip(assignments, given, strict=True):
-        spans = assignment.column_spans or (assignment.span,)
-        columns = [
-            destination.writable(name, span)
-            for name, span in zip(assignment.columns, spans, strict=True)
-        ]
-        for name, column, value in zip(assignment.columns, columns, values, strict=True):
-            slot = slot_of(column, assignment.subscripts, assignment.span)
-            position = column.position
-            if position in whole or (position in result and not slot.subscripts):
-                if [n for a in assignments for n in a.columns].count(name) > 1:
-                    raise SqlSyntaxError(f'multiple assignments to same column "{name}"')
-                raise _assigned_twice(destination, column)
-            if not slot.subscripts:
-                whole.add(position)
-            if value is None:
-                _forbid_default_part(slot)
-                if destination.is_view:
-                    _check_updatable(state, column)
-                default = destination.default_on_update(state, column, name)
-                if default is not None:
-                    result[position] = default
-                continue
-            _check_updatable(state, column)
-            coerced = slot.coerce(state, value, assignment.span)
-            before = result.get(position)
-            if slot.subscripts and before is None:
-                before = target.expressions[target.index[assignment.columns[0]]]
-            result[position] = slot.stored(state, coerced, before, scope)
-    return tuple(result.items())
-
-
-def _check_updatable(state: BindState, column: Column) -> None:
-    """Raise 428C9 for generated columns and GENERATED ALWAYS identities."""
-    if state.any_target:
-        return
-    if column.generated is not None:
-        what = "a generated column"
-    elif column.identity == "always":
-        what = "an identity column defined as GENERATED ALWAYS"
-    else:
-        return
-    raise NotWritable(
-        GeneratedAlways(
-            f'column "{column.name}" can only be updated to DEFAULT',
-            detail=f'Column "{column.name}" is {what}.',
-        )
-    )
-
-
-def _assigned_values(
-    state: BindState, assignment: Assignment, scope: Scope
-) -> list[BoundExpr | None]:
-    """Return the values of one assignment, None for DEFAULT."""
-    value, columns = assignment.value, assignment.columns
-    if len(columns) == 1 and not isinstance(value, RowConstructor):
-        return [_value_or_default(state, value, scope)]
-    if isinstance(value, RowConstructor):
-        if len(columns) == 1 and len(value.items) != 1:
-            return [_value_or_default(state, value, scope)]
-        if any(isinstance(item, Star) for item in value.items):
-            spread: list[BoundExpr | None] = [*expand_row_items(state, value.items, scope)]
-        else:
-            spread = [_value_or_default(state, item, scope) for item in value.items]
-        if len(spread) != len(columns):
-            raise SqlSyntaxError(
-                "number of columns does not match number of values", span=value.span
-            )
-        return spread
-    if isinstance(value, ScalarSubquery):
-        fields = bind_row_subquery(state, value, scope)
-        if len(fields) != len(columns):
-            raise SqlSyntaxError(
-                "number of columns does not match number of values", span=value.span
-            )
-        return list(fields)
-    raise FeatureNotSupported(
-        "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression",
-        span=value.span,
-    )
-
-
-def _value_or_default(state: BindState, node: Expression, scope: Scope) -> BoundExpr | None:
-    return None if type(node) is DefaultMarker else bind(state, node, scope)
-
-
 # --- DELETE ---
 
 
-def _bind_delete(state: BindState, node: Delete, parent: Scope | None) -> BoundQuery:
+def bind_delete(state: BindState, node: Delete, parent: Scope | None) -> BoundQuery:
+    """Bind a DELETE below ``parent``."""
     scope = Scope(parent)
     definitions = () if node.with_clause is None else bind_with(state, node.with_clause, scope)
     alias = node.table.alias

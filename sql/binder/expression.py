@@ -34,13 +34,11 @@ from sql.ast.query import (
     NumericLiteral,
     Or,
     Parameter,
-    QualifiedName,
     RowConstructor,
     SqlValueFunction,
     Star,
     StringLiteral,
     TypeCast,
-    TypeName,
     UnaryOp,
 )
 from sql.binder.bound import (
@@ -59,6 +57,7 @@ from sql.binder.bound import (
     NullTestExpr,
     RowExpr,
 )
+from sql.binder.calls import call_by_name, forbid_sets
 from sql.binder.coerce import (
     coerce,
     coerce_explicit,
@@ -68,39 +67,33 @@ from sql.binder.coerce import (
     common_typmod,
     with_typmod,
 )
-from sql.binder.composite import record_shape, row_of_table
+from sql.binder.comparison import bind_row_operator
+from sql.binder.composite import row_of_table
 from sql.binder.dispatch import HANDLERS, bind
+from sql.binder.item_references import qualified_item, row_item, whole_row
 from sql.binder.literal import bit_const
 from sql.binder.operators import EQUALS, make_operator
-from sql.binder.scope import (
-    find_column,
-    find_item,
-    located,
-    missing_column,
-    missing_table,
-    note_column,
-    note_qualifier,
-    system_column,
-)
+from sql.binder.row_shapes import record_shape
+from sql.binder.scope import find_column, find_item, located, missing_column, system_column
+from sql.binder.sorting import require_ordering
+from sql.binder.state import note_column, note_qualifier
+from sql.binder.targets import expand_row_items
 from sql.binder.tree import location
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
+    AmbiguousColumn,
     CannotCoerce,
     DatatypeMismatch,
     FeatureNotSupported,
     IndeterminateDatatype,
-    InvalidName,
-    InvalidObjectDefinition,
     InvalidSchemaName,
     SqlSyntaxError,
     UndefinedColumn,
     UndefinedObject,
     UndefinedParameter,
-    UndefinedTable,
     WrongObjectType,
 )
 from sql.functions.collated import collatable
-from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import (
     BOOL,
@@ -122,8 +115,9 @@ from sql.types.numeric import numeric_in
 from sql.types.typmod import typmod_in
 
 if TYPE_CHECKING:
-    from sql.binder.scope import Item, Scope
+    from sql.binder.scope import Scope
     from sql.binder.state import BindState
+    from sql.span import Span
     from sql.types.base import SqlType
 
 INT4_MAX: Final = 2**31 - 1
@@ -237,82 +231,15 @@ def _qualified(state: BindState, parts: tuple[str, ...], span: Span, scope: Scop
         raise missing_column(scope, parts[-2], name, span)
     if position < 0:
         # The one check that is left to references through an alias: duplicate names inside it.
-        from sql.errors import AmbiguousColumn  # noqa: PLC0415
-
         raise AmbiguousColumn(f'column reference "{name}" is ambiguous', span=span)
     expression = item.expressions[position]
     note_column(state, level, item, expression)
     return located(expression, span)
 
 
-def qualified_item(
-    state: BindState, qualifier: tuple[str, ...], span: Span, scope: Scope, column: str = "*"
-) -> tuple[Scope, Item]:
-    """Find the relation of ``[catalog.][schema.]table`` or raise 42P01."""
-    relation_id = 0
-    if len(qualifier) > 3:
-        dotted = ".".join((*qualifier, column))
-        raise SqlSyntaxError(
-            f"improper qualified name (too many dotted names): {dotted}", span=span
-        )
-    if len(qualifier) == 3 and qualifier[0] != state.catalog.database_name:
-        dotted = ".".join((*qualifier, column))
-        raise FeatureNotSupported(
-            f"cross-database references are not implemented: {dotted}", span=span
-        )
-    if len(qualifier) > 1:
-        relation_id = _relation_id(state, qualifier[-2], qualifier[-1])
-    found = None
-    if relation_id >= 0:
-        found = find_item(scope, qualifier[-1], span, relation_id)
-    if found is None:
-        raise missing_table(scope, qualifier[-1], span)
-    return found
-
-
-def _relation_id(state: BindState, schema: str, name: str) -> int:
-    from sql.binder.from_clause import relation_oid  # noqa: PLC0415
-    from sql.errors import InvalidSchemaName  # noqa: PLC0415
-
-    try:
-        relation = state.catalog.find_relation(QualifiedName(name, schema))
-    except InvalidSchemaName:
-        return -1
-    return -1 if relation is None else relation_oid(relation)
-
-
-def whole_row(state: BindState, level: Scope, item: Item, span: Span) -> BoundExpr:
-    """Make the row of all of an item's columns; a scalar function's item is its one column."""
-    if level.clause == "generated":
-        raise InvalidObjectDefinition(
-            "cannot use whole-row variable in column generation expression",
-            detail="This would cause the generated column to depend on its own value.",
-            span=span,
-        )
-    for expression in item.expressions:
-        note_column(state, level, item, expression)
-    if item.whole_row_scalar:
-        return located(item.expressions[0], span)
-    names, expressions = item.row or (item.names, item.expressions)
-    items = tuple(located(e, span) for e in expressions)
-    presence = tuple(located(e, span) for e in item.presence())
-    return RowExpr(items, tuple(names), RECORD, span=span, presence=presence)
-
-
-def row_item(
-    state: BindState, node: Expression, operand: BoundExpr, scope: Scope
-) -> tuple[Scope, Item] | None:
-    """Return the FROM entry whose whole row ``node`` was bound to, None for any other operand."""
-    if type(node) is not ColumnRef or not isinstance(operand, RowExpr):
-        return None
-    return qualified_item(state, node.parts, node.span, scope)
-
-
 def _column_function(
     state: BindState, operand: BoundExpr, name: str, span: Span
 ) -> BoundExpr | None:
-    from sql.binder.calls import call_by_name  # noqa: PLC0415
-
     return call_by_name(state, name, (operand,), span)
 
 
@@ -421,8 +348,6 @@ def _unary(state: BindState, node: UnaryOp, scope: Scope) -> BoundExpr:
 def _binary(state: BindState, node: BinaryOp, scope: Scope) -> BoundExpr:
     left_node, right_node = node.left, node.right
     if type(left_node) is RowConstructor:
-        from sql.binder.comparison import bind_row_operator  # noqa: PLC0415
-
         compared = bind_row_operator(state, node, scope)
         if compared is not None:
             return compared
@@ -469,8 +394,6 @@ def _boolean_test(state: BindState, node: BooleanTest, scope: Scope) -> BoundExp
 
 
 def _case(state: BindState, node: Case, scope: Scope) -> BoundExpr:
-    from sql.binder.calls import forbid_sets  # noqa: PLC0415
-
     with forbid_sets(scope, "CASE"):
         operand: BoundExpr | None = None
         if node.operand is not None:
@@ -504,8 +427,6 @@ def _case(state: BindState, node: Case, scope: Scope) -> BoundExpr:
 
 
 def _coalesce(state: BindState, node: Coalesce, scope: Scope) -> BoundExpr:
-    from sql.binder.calls import forbid_sets  # noqa: PLC0415
-
     with forbid_sets(scope, "COALESCE"):
         args = [bind(state, a, scope) for a in node.args]
     target = common_type_of(state, args, "COALESCE")
@@ -514,8 +435,6 @@ def _coalesce(state: BindState, node: Coalesce, scope: Scope) -> BoundExpr:
 
 
 def _min_max(state: BindState, node: MinMax, scope: Scope) -> BoundExpr:
-    from sql.binder.sorting import require_ordering  # noqa: PLC0415
-
     word = node.kind.upper()
     args = [bind(state, a, scope) for a in node.args]
     target = common_type_of(state, args, word)
@@ -590,8 +509,6 @@ def _array_of_target(
 
 
 def _row(state: BindState, node: RowConstructor, scope: Scope) -> BoundExpr:
-    from sql.binder.targets import expand_row_items  # noqa: PLC0415
-
     items = expand_row_items(state, node.items, scope)
     names = tuple(f"f{n}" for n in range(1, len(items) + 1))
     # Unknown literals stay so: a comparison field by field may still give them a type.
@@ -618,8 +535,6 @@ _CLOCK_TYPES: Final = {
 
 
 def _value_function(state: BindState, node: SqlValueFunction, _: Scope) -> BoundExpr:
-    from sql.binder.calls import call_by_name  # noqa: PLC0415
-
     name = _USER_FUNCTIONS.get(node.name)
     if name is not None:
         call = call_by_name(state, name, (), node.span)
@@ -682,12 +597,3 @@ HANDLERS.update(
         GroupingSet: _grouping_set,
     }
 )
-__all__ = [
-    "NO_SPAN",
-    "InvalidName",
-    "TypeName",
-    "UndefinedTable",
-    "bind",
-    "select_field",
-    "whole_row",
-]

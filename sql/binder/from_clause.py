@@ -45,20 +45,21 @@ from sql.binder.bound import (
 )
 from sql.binder.calls import bind_from_function
 from sql.binder.coerce import coerce_to_boolean, coerce_to_common, common_type_of, resolve_unknown
-from sql.binder.composite import named_shape
 from sql.binder.cte import forbid_recursion
 from sql.binder.dispatch import bind
 from sql.binder.locking import handed_on
 from sql.binder.operators import EQUALS, make_operator
+from sql.binder.row_shapes import named_shape
 from sql.binder.sampling import bind_sample
-from sql.binder.scope import AMBIGUOUS, CteEntry, Item, Scope, check_no_conflict, item_over
+from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, note_bound, var_of
-from sql.catalog.catalog import BindableRelation, VirtualTable
-from sql.catalog.descriptor import Sequence, Table, View
+from sql.catalog.catalog import BindableRelation, VirtualTable, relation_oid
+from sql.catalog.descriptor import Table, View
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
     AmbiguousColumn,
     DatatypeMismatch,
+    DuplicateColumn,
     FeatureNotSupported,
     InvalidColumnReference,
     InvalidObjectDefinition,
@@ -79,11 +80,6 @@ if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
 
     from sql.functions.registry import Function
-
-
-def relation_oid(relation: BindableRelation) -> int:
-    """Return the OID of any relation."""
-    return relation.oid if isinstance(relation, VirtualTable) else relation.id
 
 
 def bind_from(state: BindState, items: tuple[FromItem, ...], scope: Scope) -> LogicalPlan:
@@ -637,8 +633,6 @@ def _bind_using(
     seen: set[str] = set()
     for name in using:
         if name in seen:
-            from sql.errors import DuplicateColumn  # noqa: PLC0415
-
             raise DuplicateColumn(f'column name "{name}" appears more than once in USING clause')
         seen.add(name)
         left = _using_column(lefts, name, "left")
@@ -703,17 +697,3 @@ def _join_items(
         check_no_conflict(result, [only])
         result.append(only)
     return result
-
-
-__all__ = [
-    "AMBIGUOUS",
-    "CallExpr",
-    "Sequence",
-    "WrongObjectType",
-    "bind_from",
-    "bind_from_item",
-    "bind_table",
-    "find_relation",
-    "relation_oid",
-    "scan_table",
-]

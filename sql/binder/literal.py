@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast.query import QualifiedName
 from sql.binder.bound import BoundExpr, CastExpr, Const
+from sql.catalog.catalog import relation_oid
 from sql.catalog.descriptor import user_type_id
 from sql.errors import InvalidName, SqlError
 from sql.functions.reg import RegResolver
@@ -167,8 +168,6 @@ def split_name(text: str) -> list[str]:
 
 
 def _read_regclass(catalog: Catalog, literal: Const) -> Const:
-    from sql.binder.from_clause import relation_oid  # noqa: PLC0415
-
     text: str = literal.value
     if text == "-":
         return Const(0, REGCLASS, NO_TYPMOD, literal.span)

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from sql.ast.query import FromItem, Query
-    from sql.binder.aggregation import SelectContext
     from sql.binder.scope import Item, Scope
+    from sql.binder.select_context import SelectContext
     from sql.binder.state import BindState
     from sql.span import Span
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.query import Values
+from sql.binder.assignments import bind_assignments
 from sql.binder.bound import (
     DeletePlan,
     InsertPlan,
@@ -26,7 +27,6 @@ from sql.binder.cte import bind_with
 from sql.binder.dispatch import bind
 from sql.binder.dml import (
     Given,
-    bind_assignments,
     check_count,
     insert_columns,
     insert_values,

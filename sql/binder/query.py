@@ -14,14 +14,17 @@ from itertools import product
 from typing import TYPE_CHECKING, Any
 
 from sql.ast.query import (
+    Delete,
     Expression,
     GroupingSet,
+    Insert,
+    Merge,
     RowConstructor,
     Select,
     SetOperation,
+    Update,
     Values,
 )
-from sql.binder.aggregation import Grouping, SelectContext
 from sql.binder.bound import (
     BoundExpr,
     ColumnVar,
@@ -52,14 +55,19 @@ from sql.binder.coerce import (
     resolve_unknown,
 )
 from sql.binder.collation import assign_collations
-from sql.binder.composite import has_rows, record_shape
 from sql.binder.cte import bind_with
 from sql.binder.current_row import row_key_entries
 from sql.binder.dispatch import bind
+from sql.binder.dml import bind_delete, bind_insert, bind_update
 from sql.binder.from_clause import bind_from
+from sql.binder.grouping import Grouping
 from sql.binder.locking import STRENGTH_WORDS, bind_locks, check_locking
-from sql.binder.scope import Scope
-from sql.binder.sorting import require_equality, require_ordering
+from sql.binder.merge import bind_merge
+from sql.binder.outputs import check_widths, output_expression, with_types
+from sql.binder.row_shapes import has_rows, record_shape
+from sql.binder.scope import Scope, item_over
+from sql.binder.select_context import SelectContext, WindowSpec
+from sql.binder.sorting import require_equality
 from sql.binder.state import BindState, BoundQuery, note_bound, var_of
 from sql.binder.targets import (
     SortEntry,
@@ -73,29 +81,22 @@ from sql.binder.targets import (
     sort_items,
 )
 from sql.binder.tree import expression_key, location, walk
-from sql.binder.windows import (
-    WindowSpec,
-    bind_windows,
-    group_windows,
-    plan_windows,
-    scope_has,
-    window_keys,
-)
+from sql.binder.windows import bind_windows, group_windows, plan_windows, scope_has, window_keys
 from sql.errors import (
-    CannotCoerce,
-    DatatypeMismatch,
     FeatureNotSupported,
+    GroupingError,
     InvalidColumnReference,
     InvalidRecursion,
     SqlSyntaxError,
     TooManyColumns,
+    WindowingError,
 )
 from sql.span import NO_SPAN, Span
 from sql.types.catalog import INT8, UNKNOWN
 
 if TYPE_CHECKING:
     from sql.ast.query import DmlStatement
-    from sql.binder.aggregation import SetCall
+    from sql.binder.select_context import SetCall
     from sql.types.base import SqlType
 
 CUBE_ELEMENTS_MAX = 12
@@ -115,9 +116,19 @@ def bind_query(
         return _bind_values(state, node, parent)  # type: ignore[arg-type]
     if kind is SetOperation:
         return _bind_set_operation(state, node, parent)  # type: ignore[arg-type]
-    from sql.binder.dml import bind_modification  # noqa: PLC0415
+    return _bind_modification(state, node, parent)
 
-    return bind_modification(state, node, parent)
+
+def _bind_modification(state: BindState, node: DmlStatement, parent: Scope | None) -> BoundQuery:
+    """Bind a data-modifying statement; its output columns are those of RETURNING."""
+    if isinstance(node, Insert):
+        return bind_insert(state, node, parent)
+    if isinstance(node, Update):
+        return bind_update(state, node, parent)
+    if isinstance(node, Merge):
+        return bind_merge(state, node, parent)
+    assert isinstance(node, Delete)
+    return bind_delete(state, node, parent)
 
 
 # --- SELECT ---
@@ -498,8 +509,6 @@ class _GroupBinder:
 
     def _check(self, expression: BoundExpr, node: Expression) -> None:
         """Refuse aggregates and window calls that came in by an output name or position."""
-        from sql.errors import GroupingError, WindowingError  # noqa: PLC0415
-
         select = self._scope.select
         assert select is not None
         if not select.aggregates and not select.windows:
@@ -572,8 +581,6 @@ def _order_and_limit(
     scope: Scope,
 ) -> LogicalPlan:
     """Add ORDER BY and LIMIT over a VALUES list or a set operation."""
-    from sql.binder.scope import item_over  # noqa: PLC0415
-
     is_set = isinstance(node, SetOperation)
     items: tuple[SortItem, ...] = ()
     if node.order_by:
@@ -648,92 +655,3 @@ def combine(
     places = tuple(place for _, place in compared)
     plan = SetOperationPlan(node.operator, node.all, left_plan, right_plan, result, places)
     return plan, result
-
-
-def check_widths(node: SetOperation, left: BoundQuery, right: BoundQuery) -> None:
-    """Raise 42601 unless both sides have as many columns."""
-    if len(left.columns) != len(right.columns):
-        span = NO_SPAN
-        if right.columns:
-            span = location(output_expression(right, 0))
-        raise SqlSyntaxError(
-            f"each {node.operator.upper()} query must have the same number of columns", span=span
-        )
-
-
-def _output_project(plan: LogicalPlan) -> LogicalPlan:
-    while isinstance(plan, LimitPlan | SortPlan | LockPlan | DistinctPlan | FilterPlan):
-        plan = plan.input
-    if isinstance(plan, WithPlan):
-        return _output_project(plan.body)
-    return plan
-
-
-def output_expression(query: BoundQuery, index: int) -> BoundExpr:
-    """Return what computes an output column, for its place and for unknown literals."""
-    column = query.columns[index]
-    plan = _output_project(query.plan)
-    if isinstance(plan, ProjectPlan):
-        for output, expression in zip(plan.columns, plan.expressions, strict=True):
-            if output.id == column.id:
-                if isinstance(expression, ColumnVar) and expression.span.start < 0:
-                    # Sorting by what is not returned needs a projection below this one.
-                    below = BoundQuery(plan.input, (replace(output, id=expression.id),))
-                    return output_expression(below, 0)
-                return expression
-    if isinstance(plan, ValuesPlan) and plan.rows[0][index].type is UNKNOWN:
-        return plan.rows[0][index]
-    if isinstance(plan, SetOperationPlan):
-        places = {c.id: place for c, place in zip(plan.columns, plan.places, strict=False)}
-        return var_of(column, span=places.get(column.id, NO_SPAN))
-    return var_of(column)
-
-
-def with_types(
-    state: BindState, query: BoundQuery, wanted: list[OutputColumn], word: str
-) -> LogicalPlan:
-    """Return the query's plan with its columns cast to the wanted types.
-
-    A literal of unknown type is read as the wanted type where it stands, in the projection.
-    """
-    if all(c.type is w.type for c, w in zip(query.columns, wanted, strict=True)):
-        return query.plan
-    plan = query.plan
-    expressions: list[BoundExpr] = []
-    own: dict[int, BoundExpr] = {}
-    if isinstance(plan, ProjectPlan):
-        own = {c.id: e for c, e in zip(plan.columns, plan.expressions, strict=True)}
-    for index, (column, want) in enumerate(zip(query.columns, wanted, strict=True)):
-        expression = output_expression(query, index)
-        if expression.type is not UNKNOWN and expression is not own.get(column.id):
-            # It is computed further down; here there is a column of it.
-            below = own.get(column.id)
-            place = location(expression)
-            if isinstance(below, ColumnVar):
-                expression = replace(below, span=place)
-            else:
-                expression = var_of(column, span=place)
-        if not state.resolver.can_coerce(expression.type, want.type, "implicit"):
-            raise CannotCoerce(
-                f"{word} could not convert type {expression.type.display_name} "
-                f"to {want.type.display_name}",
-                span=location(expression),
-            )
-        expressions.append(coerce_to_common(state, expression, want.type, word))
-    columns = tuple(state.new_column(w.name, w.type, w.typmod) for w in wanted)
-    if isinstance(plan, ProjectPlan):
-        return ProjectPlan(plan.input, tuple(expressions), columns)
-    return ProjectPlan(plan, tuple(expressions), columns)
-
-
-__all__ = [
-    "DatatypeMismatch",
-    "Span",
-    "bind_query",
-    "bind_select",
-    "bind_value_rows",
-    "check_widths",
-    "combine",
-    "require_ordering",
-    "with_types",
-]

@@ -30,10 +30,9 @@ from sql.span import NO_SPAN, Span
 from sql.types.catalog import OID
 
 if TYPE_CHECKING:
-    from sql.ast.query import ColumnRef, LockingClause
-    from sql.binder.aggregation import SelectContext
+    from sql.ast.query import LockingClause
     from sql.binder.bound import BoundExpr
-    from sql.binder.state import BindState, Recorder
+    from sql.binder.select_context import SelectContext
 
 AMBIGUOUS = -1
 SYSTEM_COLUMNS = frozenset(("ctid", "xmin", "xmax", "cmin", "cmax"))
@@ -369,15 +368,6 @@ def qualifier_of(level: Scope, item: Item, position: int, scope: Scope) -> str:
     return "" if _is_hidden(item, level, scope) else item.alias
 
 
-def note_qualifier(
-    recorder: Recorder, node: ColumnRef, level: Scope, item: Item, scope: Scope
-) -> None:
-    """Remember for a view to which FROM entry an unqualified column belongs."""
-    qualifier = qualifier_of(level, item, item.index[node.parts[0]], scope)
-    if qualifier:
-        recorder.qualifiers[id(node)] = qualifier
-
-
 def located(expression: BoundExpr, span: Span) -> BoundExpr:
     """Return the column expression, a merged one of a join too, with the reference's place."""
     if type(expression) is ColumnVar:
@@ -390,11 +380,3 @@ def note_lateral(level: Scope, item: Item, expression: Any) -> None:
     """Remember that a lateral item's column was used, so that the join is marked lateral."""
     if item.lateral_only and type(expression) is ColumnVar:
         level.lateral_refs.add(expression.id)
-
-
-def note_column(state: BindState, level: Scope, item: Item, expression: BoundExpr) -> None:
-    """Tell lateral joins and enclosing aggregates that a column of ``level`` was used."""
-    if item.lateral_only:
-        note_lateral(level, item, expression)
-    for tracker in state.trackers:
-        tracker.depths.add(level.depth)

@@ -8,25 +8,19 @@ statement.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
-from sql.binder.bound import (
-    BoundExpr,
-    ColumnVar,
-    Const,
-    LogicalPlan,
-    OutputColumn,
-    ParameterRef,
-)
+from sql.binder.bound import BoundExpr, ColumnVar, Const, LogicalPlan, OutputColumn, ParameterRef
+from sql.binder.scope import Item, note_lateral, qualifier_of
 from sql.errors import AmbiguousParameter, IndeterminateDatatype, InvalidObjectDefinition
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import UNKNOWN
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
-    from sql.ast.query import Expression
+    from sql.ast.query import ColumnRef, DmlStatement, Expression
     from sql.binder.resolve import Resolver
     from sql.binder.scope import Scope
     from sql.catalog.catalog import Catalog
@@ -85,6 +79,15 @@ class BoundQuery:
     columns: tuple[OutputColumn, ...]
 
 
+class QueryBinder(Protocol):
+    """How the parts of a query bind the queries nested in them, without importing ``query``."""
+
+    def __call__(
+        self, state: BindState, node: DmlStatement, parent: Scope | None, *, resolve: bool = True
+    ) -> BoundQuery:
+        """Bind a query below ``parent``; with ``resolve`` unknown output columns become text."""
+
+
 class BindState:
     """State shared by all scopes of one ``bind_statement`` call."""
 
@@ -124,7 +127,7 @@ class BindState:
         catalog: Catalog,
         resolver: Resolver,
         parameter_types: Sequence[SqlType | None],
-        bind_query: Callable[[BindState, Any, Scope | None], BoundQuery],
+        bind_query: QueryBinder,
     ) -> None:
         self.catalog = catalog
         self.resolver = resolver
@@ -239,3 +242,20 @@ def var_of(column: OutputColumn, qualifier: str = "", span: Span = NO_SPAN) -> C
 def typmod_of(expression: BoundExpr) -> int:
     """Return the expression's typmod."""
     return expression.typmod
+
+
+def note_qualifier(
+    recorder: Recorder, node: ColumnRef, level: Scope, item: Item, scope: Scope
+) -> None:
+    """Remember for a view to which FROM entry an unqualified column belongs."""
+    qualifier = qualifier_of(level, item, item.index[node.parts[0]], scope)
+    if qualifier:
+        recorder.qualifiers[id(node)] = qualifier
+
+
+def note_column(state: BindState, level: Scope, item: Item, expression: BoundExpr) -> None:
+    """Tell lateral joins and enclosing aggregates that a column of ``level`` was used."""
+    if item.lateral_only:
+        note_lateral(level, item, expression)
+    for tracker in state.trackers:
+        tracker.depths.add(level.depth)

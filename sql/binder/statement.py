@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Literal
 
 # Imported for their handlers of expression classes.
-from sql.binder import comparison, current_row, expression, subquery, subscripts
+from sql.binder import calls, comparison, current_row, expression, subquery, subscripts
 from sql.binder.bound import BoundExpr, BoundStatement, CallExpr, CastExpr, OutputColumn
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
 from sql.binder.collation import assign_collations, assign_to_expression
@@ -17,7 +17,7 @@ from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.query import bind_query
 from sql.binder.resolve import Resolver
 from sql.binder.scope import Scope, item_over
-from sql.binder.state import BindState, BoundQuery
+from sql.binder.state import BindState
 from sql.binder.tree import location, walk
 from sql.binder.view_target import NotWritable
 from sql.errors import (
@@ -79,7 +79,7 @@ _IMMUTABLE: Final = {
 _TEXT_CONCATENATIONS: Final = frozenset(("textanycat", "anytextcat"))
 """``text || anything``: stable, but taken for the cast to text that it stands for."""
 _SESSION_TYPES: Final = frozenset(("date", "timestamp", "timestamptz", "interval", "money"))
-_HANDLER_MODULES: Final = (comparison, current_row, expression, subquery, subscripts)
+_HANDLER_MODULES: Final = (calls, comparison, current_row, expression, subquery, subscripts)
 
 
 def resolver_for(registry: Registry) -> Resolver:
@@ -95,11 +95,7 @@ def new_state(
 ) -> BindState:
     """Make the state of one binding run."""
     assert HANDLERS
-    return BindState(catalog, resolver_for(registry), parameter_types, _bind_below)
-
-
-def _bind_below(state: BindState, query: DmlStatement, scope: Scope | None) -> BoundQuery:
-    return bind_query(state, query, scope)
+    return BindState(catalog, resolver_for(registry), parameter_types, bind_query)
 
 
 def bind_statement(

@@ -31,12 +31,7 @@ from sql.binder.cte import forbid_recursion
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.operators import EQUALS
 from sql.binder.state import var_of
-from sql.errors import (
-    DatatypeMismatch,
-    FeatureNotSupported,
-    SqlSyntaxError,
-    UndefinedObject,
-)
+from sql.errors import DatatypeMismatch, FeatureNotSupported, SqlSyntaxError, UndefinedObject
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:

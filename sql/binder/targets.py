@@ -24,19 +24,15 @@ from sql.ast.query import (
 )
 from sql.binder.bound import BoundExpr, FieldExpr, RowExpr, SortItem
 from sql.binder.coerce import resolve_unknown
-from sql.binder.composite import record_shape
 from sql.binder.dispatch import bind
-from sql.binder.expression import qualified_item, row_item
+from sql.binder.item_references import qualified_item, row_item
 from sql.binder.naming import output_name
-from sql.binder.scope import find_column, located, note_column, note_qualifier, qualifier_of
+from sql.binder.row_shapes import record_shape
+from sql.binder.scope import find_column, located, qualifier_of
 from sql.binder.sorting import require_equality, require_ordering
+from sql.binder.state import note_column, note_qualifier
 from sql.binder.tree import expression_key, location
-from sql.errors import (
-    AmbiguousColumn,
-    InvalidColumnReference,
-    SqlSyntaxError,
-    WrongObjectType,
-)
+from sql.errors import AmbiguousColumn, InvalidColumnReference, SqlSyntaxError, WrongObjectType
 from sql.span import NO_SPAN, Span
 
 if TYPE_CHECKING:

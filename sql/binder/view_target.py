@@ -13,13 +13,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from sql.ast.query import (
-    ColumnRef,
-    Expression,
-    QualifiedName,
-    Select,
-    TableRef,
-)
+from sql.ast.query import ColumnRef, Expression, QualifiedName, Select, TableRef
 from sql.binder.bound import (
     BoolExpr,
     BoundExpr,

@@ -5,26 +5,18 @@ Source: PostgreSQL docs, "Window Function Calls", "SELECT", "WINDOW Clause".
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from msgspec.structs import replace
 
-from sql.ast.query import FrameBound, FunctionCall, WindowDefinition, WindowFrame
 from sql.ast.walk import strip_spans
-from sql.binder.bound import (
-    BoundExpr,
-    ColumnVar,
-    LogicalPlan,
-    OutputColumn,
-    SortItem,
-    WindowCall,
-    WindowPlan,
-)
-from sql.binder.calls import ROW_NOUNS, prepare_arguments
+from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, SortItem, WindowCall, WindowPlan
+from sql.binder.clause_nouns import ROW_NOUNS
 from sql.binder.coerce import coerce, coerce_to_boolean, coerce_to_required, resolve_unknown
-from sql.binder.composite import note_shape
 from sql.binder.dispatch import bind
+from sql.binder.routines import prepare_arguments
+from sql.binder.row_shapes import note_shape
+from sql.binder.select_context import WindowSpec
 from sql.binder.sorting import is_orderable, require_equality, require_ordering, sort_item
 from sql.binder.state import var_of
 from sql.binder.tree import expression_key, location, walk
@@ -53,7 +45,8 @@ from sql.types.catalog import (
 )
 
 if TYPE_CHECKING:
-    from sql.binder.aggregation import Grouping
+    from sql.ast.query import FrameBound, FunctionCall, WindowDefinition, WindowFrame
+    from sql.binder.grouping import Grouping
     from sql.binder.resolve import Candidate
     from sql.binder.scope import Scope
     from sql.binder.state import BindState, Tracker
@@ -61,38 +54,6 @@ if TYPE_CHECKING:
 
 WINDOW_CLAUSES: Final = frozenset(("select", "order", "distinct"))
 _DATETIME: Final = frozenset((DATE, TIME, TIMETZ, TIMESTAMP, TIMESTAMPTZ, INTERVAL))
-
-
-@dataclass(slots=True)
-class WindowSpec:
-    """One window of a SELECT with the calls over it. It is bound after all other clauses."""
-
-    definition: WindowDefinition
-    partition_by: tuple[BoundExpr, ...] = ()
-    order_by: tuple[SortItem, ...] = ()
-    start_offset: BoundExpr | None = None
-    end_offset: BoundExpr | None = None
-    calls: list[tuple[OutputColumn, WindowCall]] = field(default_factory=list)
-
-    @property
-    def name(self) -> str:
-        """Return its name in the WINDOW clause, "" if it stands behind OVER."""
-        return self.definition.name
-
-    @property
-    def frame(self) -> WindowFrame | None:
-        """Return its frame as written."""
-        return self.definition.frame
-
-    def key(self) -> Any:
-        """Return a value that is equal for windows that mean the same."""
-        return (
-            tuple(expression_key(p) for p in self.partition_by),
-            tuple(expression_key(o) for o in self.order_by),
-            self.frame,
-            None if self.start_offset is None else expression_key(self.start_offset),
-            None if self.end_offset is None else expression_key(self.end_offset),
-        )
 
 
 def bind_windows(state: BindState, scope: Scope) -> None:

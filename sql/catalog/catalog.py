@@ -111,3 +111,8 @@ class Catalog(Protocol):
 
 
 __all__ = ["BindableRelation", "Catalog", "Relation", "Sequence", "VirtualTable"]
+
+
+def relation_oid(relation: BindableRelation) -> int:
+    """Return the OID of any relation."""
+    return relation.oid if isinstance(relation, VirtualTable) else relation.id

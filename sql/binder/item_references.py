@@ -1,0 +1,83 @@
+"""References to a FROM entry itself: the qualifier of a column or star, and its whole row."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.ast.query import ColumnRef, Expression, QualifiedName
+from sql.binder.bound import BoundExpr, RowExpr
+from sql.binder.scope import find_item, located, missing_table
+from sql.binder.state import note_column
+from sql.catalog.catalog import relation_oid
+from sql.errors import (
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    InvalidSchemaName,
+    SqlSyntaxError,
+)
+from sql.types.catalog import RECORD
+
+if TYPE_CHECKING:
+    from sql.binder.scope import Item, Scope
+    from sql.binder.state import BindState
+    from sql.span import Span
+
+
+def qualified_item(
+    state: BindState, qualifier: tuple[str, ...], span: Span, scope: Scope, column: str = "*"
+) -> tuple[Scope, Item]:
+    """Find the relation of ``[catalog.][schema.]table`` or raise 42P01."""
+    relation_id = 0
+    if len(qualifier) > 3:
+        dotted = ".".join((*qualifier, column))
+        raise SqlSyntaxError(
+            f"improper qualified name (too many dotted names): {dotted}", span=span
+        )
+    if len(qualifier) == 3 and qualifier[0] != state.catalog.database_name:
+        dotted = ".".join((*qualifier, column))
+        raise FeatureNotSupported(
+            f"cross-database references are not implemented: {dotted}", span=span
+        )
+    if len(qualifier) > 1:
+        relation_id = _relation_id(state, qualifier[-2], qualifier[-1])
+    found = None
+    if relation_id >= 0:
+        found = find_item(scope, qualifier[-1], span, relation_id)
+    if found is None:
+        raise missing_table(scope, qualifier[-1], span)
+    return found
+
+
+def _relation_id(state: BindState, schema: str, name: str) -> int:
+    try:
+        relation = state.catalog.find_relation(QualifiedName(name, schema))
+    except InvalidSchemaName:
+        return -1
+    return -1 if relation is None else relation_oid(relation)
+
+
+def whole_row(state: BindState, level: Scope, item: Item, span: Span) -> BoundExpr:
+    """Make the row of all of an item's columns; a scalar function's item is its one column."""
+    if level.clause == "generated":
+        raise InvalidObjectDefinition(
+            "cannot use whole-row variable in column generation expression",
+            detail="This would cause the generated column to depend on its own value.",
+            span=span,
+        )
+    for expression in item.expressions:
+        note_column(state, level, item, expression)
+    if item.whole_row_scalar:
+        return located(item.expressions[0], span)
+    names, expressions = item.row or (item.names, item.expressions)
+    items = tuple(located(e, span) for e in expressions)
+    presence = tuple(located(e, span) for e in item.presence())
+    return RowExpr(items, tuple(names), RECORD, span=span, presence=presence)
+
+
+def row_item(
+    state: BindState, node: Expression, operand: BoundExpr, scope: Scope
+) -> tuple[Scope, Item] | None:
+    """Return the FROM entry whose whole row ``node`` was bound to, None for any other operand."""
+    if type(node) is not ColumnRef or not isinstance(operand, RowExpr):
+        return None
+    return qualified_item(state, node.parts, node.span, scope)

@@ -1,0 +1,96 @@
+"""Which fields the rows of an expression have.
+
+All rows are of type record; what fields one has is known from its expression. Where PostgreSQL
+settles on a table's row type for several expressions (CASE, UNION, IN), an unknown literal among
+them is noted here, for ``coerce`` to read it as one.
+
+Source: PostgreSQL docs, "Composite Types".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from sql.binder.bound import (
+    ArrayExpr,
+    BoundExpr,
+    CallExpr,
+    CaseExpr,
+    CoalesceExpr,
+    ColumnVar,
+    Const,
+    MinMaxExpr,
+    NullIfExpr,
+    OutputColumn,
+    RowExpr,
+    SubqueryExpr,
+    SubscriptExpr,
+)
+from sql.binder.tree import children
+from sql.types.catalog import RECORD, UNKNOWN
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sql.binder.state import BindState, RecordShape
+    from sql.types.base import SqlType
+
+
+_HANDS_ON: Final = frozenset(
+    (ArrayExpr, CallExpr, CaseExpr, CoalesceExpr, MinMaxExpr, NullIfExpr, SubscriptExpr)
+)
+
+
+def has_rows(sql_type: SqlType) -> bool:
+    """Tell whether values of a type are rows or arrays of rows."""
+    return sql_type is RECORD or sql_type.element is RECORD
+
+
+def record_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
+    """Return the fields of a row, or of the rows of an array; None when they are not known."""
+    if isinstance(expression, RowExpr):
+        return tuple(
+            (n, e.type, e.typmod) for n, e in zip(expression.names, expression.items, strict=True)
+        )
+    if isinstance(expression, ColumnVar):
+        return state.record_shapes.get(expression.id)
+    if isinstance(expression, SubqueryExpr):
+        columns = expression.plan.columns
+        if len(columns) == 1:
+            return state.record_shapes.get(columns[0].id)
+        return tuple((c.name, c.type, c.typmod) for c in columns)
+    if isinstance(expression, CallExpr) and expression.function.columns:
+        return tuple((n, t, -1) for n, t in expression.function.columns)
+    if type(expression) in _HANDS_ON and has_rows(expression.type):
+        # unnest(rows), rows[1], COALESCE(row, ...): rows of one of the operands.
+        parts = (part for part in children(expression) if has_rows(part.type))
+        return next((s for s in (record_shape(state, part) for part in parts) if s), None)
+    return None
+
+
+def named_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
+    """As ``record_shape``, but None for ROW(...), whose fields have no names: it has no type."""
+    shape = record_shape(state, expression)
+    if shape and all(name == f"f{n}" for n, (name, _, _) in enumerate(shape, 1)):
+        return None
+    return shape
+
+
+def note_shape(state: BindState, column: OutputColumn, sources: Sequence[BoundExpr]) -> None:
+    """Remember what fields the rows of a computed column have: those of its first source."""
+    if sources and has_rows(column.type):
+        shape = record_shape(state, sources[0])
+        if shape is not None:
+            state.record_shapes[column.id] = shape
+
+
+def note_rows(state: BindState, expressions: Sequence[BoundExpr]) -> None:
+    """Remember of which row type the unknown literals are that stand beside rows of a table."""
+    literals = [e for e in expressions if isinstance(e, Const) and e.type is UNKNOWN]
+    if not literals:
+        return
+    for expression in expressions:
+        shape = named_shape(state, expression) if expression.type is RECORD else None
+        if shape:
+            state.row_literals.update({id(literal): (literal, shape) for literal in literals})
+            return
