@@ -63,6 +63,7 @@ from sql.functions.tables import (
     SIGNATURE_BY_KEY,
     Signature,
 )
+from sql.functions.updatable import register_updatability
 from sql.types.base import SqlType
 from sql.types.catalog import (
     INT2,
@@ -143,6 +144,7 @@ WINDOW_FUNCTIONS: Final = frozenset(
 
 def _add_functions(registry: Registry) -> None:
     register_orderings()
+    register_updatability(registry)
     for key, implementation in FUNCTIONS.items():
         row = SIGNATURE_BY_KEY[key]
         is_row = row.result is RECORD

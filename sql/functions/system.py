@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.keywords import BARE_LABELS, COL_NAME, KEYWORDS, RESERVED, TYPE_FUNC_NAME
-from sql.catalog.descriptor import Database, Schema, Sequence, Table, View
+from sql.catalog.descriptor import Database, Schema, Sequence, Table
 from sql.errors import (
     AmbiguousFunction,
     DatatypeMismatch,
@@ -36,7 +36,6 @@ from sql.functions.implementation import implements, register
 from sql.functions.reg import RegResolver, split_name
 from sql.functions.system_acl import PG_READ_ALL_STATS
 from sql.functions.tables import OPERATOR_ROWS, SIGNATURE_BY_OID
-from sql.functions.updatable import writable_columns
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.calendar import USECS_PER_SECOND
@@ -370,36 +369,6 @@ register("pg_relation_is_publishable(regclass)", lambda _oid: True)
 register("pg_stat_clear_snapshot()", lambda: "")
 register("pg_stat_reset()", lambda: "")
 register("pg_reload_conf()", lambda: True)
-
-
-@implements("pg_relation_is_updatable(regclass,bool)", context=True)
-def _is_updatable(context: ExecutionContext, oid: int, _triggers: bool) -> int:  # noqa: FBT001
-    """Return the bits of INSERT, UPDATE and DELETE events."""
-    columns = _writable_columns(context, oid)
-    return 0 if columns is None else 28 if columns else 16
-
-
-def _writable_columns(context: ExecutionContext, oid: int) -> frozenset[str] | None:
-    from sql.functions.builtin import REGISTRY  # noqa: PLC0415 - it is made of this module
-
-    catalog = context.catalog
-    return writable_columns(catalog.relation_by_id, REGISTRY, catalog.relation_by_id(oid))
-
-
-@implements("pg_column_is_updatable(regclass,int2,bool)", context=True)
-def _column_is_updatable(
-    context: ExecutionContext,
-    oid: int,
-    number: int,
-    _triggers: bool,  # noqa: FBT001
-) -> bool:
-    relation = context.catalog.relation_by_id(oid)
-    columns = _writable_columns(context, oid)
-    if columns is None or not isinstance(relation, Table | View) or number < 1:
-        return False
-    if isinstance(relation, Table):
-        return any(c.number == number for c in relation.visible_columns)
-    return number <= len(relation.columns) and relation.columns[number - 1].name in columns
 
 
 _NOT_FOUND: Final = (

@@ -11,10 +11,12 @@ import msgspec
 
 from sql.ast.query import ColumnRef, FunctionCall, Query, Select, SetOperation, TableRef, Values
 from sql.catalog.descriptor import Table, View, is_plain_table
+from sql.functions.implementation import implements
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sql.functions.context import ExecutionContext
     from sql.functions.registry import Registry
 
 NOT_SINGLE: Final = (
@@ -113,3 +115,35 @@ def writable_columns(
         if isinstance(target.expression, ColumnRef)
         and inner.get(target.expression.parts[-1]) in writable
     )
+
+
+def register_updatability(registry: Registry) -> None:
+    """Register the functions that tell what can be written.
+
+    They ask the registry that they become part of which of a view's calls aggregate or return sets.
+    """
+
+    def columns_of(context: ExecutionContext, oid: int) -> frozenset[str] | None:
+        find = context.catalog.relation_by_id
+        return writable_columns(find, registry, find(oid))
+
+    @implements("pg_relation_is_updatable(regclass,bool)", context=True)
+    def relation_events(context: ExecutionContext, oid: int, _triggers: bool) -> int:  # noqa: FBT001
+        """Return the bits of INSERT, UPDATE and DELETE events."""
+        columns = columns_of(context, oid)
+        return 0 if columns is None else 28 if columns else 16
+
+    @implements("pg_column_is_updatable(regclass,int2,bool)", context=True)
+    def is_column_updatable(
+        context: ExecutionContext,
+        oid: int,
+        number: int,
+        _triggers: bool,  # noqa: FBT001
+    ) -> bool:
+        relation = context.catalog.relation_by_id(oid)
+        columns = columns_of(context, oid)
+        if columns is None or not isinstance(relation, Table | View) or number < 1:
+            return False
+        if isinstance(relation, Table):
+            return any(c.number == number for c in relation.visible_columns)
+        return number <= len(relation.columns) and relation.columns[number - 1].name in columns
