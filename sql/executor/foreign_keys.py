@@ -22,7 +22,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
-from sql.errors import ForeignKeyViolation
+from sql.errors import ForeignKeyViolation, SqlError
 from sql.executor.node import datum_bytes
 from sql.executor.store import KeySpan, TableAccess
 from sql.executor.violations import describe_key
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.executor.join import LoopCode
-    from sql.executor.modify import TargetCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -40,10 +39,27 @@ DEFERRED: Final = "deferred"
 Key = tuple[Any, ...]
 
 
+class CascadeTarget(Protocol):
+    """A table whose rows a cascade changes."""
+
+    @property
+    def access(self) -> TableAccess:
+        """How its storage is reached."""
+
+    @property
+    def foreign_keys(self) -> ForeignKeyWork | None:
+        """What changes of it lead to in turn."""
+
+    async def verified(
+        self, rows: Sequence[Row], context: ExecutionContext
+    ) -> tuple[list[Row], SqlError | None]:
+        """Verify rows up to the first refused one; returns them and why that one was refused."""
+
+
 class TargetSource(Protocol):
     """Where cascades find the compiled code of the tables they write."""
 
-    def of_table(self, table: Table) -> TargetCode:
+    def of_table(self, table: Table) -> CascadeTarget:
         """Return the code of a table."""
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
@@ -341,7 +357,7 @@ async def _lock(
     return [newest for newest, _ in locked if newest is not None]
 
 
-async def _delete_rows(target: TargetCode, rows: list[Row], context: ExecutionContext) -> None:
+async def _delete_rows(target: CascadeTarget, rows: list[Row], context: ExecutionContext) -> None:
     await context.store.delete(target.access, rows)
     work = target.foreign_keys
     if work is not None and rows:
@@ -351,7 +367,7 @@ async def _delete_rows(target: TargetCode, rows: list[Row], context: ExecutionCo
 
 
 async def _update_rows(
-    target: TargetCode,
+    target: CascadeTarget,
     olds: list[Row],
     news: list[Row],
     changed: frozenset[int],
