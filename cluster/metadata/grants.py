@@ -1,10 +1,10 @@
 """Descriptor leases and drains in the metadata group's log.
 
 Times are compared with the ``at`` of the command that looks, never with a clock, so applying is
-deterministic; an expired lease of a dead node blocks nobody. ``descriptor_id`` 0 is the whole
-catalog, which is how nodes take their leases: one each, whose version is the metadata index they
-have applied. Who may publish the next version, and when, is decided by ``cluster.metadata.leases``
-on the leader's monotonic clock.
+deterministic; an expired lease of a dead node blocks nobody.
+
+No node proposes these commands and no DDL waits on them. They and their records are part of the
+formats of the log and of the state, so a replica applies them.
 """
 
 from __future__ import annotations
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
 LEASE_SECONDS_MAX: Final = 600
 DRAIN_SECONDS_MAX: Final = 600
-WHOLE_CATALOG: Final = 0
 
 
 def grant(data: ClusterData, command: DescriptorLeaseGrant) -> Outcome:
@@ -82,17 +81,6 @@ def end_drain(data: ClusterData, command: DescriptorDrainEnd) -> Outcome:
     """Grant leases again."""
     data.drains.pop(command.descriptor_id, None)
     return APPLIED
-
-
-def leases_in_the_way(
-    data: ClusterData, descriptor_id: int, up_to_version: int, at: int
-) -> tuple[LeaseRecord, ...]:
-    """Return the unexpired leases on versions up to one, by node."""
-    return tuple(
-        lease
-        for (leased_id, _), lease in sorted(data.leases.items())
-        if leased_id == descriptor_id and lease.version <= up_to_version and lease.expires_at > at
-    )
 
 
 def _wrong_times(at: int, expires_at: int, seconds_max: int, what: str) -> Refused | None:

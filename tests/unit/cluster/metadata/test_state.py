@@ -30,7 +30,6 @@ from cluster.metadata.command import (
     WantVshards,
 )
 from cluster.metadata.data import DamagedState, GroupRecord, MovedVshard, fingerprint
-from cluster.metadata.grants import leases_in_the_way
 from cluster.metadata.oracle import pack_timestamp
 from cluster.metadata.outcome import APPLIED, Applied, Outcome, Refused
 from cluster.metadata.state import SETTING_BYTES_MAX, ClusterState
@@ -379,7 +378,8 @@ def test_a_lease_that_ran_out_is_in_nobodys_way() -> None:
     state = log.state
 
     def blockers(seconds: float) -> list[int]:
-        return [lease.node_id for lease in leases_in_the_way(state, 7, 4, at(seconds))]
+        log.apply(DescriptorDrainStart(7, 4, at(seconds), at(seconds + 65)))
+        return sorted(node_id for descriptor_id, node_id in state.leases if descriptor_id == 7)
 
     assert blockers(1) == [2, 3]
     assert blockers(10) == [3]
