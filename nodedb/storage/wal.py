@@ -210,14 +210,6 @@ class Wal:
         group.hard_batch = self._batch
         self._add_record(encode_hard_state(group_id, term, vote, commit))
 
-    def truncate_suffix(self, group_id: int, from_index: int) -> None:
-        """Remove the entries at and above an index; durable after ``flush``."""
-        group = self._group_for_write(group_id)
-        if from_index > group.last_index:
-            return
-        self._cached_bytes -= group.drop_suffix(from_index)
-        self._add_record(encode_truncate(group_id, from_index))
-
     def compact(self, group_id: int, upto_index: int) -> None:
         """Forget the entries up to an index (rule 57); rides along with the next flush.
 

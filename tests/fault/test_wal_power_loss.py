@@ -87,8 +87,10 @@ class Run:
             self.pending.hard[group] = (self.term, self.wal.hard_state(group).vote, last)
         elif action < 0.65 and entries:
             from_index = chance.randint(base + 1, last)
-            self.wal.truncate_suffix(group, from_index)
-            del entries[from_index - base - 1 :]
+            self.term += 1
+            new = [(from_index, self.term, b"")]
+            self.wal.append_entries(group, new)
+            entries[from_index - base - 1 :] = new
         elif action < 0.67:
             self.wal.reset(group, last + 5, self.term)
             self.pending.base[group] = (last + 5, self.term)

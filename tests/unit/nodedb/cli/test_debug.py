@@ -301,7 +301,6 @@ class TestRefused:
             lambda: store.wal.set_hard_state(1, 9, 0, 0),
             lambda: store.wal.reset(1, 3, 2),
             lambda: store.wal.remove_group(1),
-            lambda: store.wal.truncate_suffix(1, 1),
             store.wal.flush,
             store.wal.recycle,
             lambda: store.engine.space("group1.rows").put(b"a", b"b"),

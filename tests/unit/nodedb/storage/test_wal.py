@@ -21,6 +21,8 @@ from nodedb.storage.wal_format import (
 sys.path.insert(0, str(Path(__file__).parents[3] / "fault"))
 from simulated_disk import SimulatedDisk
 
+from nodedb.storage.wal_format import encode_truncate
+
 SEGMENT = 16 * BLOCK_BYTES
 
 
@@ -106,7 +108,8 @@ class TestReadingBack:
         disk = SimulatedDisk(1)
         wal = open_wal(disk)
         append(wal, 1, 1, 2, 3)
-        wal.truncate_suffix(1, 2)
+        # The format allows any index here, though the log itself writes only 0.
+        wal._add_record(encode_truncate(1, 2))
         wal.set_hard_state(1, 3, 2, 1)
         assert wal.needs_flush
         wal.flush()
