@@ -16,7 +16,7 @@ from cluster.transport.api import (
 )
 from cluster.transport.completion import run_without_loop
 from cluster.transport.config import CHUNK_BYTES_MAX, LocalIdentity
-from cluster.transport.memory import SILENCE_SECONDS, MemoryNetwork, MemoryTransport
+from tests.lib.memory_transport import SILENCE_SECONDS, MemoryNetwork, MemoryTransport
 from tests.unit.cluster.transport.sessions import Timers
 
 MESSAGE, ECHO, SINK = 1, 3, 1

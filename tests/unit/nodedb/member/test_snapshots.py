@@ -14,7 +14,6 @@ import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.config import LocalIdentity
-from cluster.transport.memory import MemoryNetwork, MemoryTransport
 from cluster.transport.runner import HandlerRun
 from nodedb.kv.replica import CONFIGURATION_KEY
 from nodedb.member.snapshots import SnapshotTransfers
@@ -23,6 +22,7 @@ from nodedb.storage.snapshot_format import CHUNK_BYTES_MIN
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
 from nodedb.supervisor import Supervisor
+from tests.lib.memory_transport import MemoryNetwork, MemoryTransport
 from tests.lib.small_cluster import SmallCluster
 from tests.unit.nodedb.kv.test_replicated import propose, value
 

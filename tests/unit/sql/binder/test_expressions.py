@@ -5,10 +5,10 @@ from binder_schema import make_catalog
 
 from sql.binder import bind_expression, bind_statement, expression_type_name, qualify_view_query
 from sql.binder.bound import OutputColumn
-from sql.binder.describe import describe_expression
 from sql.errors import SqlError
 from sql.parser import parse_expression, parse_statements
 from sql.types.catalog import INT4, NUMERIC, TEXT, TIMESTAMPTZ
+from tests.lib.describe_bound import describe_expression
 
 CATALOG = make_catalog()
 COLUMNS = (

@@ -8,8 +8,8 @@ from analysis import read_golden, write_golden
 from binder_schema import make_catalog
 
 from sql.binder import bind_statement
-from sql.binder.describe import describe_plan
 from sql.parser import parse_statements
+from tests.lib.describe_bound import describe_plan
 
 GOLDEN = Path(__file__).resolve().parents[3] / "golden" / "binder" / "plans.golden"
 CATALOG = make_catalog()
