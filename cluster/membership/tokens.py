@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 TOKEN_BYTES: Final = 48
 TOKEN_TEXT_LENGTH: Final = 2 * TOKEN_BYTES
-LIFE_SECONDS_DEFAULT: Final = 3600
 _CLAIMS: Final = struct.Struct("<QQ")
 _U64_MAX: Final = (1 << 64) - 1
 

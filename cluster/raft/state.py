@@ -117,11 +117,6 @@ class ReplicaState:
         """Tell whether a membership change is in the log and not committed."""
         return self._history.last_change_index > self.commit_index
 
-    @property
-    def is_learner(self) -> bool:
-        """Tell whether this replica only receives."""
-        return self.node_id in self.configuration.learners
-
     def _is_alone(self) -> bool:
         """Tell whether this replica is the only voter and can have promised nobody anything.
 

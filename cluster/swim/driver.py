@@ -96,11 +96,6 @@ class SwimDriver(asyncio.DatagramProtocol):
         """Lifeguard's local health: 0 is well."""
         return self._core.awareness.score
 
-    @property
-    def conflicting_addresses(self) -> list[str]:
-        """Addresses that use this node's id as well; an operator has to end that."""
-        return list(self._core.table.conflicts)
-
     def members(self) -> list[Member]:
         """Return all known members, this node included, in the order of their ids."""
         return self._core.members()

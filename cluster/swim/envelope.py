@@ -30,7 +30,6 @@ from typing import Final, NamedTuple
 from cluster.ids import NodeId
 
 ENVELOPE_VERSION: Final = 1
-DATAGRAM_BYTES_MAX: Final = 65_507
 REPLAY_WINDOW: Final = 64
 SENDERS_MAX: Final = 4096
 UNKNOWN_NODE: Final = NodeId(0)

@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
 T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 
 
 class Loop(Protocol):
@@ -27,17 +26,6 @@ class Loop(Protocol):
 
     def call_soon(self, callback: Callable[..., object], *arguments: Any, context: Any) -> object:
         """Call it in one of the next turns."""
-
-
-class Suspension(Protocol):
-    """What a coroutine driven over waiters yields; ``nodedb.waiter.Waiter`` is one too."""
-
-    @property
-    def done(self) -> bool:
-        """Tell whether the coroutine may go on."""
-
-    def on_done(self, resume: Callable[[], None]) -> None:
-        """Call ``resume`` once it may."""
 
 
 # Whoever completes something while another coroutine is being resumed only puts it in line, so

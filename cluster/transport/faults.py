@@ -106,13 +106,6 @@ class FaultPolicy:
                     fault = fault._replace(drop_probability=amount)
                 self._faults[peer, direction] = fault
 
-    def apply_text(self, text: str) -> None:
-        """Read a description and put it in force, all of it or nothing.
-
-        Raises FaultDescriptionError.
-        """
-        self.apply(parse_faults(text))
-
     def describe(self) -> list[dict[str, Any]]:
         """Return the faults in force, for JSON."""
         return [

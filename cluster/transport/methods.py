@@ -24,7 +24,6 @@ STATEMENT_ENTRY: Final = 11
 EXECUTE: Final = 1
 SNAPSHOT: Final = 2
 
-KIND_NAMES: Final = {RAFT: "raft", NODE_BEAT: "node beat", CLOSED_TIMESTAMPS: "closed timestamps"}
 METHOD_NAMES: Final = {
     GREET: "greet",
     JOIN: "join",

@@ -82,11 +82,6 @@ class Candidate(NamedTuple):
     missing: int = 0
 
 
-def is_polymorphic(sql_type: SqlType) -> bool:
-    """Tell whether a declared type is one of the any... family with consistency rules."""
-    return sql_type in POLYMORPHIC
-
-
 class Resolver:
     """Look-ups over one registry, with answers remembered (a registry never changes)."""
 

@@ -239,11 +239,6 @@ def var_of(column: OutputColumn, qualifier: str = "", span: Span = NO_SPAN) -> C
     return ColumnVar(column.id, column.type, column.typmod, column.name, qualifier, span)
 
 
-def typmod_of(expression: BoundExpr) -> int:
-    """Return the expression's typmod."""
-    return expression.typmod
-
-
 def note_qualifier(
     recorder: Recorder, node: ColumnRef, level: Scope, item: Item, scope: Scope
 ) -> None:

@@ -283,8 +283,3 @@ def _is_session_type(sql_type: SqlType) -> bool:
         or element.name.startswith("reg")
         or element.kind in ("c", "e", "p")
     )
-
-
-def expression_type_name(bound: BoundExpr) -> str:
-    """Return the expression's type as PostgreSQL shows it in messages."""
-    return bound.type.display_name

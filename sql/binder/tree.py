@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import fields
 from itertools import islice
 from operator import attrgetter
-from typing import Any, Final, get_args
+from typing import TYPE_CHECKING, Any, Final, get_args
 
 from sql.binder.bound import (
     AggregateCall,
@@ -34,7 +34,9 @@ from sql.binder.bound import (
     TargetTable,
     WindowCall,
 )
-from sql.span import NO_SPAN, Span
+
+if TYPE_CHECKING:
+    from sql.span import Span
 
 EXPRESSION_CLASSES: Final[tuple[type, ...]] = get_args(BoundExpr)
 PLAN_CLASSES: Final[tuple[type, ...]] = get_args(LogicalPlan)
@@ -179,8 +181,3 @@ def _operands(node: BoundExpr) -> Iterator[BoundExpr]:
             yield node.test  # Its left side may be a call or a constant.
     else:
         yield from children(node)
-
-
-def has_span(span: Span) -> bool:
-    """Tell whether a span is a real place."""
-    return span is not NO_SPAN and span.start >= 0

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "Using EXPLAIN".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.types.io import text_output
@@ -13,8 +13,6 @@ from sql.types.typmod import format_type
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-
-_BARE_TYPES: Final = {"int4", "bool"}
 
 
 class Deparser:

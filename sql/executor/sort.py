@@ -5,7 +5,6 @@ Source: PostgreSQL docs, "SELECT", LIMIT clause and The Locking Clause.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InvalidRowCountInLimitClause, InvalidRowCountInResultOffsetClause
@@ -15,6 +14,8 @@ from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.scan import FIRST_ROWS
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
     from sql.catalog.descriptor import Table
     from sql.executor.join import LoopCode
     from sql.executor.store import LockStrength, WaitPolicy
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
 _TOP_ROWS_MIN: Final = 4096
 _SORTING_BYTES: Final = 56
 """What sorting needs per row beside row and key: the row's number and its places in lists."""
-LimitValue = Callable[["ExecutionContext"], Any]
 
 
 class SortNode(Node):

@@ -42,10 +42,6 @@ def _is_finite(value: float) -> bool:
     return value - value == 0.0
 
 
-def _keep_special(compute: Callable[[float], float]) -> Callable[[float], float]:
-    return lambda value: compute(value) if _is_finite(value) else value
-
-
 @implements("round(float8)", "dround(float8)")
 def _round(value: float) -> float:
     return math.copysign(float(round(value)), value) if _is_finite(value) else value

@@ -32,8 +32,6 @@ from sql.types.catalog import BOOL, BPCHAR, INET
 from sql.types.io import text_output
 from sql.types.network import cidr_out
 
-_INT4_MAX: Final = (1 << 31) - 1
-
 
 def lower(value: str) -> str:
     """Lower case, character by character."""

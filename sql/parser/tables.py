@@ -54,21 +54,6 @@ _LIKE_WHAT: Final = (
     "storage",
     "all",
 )
-_SEQUENCE_WORDS: Final = frozenset(
-    (
-        "as",
-        "cache",
-        "cycle",
-        "no",
-        "increment",
-        "maxvalue",
-        "minvalue",
-        "owned",
-        "sequence",
-        "start",
-        "restart",
-    )
-)
 
 
 class TableParser(SessionParser):

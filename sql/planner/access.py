@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
+from sql.catalog.descriptor import Index, Table
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Function
 from sql.functions.tables import SIGNATURE_BY_KEY
@@ -346,10 +346,3 @@ def usable_indexes(table: Table) -> list[Index]:
         for i in table.indexes
         if i.state == "public" and i.predicate is None and i.method == "btree"
     ]
-
-
-def index_of(table: Table, index_id: int) -> Index | None:
-    """Return an index by id, None for the clustering key."""
-    if index_id == PRIMARY_INDEX_ID:
-        return None
-    return next(i for i in table.indexes if i.index_id == index_id)

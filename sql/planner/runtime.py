@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.errors import ArraySubscriptError, NullValueNotAllowed, SqlError
+from sql.errors import ArraySubscriptError, SqlError
 from sql.types.array import DIMENSIONS_MAX, EMPTY_ARRAY, ArrayValue, too_many_dimensions
 from sql.types.base import NO_TYPMOD
 from sql.types.io import text_input
@@ -199,10 +199,3 @@ def cast_array(
         array.dims,
         array.lower_bounds,
     )
-
-
-def require_frame_offset(value: Datum, message: str) -> Datum:
-    """Return a value that must not be NULL; NullValueNotAllowed (22004)."""
-    if value is None:
-        raise NullValueNotAllowed(message)
-    return value

@@ -32,9 +32,7 @@ from sql.types.json import jsonb_in, validate_json
 from sql.types.numeric import DIGITS_BEFORE_POINT_MAX, INFINITY, MINUS_INFINITY, NAN, scale_of
 from sql.types.scalar_text import decode_utf8, name_in, to_float4, vector_in
 
-_UNSIGNED2: Final = struct.Struct("!H")
 _SIGNED4: Final = struct.Struct("!i")
-_UNSIGNED4: Final = struct.Struct("!I")
 _NUMERIC_HEADER: Final = struct.Struct("!hhHH")
 _ARRAY_HEADER: Final = struct.Struct("!iiI")
 _ARRAY_DIMENSION: Final = struct.Struct("!ii")

@@ -74,20 +74,6 @@ def timestamp_to_fields(us: int) -> tuple[int, int, int, int, int, int, int]:
     return year, month, day, hour, minute, second, micros
 
 
-def timestamp_from_fields(
-    year: int,
-    month: int,
-    day: int,
-    hour: int = 0,
-    minute: int = 0,
-    second: int = 0,
-    micros: int = 0,
-) -> int:
-    """Join fields into microseconds since 2000-01-01; fields may overflow and carry."""
-    seconds = (hour * 60 + minute) * 60 + second
-    return ymd_to_date(year, month, day) * USECS_PER_DAY + seconds * USECS_PER_SECOND + micros
-
-
 def is_valid_timestamp(us: int) -> bool:
     """Tell whether a finite timestamp is inside PostgreSQL's range."""
     return TIMESTAMP_MIN <= us < TIMESTAMP_END

@@ -1,7 +1,7 @@
 """The table of types. OIDs, lengths and categories are PostgreSQL 15's (pg_type).
 
-``type_by_oid`` and ``type_by_name`` find them (names as in pg_type.typname; ``TYPE_ALIASES`` maps
-the SQL spellings); ``array_of`` gives the array type of an element type.
+``type_by_oid`` and ``type_by_name`` find them (names as in pg_type.typname); ``array_of`` gives the
+array type of an element type.
 """
 
 from typing import Final
@@ -260,31 +260,6 @@ BASE_TYPES: Final = (
 )
 _BY_OID: Final = index_by_oid(BASE_TYPES + ARRAY_TYPES)
 _BY_NAME: Final = {sql_type.name: sql_type for sql_type in _BY_OID.values()}
-
-TYPE_ALIASES: Final = {
-    "bit varying": "varbit",
-    "boolean": "bool",
-    "smallint": "int2",
-    "int": "int4",
-    "integer": "int4",
-    "bigint": "int8",
-    "real": "float4",
-    "float": "float8",
-    "double precision": "float8",
-    "decimal": "numeric",
-    "dec": "numeric",
-    "character varying": "varchar",
-    "char varying": "varchar",
-    "character": "bpchar",
-    "char": "bpchar",
-    "nchar": "bpchar",
-    "national character": "bpchar",
-    "national char": "bpchar",
-    "timestamp without time zone": "timestamp",
-    "timestamp with time zone": "timestamptz",
-    "time without time zone": "time",
-    "time with time zone": "timetz",
-}
 
 
 def type_by_oid(oid: int) -> SqlType | None:

@@ -21,7 +21,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from sql.errors import InvalidParameterValue
-from sql.types.calendar import UNIX_EPOCH_USECS, USECS_PER_DAY, USECS_PER_SECOND
+from sql.types.calendar import USECS_PER_DAY, USECS_PER_SECOND
 
 # Seconds east of Greenwich -> abbreviations that PostgreSQL's default set gives this offset.
 _ABBREVIATIONS_BY_OFFSET: Final = {
@@ -365,23 +365,3 @@ def named_zone(name: str) -> Zone:
     if zone is None:
         raise InvalidParameterValue(f'time zone "{name}" not recognized')
     return zone
-
-
-def zone_offset_seconds(us_utc: int, zone: str) -> int:
-    """Return seconds east of Greenwich of a named zone at an instant. Raises 22023."""
-    return named_zone(zone).offset_at_utc(us_utc)
-
-
-def utc_to_local(us: int, zone_name: str) -> int:
-    """Return the wall-clock reading of an instant. Infinities are the caller's. Raises 22023."""
-    return us + named_zone(zone_name).offset_at_utc(us) * USECS_PER_SECOND
-
-
-def local_to_utc(us: int, zone_name: str) -> int:
-    """Return the instant of a wall-clock reading; skipped and repeated ones as standard time."""
-    return us - named_zone(zone_name).offset_at_local(us) * USECS_PER_SECOND
-
-
-def unix_to_postgres(us: int) -> int:
-    """Shift microseconds since 1970 to microseconds since 2000."""
-    return us + UNIX_EPOCH_USECS

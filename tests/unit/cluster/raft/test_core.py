@@ -878,7 +878,7 @@ def test_a_snapshot_ends_the_followers_old_log() -> None:
     store.reset(9, 3)
     core.on_snapshot_installed(9, 3, Configuration((2, 3), (1,)), 5.1)
     assert (core.commit_index, core.applied_index) == (9, 9)
-    assert core.is_learner
+    assert core.node_id in core.configuration.learners
     (answer,) = core.ready().messages
     assert isinstance(answer, AppendResponse)
     assert (answer.is_matched, answer.index, answer.recipient) == (True, 9, 2)

@@ -14,7 +14,7 @@ from cluster.swim import InvalidSwimSetting, Member, MemberState, SwimSettings
 from cluster.swim.driver import SwimDriver, _source_text
 from cluster.swim.envelope import Sealer
 from cluster.swim.message import Ping, encode_message, update_of
-from cluster.transport.faults import FaultPolicy
+from cluster.transport.faults import FaultPolicy, parse_faults
 
 ALIVE, SUSPECT, DEAD, LEFT = MemberState
 FAST = SwimSettings(
@@ -166,7 +166,7 @@ def test_a_restarted_node_is_heard(boot: int) -> None:
         again = await cluster.add(3, (1, 2), boot=boot)
         await until(cluster.is_agreed, 5.0)
         assert again.local.rank() > (1, 0, ALIVE)
-        assert again.conflicting_addresses == []
+        assert again._core.table.conflicts == []
 
     run(body)
 
@@ -256,11 +256,11 @@ def test_faults_cut_a_peer_off_and_heal(direction: str) -> None:
     async def body(cluster: Cluster) -> None:
         await cluster.mesh(3)
         for other in (1, 2):
-            cluster.policies[3].apply_text(f"cut {cluster.address(other)} {direction}")
+            cluster.policies[3].apply(parse_faults(f"cut {cluster.address(other)} {direction}"))
         await until(lambda: cluster.state(1, 3) is DEAD and cluster.state(2, 3) is DEAD, 15.0)
         assert cluster.state(1, 2) is ALIVE
         assert cluster.drivers[3].counters.faults_dropped > 0
-        cluster.policies[3].apply_text("heal")
+        cluster.policies[3].apply(parse_faults("heal"))
         await until(cluster.is_agreed, 10.0)
 
     run(body)
@@ -270,7 +270,7 @@ def test_a_cut_between_two_is_bridged_by_the_third() -> None:
     async def body(cluster: Cluster) -> None:
         await cluster.mesh(3)
         cluster.changes.clear()
-        cluster.policies[1].apply_text(f"cut {cluster.address(2)}")
+        cluster.policies[1].apply(parse_faults(f"cut {cluster.address(2)}"))
         await until(lambda: cluster.drivers[1].counters.indirect_acks >= 3, 10.0)
         assert not [change for change in cluster.changes if change[3] is DEAD]
 
@@ -283,7 +283,7 @@ def test_delayed_datagrams_arrive() -> None:
         await cluster.mesh(2)
         cluster.changes.clear()
         for direction in ("in", "out"):
-            cluster.policies[1].apply_text(f"delay {cluster.address(2)} 0.02 {direction}")
+            cluster.policies[1].apply(parse_faults(f"delay {cluster.address(2)} 0.02 {direction}"))
         before = cluster.drivers[1].counters.acks
         await until(lambda: cluster.drivers[1].counters.acks >= before + 3, 10.0)
         assert not cluster.changes

@@ -12,6 +12,7 @@ import uvloop
 from cluster.transport import frame as f
 from cluster.transport.api import OutcomeUnknown, PeerUnavailable, RemoteError, StreamBroken
 from cluster.transport.config import FRAME_BYTES_MAX
+from cluster.transport.faults import parse_faults
 from nodedb.waiter import Runner
 from tests.unit.cluster.transport.nodes import (
     ECHO,
@@ -408,12 +409,12 @@ def test_a_silent_peer_is_noticed(run: Any, pair: Any) -> None:
         one, two = pair()[0], pair(silent_intervals_max=1000)[1]
         async with running(one, two):
             await one.call(two)
-            two.faults.apply_text("cut *")
+            two.faults.apply(parse_faults("cut *"))
             with pytest.raises(OutcomeUnknown):
                 await one.call(two, seconds=0.1)
             await eventually(lambda: two.address in one.lost)
             assert "nothing heard for 0.5 s" in one.transport.health()[0].last_error
-            two.faults.apply_text("heal")
+            two.faults.apply(parse_faults("heal"))
             await eventually(lambda: not two.transport.connections)
             await eventually(lambda: one.transport.health()[0].circuit != "OPEN", 15)
             assert await one.call(two) == b"hi"

@@ -52,21 +52,21 @@ def test_lines_and_json_say_the_same() -> None:
 def test_what_cannot_be_read_is_named_and_nothing_happens(text: str, sentence: str) -> None:
     policy = FaultPolicy(random.Random(1))
     with pytest.raises(FaultDescriptionError, match=sentence.replace("'", "'")):
-        policy.apply_text(text)
+        policy.apply(parse_faults(text))
     assert not policy.is_active
 
 
 def test_faults_add_up_and_heal() -> None:
     policy = FaultPolicy(random.Random(1))
-    policy.apply_text(f"delay {PEER} 0.5 in\ndrop {PEER} 0.2\ncut * out")
+    policy.apply(parse_faults(f"delay {PEER} 0.5 in\ndrop {PEER} 0.2\ncut * out"))
     assert policy.of(PEER, "in") == Fault(delay_seconds=0.5, drop_probability=0.2)
     assert policy.of(PEER, "out") == Fault(drop_probability=0.2)
     assert policy.of("other:1", "out") == Fault(is_cut=True)
     assert policy.of("other:1", "in") == NO_FAULT
     assert [row["peer"] for row in policy.describe()] == ["*", PEER, PEER]
-    policy.apply_text(f"heal {PEER}")
+    policy.apply(parse_faults(f"heal {PEER}"))
     assert policy.of(PEER, "out") == Fault(is_cut=True)
-    policy.apply_text("heal")
+    policy.apply(parse_faults("heal"))
     assert not policy.is_active
 
 
@@ -99,11 +99,11 @@ def message(payload: bytes) -> f.Frame:
 def test_a_delay_keeps_the_order_also_when_it_gets_shorter() -> None:
     policy = FaultPolicy(random.Random(1))
     world = Clockwork(policy)
-    policy.apply_text(f"delay {PEER} 1")
+    policy.apply(parse_faults(f"delay {PEER} 1"))
     world.gate.submit(PEER, [message(b"1"), message(b"2")])
-    policy.apply_text(f"delay {PEER} 0.1")
+    policy.apply(parse_faults(f"delay {PEER} 0.1"))
     world.gate.submit(PEER, [message(b"3")])
-    policy.apply_text("heal")
+    policy.apply(parse_faults("heal"))
     assert not world.gate.is_open(PEER)
     world.gate.submit(PEER, [message(b"4")])
     assert world.released == []
@@ -117,7 +117,7 @@ def test_a_delay_keeps_the_order_also_when_it_gets_shorter() -> None:
 def test_a_drop_takes_its_share_and_never_parts_of_streams() -> None:
     policy = FaultPolicy(random.Random(7))
     world = Clockwork(policy)
-    policy.apply_text(f"drop {PEER} 0.3")
+    policy.apply(parse_faults(f"drop {PEER} 0.3"))
     for _ in range(1000):
         world.gate.submit(PEER, [message(b""), (f.STREAM_PART, 1, 1, 0, b"part")])
     parts = [payload for _, payload in world.released if payload]
@@ -129,7 +129,7 @@ def test_a_drop_takes_its_share_and_never_parts_of_streams() -> None:
 def test_a_cut_that_takes_a_part_of_a_stream_damages_the_connection() -> None:
     policy = FaultPolicy(random.Random(7))
     world = Clockwork(policy)
-    policy.apply_text(f"cut {PEER}")
+    policy.apply(parse_faults(f"cut {PEER}"))
     assert world.gate.is_cut(PEER)
     world.gate.submit(PEER, [message(b"x")])
     assert not world.gate.is_damaged

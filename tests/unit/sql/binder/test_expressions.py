@@ -3,7 +3,7 @@
 import pytest
 from binder_schema import make_catalog
 
-from sql.binder import bind_expression, bind_statement, expression_type_name, qualify_view_query
+from sql.binder import bind_expression, bind_statement, qualify_view_query
 from sql.binder.bound import OutputColumn
 from sql.errors import SqlError
 from sql.parser import parse_expression, parse_statements
@@ -81,7 +81,7 @@ def test_default_of_another_type_is_refused_with_a_hint() -> None:
 def test_index_expression_over_columns() -> None:
     bound = bind("lower(b)", "index")
     assert describe_expression(bound) == "lower(b#2)"
-    assert expression_type_name(bound) == "text"
+    assert bound.type.display_name == "text"
 
 
 def test_view_query_is_stored_qualified_with_stars_spelled_out() -> None:

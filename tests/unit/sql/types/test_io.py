@@ -15,7 +15,7 @@ from sql.errors import (
 )
 from sql.types import catalog as c
 from sql.types.array import ArrayValue
-from sql.types.calendar import USECS_PER_HOUR, timestamp_from_fields
+from sql.types.calendar import USECS_PER_HOUR
 from sql.types.io import (
     FormatContext,
     binary_input,
@@ -25,6 +25,7 @@ from sql.types.io import (
     wire_text_output,
 )
 from sql.types.record import RecordValue
+from tests.lib.timestamps import timestamp_from_fields
 
 NOW = timestamp_from_fields(2024, 3, 9, 23, 30)
 
