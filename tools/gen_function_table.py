@@ -5,10 +5,12 @@ OIDs,
 names, argument types, volatility, strictness. Entries with types that ``sql.types.catalog`` does
 not
 have are left out. The server's internals (I/O, index support, planner support) are no functions that
-a statement can call: those that other catalogs refer to are in a table of their own.
+a statement can call: those that other catalogs refer to are in a table of their own, which
+names by OID alone what the table of signatures has already.
 """
 
 import sys
+import textwrap
 from pathlib import Path
 
 import psycopg
@@ -64,26 +66,30 @@ where c.castsource <> c.casttarget order by c.castsource, c.casttarget
 HEADER = '''"""{title}: PostgreSQL 15's own facts, written by ``tools/gen_function_table.py``.
 
 {shape}
-"""  # noqa: E501
+"""
 
-{noqa}from typing import Final
+from typing import Final
 
 {name}: Final = """\\
 {lines}
-"""  # noqa: E501
+"""
+'''
+SHARED = '''
+REFERENCED_SIGNATURE_OIDS: Final = """\\
+{oids}
+"""
 '''
 STRATEGIES = {1: "<", 2: "<=", 3: "=", 4: ">=", 5: ">"}
 
 
-def write(file: str, title: str, shape: str, name: str, lines: list[str]) -> None:
+def write(file: str, title: str, shape: str, name: str, lines: list[str], tail: str = "") -> None:
     text = HEADER.format(
         title=title,
         shape=shape,
         name=name,
         lines="\n".join(lines),
-        noqa="# ruff: noqa: E501\n" if max(map(len, lines)) > 100 else "",
     )
-    (FUNCTIONS / file).write_text(text, encoding="utf-8")
+    (FUNCTIONS / file).write_text(text + tail, encoding="utf-8")
     print(file, len(lines))
 
 
@@ -142,24 +148,27 @@ def main(dsn: str) -> None:
         referenced = {
             oid for (oid,) in connection.execute(REFERENCED, {"types": sorted(known)})
         }
+        signatures = {row[0]: line for row in functions if (line := signature_line(row, known))}
+        internal = referenced - signatures.keys()
+        shared = " ".join(map(str, sorted(referenced & signatures.keys())))
         lines = [
-            signature_line(row, known, internal=True) for row in functions if row[0] in referenced
+            signature_line(row, known, internal=True) for row in functions if row[0] in internal
         ]
         write(
             "internal_table.py",
             "Functions that other catalogs refer to",
-            "One line each, as in the table of signatures.",
+            "One line each, as in the table of signatures; those that are in that table, by OID.",
             "INTERNALS",
             [line for line in lines if line],
+            SHARED.format(oids=textwrap.fill(shared, 100)),
         )
-        lines = [signature_line(row, known) for row in functions]
         write(
             "signature_table.py",
             "Signatures of built-in functions",
             "One line each: oid name flags defaults direct result arguments names columns, where flags are\n"
             "kind (f, a, o, h, w), volatility (i, s, v), strict (s), set (r), variadic (v).",
             "SIGNATURES",
-            [line for line in lines if line],
+            list(signatures.values()),
         )
         lines = [
             f"{oid} {name} {left or '-'} {right} {code} {commutator or '-'} {negator or '-'} "

@@ -6,7 +6,7 @@ A signature's key is ``name(type,type)`` with pg_type names, for example ``round
 from typing import Final, NamedTuple
 
 from sql.functions.cast_table import CASTS
-from sql.functions.internal_table import INTERNALS
+from sql.functions.internal_table import INTERNALS, REFERENCED_SIGNATURE_OIDS
 from sql.functions.operator_table import OPERATORS
 from sql.functions.signature_table import SIGNATURES
 from sql.types.base import SqlType
@@ -108,10 +108,16 @@ def _cast(line: str) -> CastRow:
     return CastRow(source, target, int(function), context, method)
 
 
+def _internal_rows() -> tuple[Signature, ...]:
+    rows = [_signature(line) for line in INTERNALS.splitlines()]
+    rows += [SIGNATURE_BY_OID[int(oid)] for oid in REFERENCED_SIGNATURE_OIDS.split()]
+    return tuple(sorted(rows, key=lambda row: (row.name, row.oid)))
+
+
 SIGNATURE_ROWS: Final = tuple(_signature(line) for line in SIGNATURES.splitlines())
 SIGNATURE_BY_KEY: Final = {row.key: row for row in SIGNATURE_ROWS}
 SIGNATURE_BY_OID: Final = {row.oid: row for row in SIGNATURE_ROWS}
-INTERNAL_ROWS: Final = tuple(_signature(line) for line in INTERNALS.splitlines())
+INTERNAL_ROWS: Final = _internal_rows()
 """Functions that catalogs refer to (input of types, support of operators): named, not called."""
 LISTED_FUNCTIONS: Final = {row.oid: row for row in (*INTERNAL_ROWS, *SIGNATURE_ROWS)}
 OPERATOR_ROWS: Final = tuple(_operator(line) for line in OPERATORS.splitlines())
