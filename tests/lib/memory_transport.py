@@ -27,12 +27,13 @@ from cluster.transport.api import (
     RemoteError,
     StreamBroken,
 )
-from cluster.transport.completion import Completion, Loop, run_without_loop
+from cluster.transport.completion import Completion, Loop
 from cluster.transport.config import FRAME_BYTES_MAX, WIRE_VERSION, LocalIdentity
 from cluster.transport.faults import NO_FAULT, Fault
 from cluster.transport.handshake import identity_objection
 from cluster.transport.methods import METHOD_NAMES, STREAM_NAMES
 from cluster.transport.stream import StreamEnd
+from tests.lib.without_loop import run_without_loop
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -375,7 +376,7 @@ class MemoryTransport:
         if target is None:
             self._note(address, failures=1, last_error="connection refused")
             return None
-        us, them = self._as_peer(), target._as_peer()  # noqa: SLF001  ours
+        us, them = self._as_peer(), target._as_peer()
         reason = (
             identity_objection(self.identity, them, address)
             or identity_objection(target.identity, us)

@@ -14,7 +14,8 @@ from cluster.swim import InvalidSwimSetting, Member, MemberState, SwimSettings
 from cluster.swim.driver import SwimDriver, _source_text
 from cluster.swim.envelope import Sealer
 from cluster.swim.message import Ping, encode_message, update_of
-from cluster.transport.faults import FaultPolicy, parse_faults
+from cluster.transport.faults import FaultPolicy
+from tests.lib.fault_text import parse_faults
 
 ALIVE, SUSPECT, DEAD, LEFT = MemberState
 FAST = SwimSettings(

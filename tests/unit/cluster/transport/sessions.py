@@ -9,11 +9,11 @@ from typing import Any
 
 from cluster.transport import frame as f
 from cluster.transport.api import Peer
-from cluster.transport.completion import run_without_loop
 from cluster.transport.config import TransportSettings
 from cluster.transport.environment import Counters
 from cluster.transport.faults import FaultPolicy
 from cluster.transport.session import Session
+from tests.lib.without_loop import run_without_loop
 
 
 class Timers:

@@ -7,9 +7,10 @@ from typing import Any
 import pytest
 import uvloop
 
-from cluster.transport.completion import Completion, run_without_loop
+from cluster.transport.completion import Completion
 from cluster.transport.runner import HandlerRun
 from nodedb.waiter import Interrupts, Runner, Waiter
+from tests.lib.without_loop import run_without_loop
 
 
 @pytest.fixture(params=["asyncio", "asyncio debug", "uvloop"])

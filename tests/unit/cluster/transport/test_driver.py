@@ -12,8 +12,8 @@ import uvloop
 from cluster.transport import frame as f
 from cluster.transport.api import OutcomeUnknown, PeerUnavailable, RemoteError, StreamBroken
 from cluster.transport.config import FRAME_BYTES_MAX
-from cluster.transport.faults import parse_faults
 from nodedb.waiter import Runner
+from tests.lib.fault_text import parse_faults
 from tests.unit.cluster.transport.nodes import (
     ECHO,
     MESSAGE,

@@ -7,7 +7,7 @@ import pytest
 import uvloop
 
 from cluster.transport.api import OutcomeUnknown, PeerUnavailable, StreamBroken
-from cluster.transport.faults import parse_faults
+from tests.lib.fault_text import parse_faults
 from tests.unit.cluster.transport.nodes import MESSAGE, SINK, Node, eventually, running
 
 

@@ -5,14 +5,8 @@ import random
 import pytest
 
 from cluster.transport import frame as f
-from cluster.transport.faults import (
-    NO_FAULT,
-    Fault,
-    FaultDescriptionError,
-    FaultGate,
-    FaultPolicy,
-    parse_faults,
-)
+from cluster.transport.faults import NO_FAULT, Fault, FaultGate, FaultPolicy
+from tests.lib.fault_text import FaultDescriptionError, parse_faults
 
 PEER = "127.0.0.1:9401"
 

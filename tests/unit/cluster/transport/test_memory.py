@@ -14,9 +14,9 @@ from cluster.transport.api import (
     RemoteError,
     StreamBroken,
 )
-from cluster.transport.completion import run_without_loop
 from cluster.transport.config import CHUNK_BYTES_MAX, LocalIdentity
 from tests.lib.memory_transport import SILENCE_SECONDS, MemoryNetwork, MemoryTransport
+from tests.lib.without_loop import run_without_loop
 from tests.unit.cluster.transport.sessions import Timers
 
 MESSAGE, ECHO, SINK = 1, 3, 1
