@@ -1,7 +1,7 @@
 """Hypothetical-set aggregates: ``rank(x) WITHIN GROUP (ORDER BY k)`` and its kin.
 
 They tell where a row with the direct arguments as its sort keys would stand among a group's rows.
-The executor finds the place (``Place``); what each aggregate makes of it is here.
+The executor finds the place (``HypotheticalRank``); what each aggregate makes of it is here.
 
 Source: PostgreSQL docs, "Aggregate Functions": "Hypothetical-Set Aggregate Functions".
 """
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sql.types.base import SqlType
 
 
-class Place(NamedTuple):
+class HypotheticalRank(NamedTuple):
     """How many of ``rows`` sort before the hypothetical one, with how many different keys.
 
     ``not_after`` counts its peers too.
@@ -37,7 +37,7 @@ class Place(NamedTuple):
 
 
 def _aggregate(
-    oid: int, name: str, result: SqlType, finish: Callable[[Place], int | float]
+    oid: int, name: str, result: SqlType, finish: Callable[[HypotheticalRank], int | float]
 ) -> Aggregate:
     return Aggregate(
         oid, name, (), result, create=list, step=_step, finish=finish, strict=False,

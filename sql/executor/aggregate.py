@@ -9,12 +9,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.binder.hypothetical import Place
+from sql.binder.hypothetical import HypotheticalRank
 from sql.executor.node import (
     BATCH_ROWS,
     HASH_ENTRY_BYTES,
     Batches,
-    Node,
+    PlanNode,
     RowMeter,
     chunks,
     row_bytes,
@@ -139,7 +139,7 @@ class AggregateSlot:
         return state
 
 
-def _place_of(direct: Row, keys: list[Row], specs: tuple[SortSpec, ...]) -> Place:
+def _place_of(direct: Row, keys: list[Row], specs: tuple[SortSpec, ...]) -> HypotheticalRank:
     """Return where a row with ``direct`` as its sort keys would stand among rows with ``keys``."""
     last = len(keys) + 1
     # Sorting is stable: the first of several peers stays before them, the last one after.
@@ -152,7 +152,7 @@ def _place_of(direct: Row, keys: list[Row], specs: tuple[SortSpec, ...]) -> Plac
         )
         for at in order[:before]
     }
-    return Place(before, len(keys_before), order.index(last) - 1, len(keys))
+    return HypotheticalRank(before, len(keys_before), order.index(last) - 1, len(keys))
 
 
 class GroupPart:
@@ -210,7 +210,7 @@ class GroupPart:
         self.meter.release()
 
 
-class AggregateNode(Node):
+class AggregateNode(PlanNode):
     """GROUP BY: one accumulate loop per grouping set over the same input.
 
     ``grouping_values[i]`` are the constant GROUPING() columns of set i. ``make_keys(i)`` compiles
@@ -220,7 +220,7 @@ class AggregateNode(Node):
     def __init__(
         self,
         layout: Sequence[int],
-        child: Node,
+        child: PlanNode,
         loops: Sequence[LoopCode],
         slots: Sequence[AggregateSlot],
         *,

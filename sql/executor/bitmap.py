@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.executor.node import Batches, Node, RowMeter, chunks
+from sql.executor.node import Batches, PlanNode, RowMeter, chunks
 from sql.executor.scan import StagedNode, TableScanNode
 from sql.types.compare import sort_key
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-class BitmapOrNode(Node):
+class BitmapOrNode(PlanNode):
     """Reads the scans one after the other and keeps what they find."""
 
     name = "BitmapOr"

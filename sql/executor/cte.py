@@ -17,14 +17,14 @@ from sql.executor.node import (
     HASH_ENTRY_BYTES,
     INSTRUMENTATION,
     Batches,
-    Node,
-    Operator,
+    PlanNode,
     RowMeter,
+    RunningNode,
     chunks,
 )
 from sql.executor.scan import StagedNode
 from sql.executor.set_operations import unseen_rows
-from sql.executor.spill import KeptRows, Place
+from sql.executor.spill import KeptRows, ReadPosition
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -43,7 +43,7 @@ class CteDefinitionPlan:
 
     __slots__ = ("cte_id", "modifies", "name", "node")
 
-    def __init__(self, cte_id: int, name: str, node: Node, *, modifies: bool) -> None:
+    def __init__(self, cte_id: int, name: str, node: PlanNode, *, modifies: bool) -> None:
         self.cte_id = cte_id
         self.name = name
         self.node = node
@@ -55,7 +55,7 @@ class CteState:
 
     __slots__ = ("_finished", "_operator", "rows")
 
-    def __init__(self, operator: Operator, rows: KeptRows) -> None:
+    def __init__(self, operator: RunningNode, rows: KeptRows) -> None:
         self._operator = operator
         self._finished = False
         self.rows = rows
@@ -77,12 +77,12 @@ class CteState:
         self.rows.close()
 
 
-class WithNode(Node):
+class WithNode(PlanNode):
     """Starts its definitions, runs the body, then ends them."""
 
     name = "With"
 
-    def __init__(self, body: Node, definitions: Sequence[CteDefinitionPlan]) -> None:
+    def __init__(self, body: PlanNode, definitions: Sequence[CteDefinitionPlan]) -> None:
         super().__init__(body.layout, (body,))
         self.definitions = tuple(definitions)
         self.order = body.order
@@ -90,7 +90,7 @@ class WithNode(Node):
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the body's rows."""
         states = []
-        operator: Operator | None = None
+        operator: RunningNode | None = None
         try:
             for definition in self.definitions:
                 state = CteState(definition.node.open(context), KeptRows(context))
@@ -127,7 +127,7 @@ class CteScanNode(StagedNode):
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the definition's rows, having more produced when they run out."""
         state: CteState = context.cache[CTE_STATE, self.cte_id]
-        place = Place()
+        place = ReadPosition()
         while True:
             rows = state.rows.read(place)
             if not rows:
@@ -164,7 +164,7 @@ class WorkTableNode(StagedNode):
             await context.checkpoint()
 
 
-class RecursiveUnionNode(Node):
+class RecursiveUnionNode(PlanNode):
     """WITH RECURSIVE: the first term.
 
     Then the step over each round's new rows until there are none.
@@ -175,7 +175,12 @@ class RecursiveUnionNode(Node):
     name = "Recursive Union"
 
     def __init__(
-        self, layout: Sequence[int], first: Node, step: Node, cte_id: int, keys: LoopCode | None
+        self,
+        layout: Sequence[int],
+        first: PlanNode,
+        step: PlanNode,
+        cte_id: int,
+        keys: LoopCode | None,
     ) -> None:
         super().__init__(layout, (first, step))
         self._cte_id = cte_id
@@ -188,7 +193,7 @@ class RecursiveUnionNode(Node):
         seen: dict[Any, None] = {}
         node, step = self.children
         simple_step = _simple_step(step, context)
-        operator: Operator | None = None
+        operator: RunningNode | None = None
         ahead = 1
         """Rows that are made at once, though who reads may want fewer; their faults wait."""
         try:
@@ -242,7 +247,7 @@ class RecursiveUnionNode(Node):
         return rows
 
 
-def _simple_step(step: Node, context: ExecutionContext) -> Stage | None:
+def _simple_step(step: PlanNode, context: ExecutionContext) -> Stage | None:
     """Return the function that makes a round of the one before, if the step is no more than that.
 
     Counting to a million is a million rounds: opening an operator for each would take most of it.

@@ -16,7 +16,7 @@ from sql.executor.hash_join import HashJoinNode
 from sql.executor.join import IndexJoinNode, NestedLoopNode
 from sql.executor.lookup import LookupNode
 from sql.executor.modify import ModifyNode
-from sql.executor.node import INSTRUMENTATION, Measure, Node
+from sql.executor.node import INSTRUMENTATION, Measure, PlanNode
 from sql.executor.scan import OneRowNode, StageNode, TableScanNode
 
 if TYPE_CHECKING:
@@ -101,11 +101,11 @@ def logged_lines(
 class Entry:
     """A node as EXPLAIN shows it: stages that only compute have melted into their input."""
 
-    node: Node
+    node: PlanNode
     title: str
     details: list[tuple[str, str]]
     children: list[tuple[str, Entry]]
-    space_of: Node | None = None
+    space_of: PlanNode | None = None
     """Whose memory and disk are shown here."""
 
 
@@ -123,13 +123,13 @@ def _deparser(plan: Any, options: ExplainOptions) -> Deparser:
     return Deparser(plan.names, qualify=options.verbose or len(relations) > 1)
 
 
-def _walk(node: Node) -> Iterator[Node]:
+def _walk(node: PlanNode) -> Iterator[PlanNode]:
     yield node
     for child in node.children:
         yield from _walk(child)
 
 
-def _entry(node: Node, deparser: Deparser, options: ExplainOptions, plan: Any) -> Entry:
+def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: Any) -> Entry:
     details: list[tuple[str, str]] = []
     children: list[tuple[str, Entry]] = []
     definitions: list[tuple[str, Entry]] = []
@@ -175,7 +175,7 @@ def _entry(node: Node, deparser: Deparser, options: ExplainOptions, plan: Any) -
     return Entry(node, node.title(), details, definitions + children, space_of)
 
 
-def _inner_index_title(child: Node) -> str:
+def _inner_index_title(child: PlanNode) -> str:
     name = getattr(child, "index_join_name", "") or ""
     if isinstance(child, TableScanNode):
         alias = "" if child.alias in {"", child.table.name} else f" {child.alias}"
@@ -218,7 +218,7 @@ def _write(
         _write(child, lines, column + (8 if name else 6), name, options, measures)
 
 
-def _numbers(node: Node, options: ExplainOptions, measures: Any) -> str:
+def _numbers(node: PlanNode, options: ExplainOptions, measures: Any) -> str:
     parts = []
     if options.costs:
         parts.append(

@@ -11,10 +11,10 @@ from sql.executor.sort import SortNode
 
 if TYPE_CHECKING:
     from sql.executor.explain_formats import Properties
-    from sql.executor.node import Measure, Node
+    from sql.executor.node import Measure, PlanNode
 
 
-def space_properties(node: Node, measure: Measure) -> Properties:
+def space_properties(node: PlanNode, measure: Measure) -> Properties:
     """Return the properties of the formats for programs; none of nodes that hold nothing."""
     memory, disk = _kilobytes(measure.memory_bytes), _kilobytes(measure.disk_bytes)
     if isinstance(node, SortNode):
@@ -34,7 +34,7 @@ def space_properties(node: Node, measure: Measure) -> Properties:
     return {}
 
 
-def space_line(node: Node, measure: Measure) -> str:
+def space_line(node: PlanNode, measure: Measure) -> str:
     """Return the same as a line of the text format, "" for nothing."""
     found = space_properties(node, measure)
     if "Sort Method" in found:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.executor.external_sort import Renumbering
 from sql.executor.join import JoinNode, LoopCode, run_code
-from sql.executor.node import BATCH_ROWS, HASH_ENTRY_BYTES, Batches, Node, RowMeter, chunks
+from sql.executor.node import BATCH_ROWS, HASH_ENTRY_BYTES, Batches, PlanNode, RowMeter, chunks
 from sql.executor.partition import LEVELS_MAX, Partitions
 from sql.executor.spill import SpillFile
 
@@ -48,8 +48,8 @@ class HashJoinNode(JoinNode):
     def __init__(
         self,
         layout: Sequence[int],
-        left: Node,
-        right: Node,
+        left: PlanNode,
+        right: PlanNode,
         kind: str,
         probe: LoopCode,
         build: LoopCode,

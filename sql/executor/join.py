@@ -16,9 +16,9 @@ from sql.executor.node import (
     PLAIN_CALLS_MAX,
     SLOTS,
     Batches,
-    Node,
-    Operator,
+    PlanNode,
     RowMeter,
+    RunningNode,
     chunks,
     read_all,
 )
@@ -59,13 +59,13 @@ async def run_code(code: LoopCode, *args: Any) -> Any:
     return await result if code.is_async else result
 
 
-class JoinNode(Node):
+class JoinNode(PlanNode):
     """What the joins share: running the probe over batches of left rows."""
 
     method = "Nested Loop"
 
     def __init__(
-        self, layout: Sequence[int], left: Node, right: Node, kind: str, probe: LoopCode
+        self, layout: Sequence[int], left: PlanNode, right: PlanNode, kind: str, probe: LoopCode
     ) -> None:
         super().__init__(layout, (left, right))
         self.kind = kind
@@ -101,8 +101,8 @@ class NestedLoopNode(JoinNode):
     def __init__(
         self,
         layout: Sequence[int],
-        left: Node,
-        right: Node,
+        left: PlanNode,
+        right: PlanNode,
         kind: str,
         probe: LoopCode,
         unmatched: Callable[..., list[Row]] | None,
@@ -115,7 +115,7 @@ class NestedLoopNode(JoinNode):
         meter = RowMeter(context)
         matched: set[int] = set()
         right_rows: list[Row] = []
-        left: Operator | None = None
+        left: RunningNode | None = None
         right = self.children[1].open(context)
         try:
             while rows := await right.next_batch():
@@ -154,8 +154,8 @@ class DependentJoinNode(JoinNode):
     def __init__(
         self,
         layout: Sequence[int],
-        left: Node,
-        right: Node,
+        left: PlanNode,
+        right: PlanNode,
         kind: str,
         probe: LoopCode,
         parameters: Sequence[tuple[int, int]],
@@ -217,8 +217,8 @@ class IndexJoinNode(JoinNode):
     def __init__(
         self,
         layout: Sequence[int],
-        left: Node,
-        right: Node,
+        left: PlanNode,
+        right: PlanNode,
         kind: str,
         probe: LoopCode,
         *,
@@ -293,7 +293,7 @@ class VirtualJoinNode(IndexJoinNode):
     def __init__(
         self,
         layout: Sequence[int],
-        left: Node,
+        left: PlanNode,
         right: VirtualScanNode,
         kind: str,
         probe: LoopCode,

@@ -13,7 +13,7 @@ from itertools import chain, count, islice, repeat
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.executor.aggregate import state_creator
-from sql.executor.spill import Place
+from sql.executor.spill import ReadPosition
 from sql.executor.window_frame import ntile_values
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ class LargePartition:
             yield [row + more for row, more in zip(rows, zip(*columns, strict=False), strict=False)]
 
     def _batches(self) -> Iterator[list[Row]]:
-        place = Place()
+        place = ReadPosition()
         while rows := self._rows.read(place):
             yield rows
 

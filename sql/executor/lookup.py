@@ -13,7 +13,7 @@ from sql.executor.node import (
     FEW_ROWS,
     HASH_ENTRY_BYTES,
     Batches,
-    Node,
+    PlanNode,
     RowMeter,
     chunks,
     read_all,
@@ -52,8 +52,8 @@ class LookupNode(StagedNode):
 
     def __init__(
         self,
-        scan: Node,
-        everything: Node,
+        scan: PlanNode,
+        everything: PlanNode,
         build: LoopCode,
         key: Callable[[ExecutionContext], Any],
         *,

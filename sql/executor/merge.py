@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.executor.foreign_keys import StatementChanges
-    from sql.executor.node import Batches, Node
+    from sql.executor.node import Batches, PlanNode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -43,7 +43,7 @@ class MergeNode(ModifyNode):
 
     def __init__(
         self,
-        child: Node,
+        child: PlanNode,
         target: TargetCode,
         match: LoopCode,
         positions: Sequence[int],

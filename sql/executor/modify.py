@@ -17,7 +17,7 @@ from sql.binder.conflict import no_arbiter
 from sql.errors import CardinalityViolation, ObjectNotInPrerequisiteState, SqlError
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.join import LoopCode, run_code
-from sql.executor.node import Batches, Node, RowMeter, chunks, close_generator
+from sql.executor.node import Batches, PlanNode, RowMeter, chunks, close_generator
 from sql.executor.store import LockedRow, LockStrength, TableAccess
 
 if TYPE_CHECKING:
@@ -77,13 +77,13 @@ async def until_fault(
     return done, None
 
 
-class ModifyNode(Node):
+class ModifyNode(PlanNode):
     """What the three statements share: counting, RETURNING, foreign keys at the end."""
 
     verb = "Insert"
 
     def __init__(
-        self, layout: Sequence[int], child: Node, target: TargetCode, returning: LoopCode | None
+        self, layout: Sequence[int], child: PlanNode, target: TargetCode, returning: LoopCode | None
     ) -> None:
         super().__init__(layout, (child,))
         self.target = target
@@ -189,7 +189,7 @@ class InsertNode(ModifyNode):
     def __init__(
         self,
         layout: Sequence[int],
-        child: Node,
+        child: PlanNode,
         target: TargetCode,
         returning: LoopCode | None,
         conflict: ConflictCode | None,
@@ -284,7 +284,7 @@ class ChangeNode(ModifyNode):
     def __init__(
         self,
         layout: Sequence[int],
-        child: Node,
+        child: PlanNode,
         target: TargetCode,
         returning: LoopCode | None,
         *,

@@ -1,8 +1,8 @@
 """Physical plan nodes and the operators they open.
 
-A ``Node`` is an immutable description, shared by all executions of a plan; ``run`` is an
+A ``PlanNode`` is an immutable description, shared by all executions of a plan; ``run`` is an
 asynchronous generator of batches (non-empty lists of tuples) for one execution. ``open`` wraps
-it in an ``Operator``, whose ``close`` is synchronous: no node awaits while it cleans up, so an
+it in an ``RunningNode``, whose ``close`` is synchronous: no node awaits while it cleans up, so an
 abandoned operator never needs a task. Columns have ids (``layout`` gives their order in the
 tuples); values of enclosing queries' columns travel in ``context.cache[SLOTS]``, one slot per
 column id, set by whoever runs a correlated sub-plan just before it does.
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 BATCH_ROWS: Final = 1024
 FEW_ROWS: Final = 64
-"""So many rows are read in one plain call (``Node.few_rows``)."""
+"""So many rows are read in one plain call (``PlanNode.few_rows``)."""
 PLAIN_CALLS_MAX: Final = 64
 """So many of these calls come between two checkpoints."""
 SLOTS: Final = "executor.slots"
@@ -37,7 +37,7 @@ HASH_ENTRY_BYTES: Final = 80
 """One entry of a set or dictionary, its share of the free slots and of the growing included."""
 
 
-class Operator:
+class RunningNode:
     """A node being executed."""
 
     __slots__ = ("_batches",)
@@ -57,7 +57,7 @@ class Operator:
         close_generator(self._batches)
 
 
-class MeasuredOperator(Operator):
+class MeasuredOperator(RunningNode):
     """An operator under EXPLAIN ANALYZE."""
 
     __slots__ = ("_clock", "_measure")
@@ -109,7 +109,7 @@ class Measure:
         self.parts = 1
 
 
-class Node:
+class PlanNode:
     """A physical operator's description.
 
     ``rows``, ``startup_cost``, ``total_cost`` and ``width`` are estimates in PostgreSQL's
@@ -120,7 +120,7 @@ class Node:
 
     name: ClassVar[str] = "Result"
 
-    def __init__(self, layout: Sequence[int], children: Sequence[Node] = ()) -> None:
+    def __init__(self, layout: Sequence[int], children: Sequence[PlanNode] = ()) -> None:
         self.layout = tuple(layout)
         self.children = tuple(children)
         self.rows = 1.0
@@ -141,11 +141,11 @@ class Node:
         """Yield batches."""
         raise AssertionError(f"{type(self).__name__} cannot run")
 
-    def open(self, context: ExecutionContext) -> Operator:
+    def open(self, context: ExecutionContext) -> RunningNode:
         """Start an execution."""
         measures = context.cache.get(INSTRUMENTATION)
         if measures is None:
-            return Operator(self.run(context))
+            return RunningNode(self.run(context))
         measure = measures.setdefault(id(self), Measure())
         measure.loops += 1
         return MeasuredOperator(self.run(context), measure, context.clock)
@@ -187,7 +187,7 @@ def close_generator(batches: AsyncGenerator[Any, None]) -> None:
     raise AssertionError("an operator awaited while closing")
 
 
-async def read_all(node: Node, context: ExecutionContext, meter: RowMeter) -> list[Row]:
+async def read_all(node: PlanNode, context: ExecutionContext, meter: RowMeter) -> list[Row]:
     """Run a node to its end and return its rows, charged to ``meter``."""
     operator = node.open(context)
     rows: list[Row] = []

@@ -12,7 +12,7 @@ from copy import copy
 from typing import TYPE_CHECKING, Final
 
 from sql.executor.cte import CteScanNode, WithNode
-from sql.executor.node import BATCH_ROWS, Batches, Node
+from sql.executor.node import BATCH_ROWS, Batches, PlanNode
 from sql.executor.scan import (
     FunctionScanNode,
     OneTimeFilterNode,
@@ -63,7 +63,7 @@ class Pace:
 class PacedNode(StagedNode):
     """Takes its input in portions of the pace, and does the input's filter and projection."""
 
-    def __init__(self, child: Node, pace: Pace) -> None:
+    def __init__(self, child: PlanNode, pace: Pace) -> None:
         super().__init__(child.layout, (child,))
         self._pace = pace
 
@@ -84,7 +84,7 @@ class PacedNode(StagedNode):
             operator.close()
 
 
-def paced(node: Node, pace: Pace) -> Node:
+def paced(node: PlanNode, pace: Pace) -> PlanNode:
     """Return a copy of a plan whose top goes by the pace; what is shared stays untouched."""
     result = copy(node)
     if isinstance(node, _STREAMING):
@@ -98,7 +98,7 @@ def paced(node: Node, pace: Pace) -> Node:
     return top
 
 
-def reads_backward(node: Node) -> bool:
+def reads_backward(node: PlanNode) -> bool:
     """Tell whether PostgreSQL could run such a plan backward without storing its rows."""
     if isinstance(node, SortNode):
         return node.name == "Sort"

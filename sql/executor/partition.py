@@ -73,7 +73,7 @@ class Partitions:
 
 
 class SpilledRows:
-    """A part, which is read as an ``Operator`` is."""
+    """A part, which is read as a ``RunningNode`` is."""
 
     __slots__ = ("_blocks", "_file")
 

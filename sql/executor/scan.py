@@ -20,7 +20,7 @@ from sql.executor.node import (
     INSTRUMENTATION,
     Batches,
     Measure,
-    Node,
+    PlanNode,
     chunks,
     row_bytes,
 )
@@ -52,7 +52,7 @@ class SieveSource(Protocol):
 Spans = Callable[["ExecutionContext"], Any]
 
 
-class StagedNode(Node):
+class StagedNode(PlanNode):
     """A node whose output goes through an optional fused filter and projection."""
 
     stage: Stage | None = None
@@ -113,7 +113,7 @@ class OneRowNode(StagedNode):
         return self.staged_now([()], context)
 
 
-class EmptyNode(Node):
+class EmptyNode(PlanNode):
     """No rows at all: a condition is known to be false."""
 
     name = "Result"
@@ -396,7 +396,7 @@ class SequenceScanNode(StagedNode):
             yield batch
 
 
-class FunctionCall:
+class ScannedCall:
     """One call of a FunctionScan: the compiled call and how its results become columns.
 
     ``expected`` has the columns' types where the call does not tell what rows it makes.
@@ -469,7 +469,7 @@ class FunctionScanNode(StagedNode):
     """Functions in FROM, side by side; results are drawn lazily."""
 
     def __init__(
-        self, layout: Sequence[int], calls: Sequence[FunctionCall], alias: str, *, ordinality: bool
+        self, layout: Sequence[int], calls: Sequence[ScannedCall], alias: str, *, ordinality: bool
     ) -> None:
         super().__init__(layout)
         self.calls = tuple(calls)
@@ -530,7 +530,9 @@ class ProjectSetNode(StagedNode):
 
     name = "ProjectSet"
 
-    def __init__(self, layout: Sequence[int], child: Node, calls: Sequence[FunctionCall]) -> None:
+    def __init__(
+        self, layout: Sequence[int], child: PlanNode, calls: Sequence[ScannedCall]
+    ) -> None:
         super().__init__(layout, (child,))
         self.calls = tuple(calls)
 
@@ -568,7 +570,7 @@ class StageNode(StagedNode):
 
     name = "Result"
 
-    def __init__(self, layout: Sequence[int], child: Node) -> None:
+    def __init__(self, layout: Sequence[int], child: PlanNode) -> None:
         super().__init__(layout, (child,))
         self.widens = False
 
@@ -600,12 +602,12 @@ class StageNode(StagedNode):
         return self.staged_now(rows, context)
 
 
-class OneTimeFilterNode(Node):
+class OneTimeFilterNode(PlanNode):
     """Runs its input only when a condition without columns is true."""
 
     name = "Result"
 
-    def __init__(self, child: Node, condition: Callable[..., Any], *, is_async: bool) -> None:
+    def __init__(self, child: PlanNode, condition: Callable[..., Any], *, is_async: bool) -> None:
         super().__init__(child.layout, (child,))
         self._condition = condition
         self._is_async = is_async

@@ -10,7 +10,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from sql.executor.external_sort import Renumbering
-from sql.executor.node import HASH_ENTRY_BYTES, Batches, Node, RowMeter, row_bytes
+from sql.executor.node import HASH_ENTRY_BYTES, Batches, PlanNode, RowMeter, row_bytes
 from sql.executor.partition import LEVELS_MAX, Partitions, put_aside
 from sql.executor.spill import SpillFile
 
@@ -39,7 +39,7 @@ def unseen_rows(rows: Sequence[Row], keys: Iterable[Any], seen: dict[Any, None])
     return out
 
 
-class DistinctNode(Node):
+class DistinctNode(PlanNode):
     """DISTINCT by hashing: the first row of each key passes.
 
     ``keys`` computes hash keys of a batch.
@@ -47,7 +47,7 @@ class DistinctNode(Node):
 
     name = "HashAggregate"
 
-    def __init__(self, child: Node, keys: LoopCode) -> None:
+    def __init__(self, child: PlanNode, keys: LoopCode) -> None:
         super().__init__(child.layout, (child,))
         self._keys = keys
         self.order = child.order
@@ -153,7 +153,7 @@ class UniqueNode(DistinctNode):
             operator.close()
 
 
-class AppendNode(Node):
+class AppendNode(PlanNode):
     """UNION ALL: one input after the other."""
 
     name = "Append"
@@ -169,7 +169,7 @@ class AppendNode(Node):
                 operator.close()
 
 
-class SetOperationNode(Node):
+class SetOperationNode(PlanNode):
     """INTERSECT and EXCEPT, with ALL or without.
 
     Counts the right rows by key, then passes over the left.
@@ -178,8 +178,8 @@ class SetOperationNode(Node):
     def __init__(
         self,
         layout: Sequence[int],
-        left: Node,
-        right: Node,
+        left: PlanNode,
+        right: PlanNode,
         operator: str,
         left_keys: LoopCode,
         right_keys: LoopCode,

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InvalidRowCountInLimitClause, InvalidRowCountInResultOffsetClause
 from sql.executor.external_sort import SortedRuns
-from sql.executor.node import Batches, Node, RowMeter, chunks
+from sql.executor.node import Batches, PlanNode, RowMeter, chunks
 from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.scan import FIRST_ROWS
 
@@ -27,17 +27,17 @@ _SORTING_BYTES: Final = 56
 """What sorting needs per row beside row and key: the row's number and its places in lists."""
 
 
-class SortNode(Node):
+class SortNode(PlanNode):
     """Sorts all its input; with ``bound`` it keeps only the first so many rows at any time."""
 
     name = "Sort"
 
-    def __init__(self, child: Node, keys: LoopCode, specs: Sequence[SortSpec]) -> None:
+    def __init__(self, child: PlanNode, keys: LoopCode, specs: Sequence[SortSpec]) -> None:
         super().__init__(child.layout, (child,))
         self._keys = keys
         self._specs = tuple(specs)
         self.bound: Callable[[ExecutionContext], Any] | None = None
-        self.scan: Node | None = None
+        self.scan: PlanNode | None = None
         """The scan that the rows come from one to one."""
         self._sorting_bytes = _SORTING_BYTES + sum(
             16 if spec.to_key is None else 88 for spec in specs
@@ -156,14 +156,14 @@ class RowBounds:
         return None if limit is None or self._has_ties else limit + offset
 
 
-class LimitNode(Node):
+class LimitNode(PlanNode):
     """LIMIT and OFFSET; with ``ties`` (hash keys of rows) also the rows equal to the last one."""
 
     name = "Limit"
 
     def __init__(
         self,
-        child: Node,
+        child: PlanNode,
         limit: LoopCode | None,
         offset: LoopCode | None,
         ties: LoopCode | None,
@@ -258,7 +258,7 @@ class LockTarget:
         self.wait = wait
 
 
-class LockRowsNode(Node):
+class LockRowsNode(PlanNode):
     """SELECT FOR UPDATE and its kin: locks row by row.
 
     Changed rows are checked again and show their newest version.
@@ -269,7 +269,7 @@ class LockRowsNode(Node):
     name = "LockRows"
 
     def __init__(
-        self, child: Node, targets: Sequence[LockTarget], recheck: LoopCode | None
+        self, child: PlanNode, targets: Sequence[LockTarget], recheck: LoopCode | None
     ) -> None:
         super().__init__(child.layout, (child,))
         self._targets = tuple(targets)

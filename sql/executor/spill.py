@@ -111,7 +111,7 @@ class KeptRows:
         """Account for what somebody notes of the rows."""
         self._meter.add_bytes(byte_count)
 
-    def read(self, place: Place) -> list[Row]:
+    def read(self, place: ReadPosition) -> list[Row]:
         """Return rows from a place on, which moves behind them; [] where no more are there yet."""
         while place.batch < len(self._spilled) + len(self._batches):
             rows = self._batch(place.batch)[place.row :]
@@ -139,7 +139,7 @@ class KeptRows:
         self._file.close()
 
 
-class Place:
+class ReadPosition:
     """Where one reader of ``KeptRows`` is."""
 
     __slots__ = ("batch", "row")

@@ -22,7 +22,7 @@ from sql.errors import (
 from sql.executor.aggregate import state_creator
 from sql.executor.join import run_code
 from sql.executor.large_window import LargePartition, can_do
-from sql.executor.node import Batches, Node, RowMeter, chunks
+from sql.executor.node import Batches, PlanNode, RowMeter, chunks
 from sql.executor.spill import KeptRows
 from sql.executor.window_frame import ntile_values
 from sql.types.compare import HIGHEST, is_nan
@@ -43,12 +43,12 @@ _CALL_BYTES: Final = 120
 _NO_PARTITION: Final = object()
 
 
-class WindowNode(Node):
+class WindowNode(PlanNode):
     """Appends window function results to the input's rows."""
 
     name = "WindowAgg"
 
-    def __init__(self, layout: Sequence[int], child: Node, loop: WindowLoop) -> None:
+    def __init__(self, layout: Sequence[int], child: PlanNode, loop: WindowLoop) -> None:
         super().__init__(layout, (child,))
         self._loop = loop
         self._row_bytes = _FRAME_BYTES + _CALL_BYTES * len(loop.calls)

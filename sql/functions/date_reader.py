@@ -17,7 +17,7 @@ from sql.errors import (
     InvalidTimeZoneDisplacement,
 )
 from sql.functions.context import ExecutionContext
-from sql.functions.date_template import SPACES, Item, is_separator, parse_template
+from sql.functions.date_template import SPACES, TemplateItem, is_separator, parse_template
 from sql.functions.formatting import DAYS, MONTHS
 from sql.functions.implementation import implements
 from sql.functions.number_format import roman
@@ -126,7 +126,7 @@ class TemplateReader:
                 self._skip_spaces()
         return self.fields
 
-    def _literal(self, item: Item, *, is_fixed: bool) -> None:
+    def _literal(self, item: TemplateItem, *, is_fixed: bool) -> None:
         if is_fixed:
             self._at += 1
         elif not item.quoted and is_separator(item.text):
@@ -145,7 +145,7 @@ class TemplateReader:
             self._at += 1
             self._extra += 1
 
-    def _field(self, item: Item, following: Item | None) -> None:
+    def _field(self, item: TemplateItem, following: TemplateItem | None) -> None:
         keyword = item.keyword.upper()
         self._set_calendar(keyword)
         fields = self.fields
@@ -191,7 +191,7 @@ class TemplateReader:
             )
         self.fields.is_iso_week = is_iso_week
 
-    def _year_with_comma(self, item: Item) -> None:
+    def _year_with_comma(self, item: TemplateItem) -> None:
         match = _THOUSANDS.match(self._text, self._at)
         if match is None:
             raise InvalidDatetimeFormat('invalid input string for "Y,YYY"')
@@ -199,7 +199,7 @@ class TemplateReader:
         self._set("year", int(match[1]) * 1000 + int(match[2]), item)
         self.fields.year_digits = 4
 
-    def _number(self, keyword: str, item: Item, following: Item | None) -> None:
+    def _number(self, keyword: str, item: TemplateItem, following: TemplateItem | None) -> None:
         fields = self.fields
         if keyword == "TZH":
             self._zone_sign()
@@ -235,7 +235,9 @@ class TemplateReader:
             sign = self._text[self._at - 1 : self._at]
         self.fields.zone_sign = -1 if sign == "-" else 1
 
-    def _integer(self, width: int, item: Item, following: Item | None) -> tuple[int, int]:
+    def _integer(
+        self, width: int, item: TemplateItem, following: TemplateItem | None
+    ) -> tuple[int, int]:
         """Read a number; return it and how many characters it had. Raises 22007 and 22008."""
         start = self._at
         while self._text[self._at : self._at + 1] in SPACES:
@@ -274,7 +276,7 @@ class TemplateReader:
             )
         return value, self._at - start
 
-    def _set(self, field: str, value: int, item: Item) -> None:
+    def _set(self, field: str, value: int, item: TemplateItem) -> None:
         """Keep a field's value; 22007 if it had another."""
         if getattr(self.fields, field) not in (0, value):
             raise InvalidDatetimeFormat(
@@ -283,7 +285,7 @@ class TemplateReader:
             )
         setattr(self.fields, field, value)
 
-    def _choice(self, words: list[str], item: Item) -> int:
+    def _choice(self, words: list[str], item: TemplateItem) -> int:
         """Read one of some words and return its place; 22007 if none is there."""
         rest = self._text[self._at :]
         for number, word in enumerate(words):
@@ -297,7 +299,7 @@ class TemplateReader:
         )
 
 
-def _starts_with_digit(item: Item | None) -> bool:
+def _starts_with_digit(item: TemplateItem | None) -> bool:
     if item is None:
         return False
     if item.keyword:

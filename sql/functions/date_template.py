@@ -38,7 +38,7 @@ SPACES: Final = frozenset(" \t\n\r\f\v")
 
 
 @dataclass(frozen=True, slots=True)
-class Item:
+class TemplateItem:
     """One piece of a template: a ``keyword`` (as written) with its modifiers.
 
     Or one character of literal ``text``.
@@ -61,9 +61,9 @@ def is_separator(char: str) -> bool:
 
 
 @lru_cache(maxsize=256)
-def parse_template(template: str) -> tuple[Item, ...]:
+def parse_template(template: str) -> tuple[TemplateItem, ...]:
     """Cut a template into its items."""
-    items: list[Item] = []
+    items: list[TemplateItem] = []
     at = 0
     while at < len(template):
         prefix = template[at : at + 2]
@@ -78,22 +78,24 @@ def parse_template(template: str) -> tuple[Item, ...]:
         if suffix in _SUFFIXES:
             at += 2
         ordinal = suffix if suffix in ("TH", "th") else ""
-        items.append(Item(match[0], fill=prefix == "FM", localized=prefix == "TM", ordinal=ordinal))
+        items.append(
+            TemplateItem(match[0], fill=prefix == "FM", localized=prefix == "TM", ordinal=ordinal)
+        )
     return tuple(items)
 
 
-def _literal(template: str, at: int, items: list[Item]) -> int:
+def _literal(template: str, at: int, items: list[TemplateItem]) -> int:
     """Take one character, or a quoted text; returns where the template goes on."""
     if template[at : at + 1] != '"':
         if template.startswith('\\"', at):
             at += 1
         if at < len(template):
-            items.append(Item("", template[at]))
+            items.append(TemplateItem("", template[at]))
         return at + 1
     at += 1
     while at < len(template) and template[at] != '"':
         if template[at] == "\\" and at + 1 < len(template):
             at += 1
-        items.append(Item("", template[at], quoted=True))
+        items.append(TemplateItem("", template[at], quoted=True))
         at += 1
     return at + 1

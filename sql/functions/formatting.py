@@ -13,7 +13,7 @@ from typing import Final
 
 from sql.errors import InvalidDatetimeFormat
 from sql.functions.context import ExecutionContext
-from sql.functions.date_template import Item, parse_template
+from sql.functions.date_template import TemplateItem, parse_template
 from sql.functions.implementation import implements
 from sql.functions.intervals import Interval
 from sql.functions.number_format import ordinal_suffix, roman
@@ -171,7 +171,7 @@ _NEEDS_A_CALENDAR: Final = frozenset(
 )
 
 
-def _show(item: Item, moment: _Moment) -> str:
+def _show(item: TemplateItem, moment: _Moment) -> str:
     keyword = item.keyword.upper()
     if moment.is_interval and keyword in _NEEDS_A_CALENDAR:
         raise InvalidDatetimeFormat(
@@ -199,7 +199,7 @@ def _show(item: Item, moment: _Moment) -> str:
     return text
 
 
-def _word(keyword: str, item: Item, moment: _Moment) -> str:
+def _word(keyword: str, item: TemplateItem, moment: _Moment) -> str:
     """Show what is no number: names, halves of the day, eras, zones."""
     match keyword:
         case "MONTH" | "MON":
@@ -221,7 +221,7 @@ def _word(keyword: str, item: Item, moment: _Moment) -> str:
             return ""
 
 
-def _name(name: str, keyword: str, item: Item) -> str:
+def _name(name: str, keyword: str, item: TemplateItem) -> str:
     is_long = keyword in ("MONTH", "DAY")
     name = name if is_long else name[:3]
     if item.keyword.isupper():
@@ -231,12 +231,12 @@ def _name(name: str, keyword: str, item: Item) -> str:
     return name.ljust(9) if is_long and not item.fill and not item.localized else name
 
 
-def _half(letters: str, item: Item) -> str:
+def _half(letters: str, item: TemplateItem) -> str:
     text = f"{letters[0]}.{letters[1]}." if "." in item.keyword else letters
     return text if item.keyword.isupper() else text.lower()
 
 
-def _offset(keyword: str, item: Item, offset: int) -> str:
+def _offset(keyword: str, item: TemplateItem, offset: int) -> str:
     hours, minutes = divmod(abs(offset) // 60, 60)
     sign = "-" if offset < 0 else "+"
     if keyword == "TZM":
@@ -247,7 +247,7 @@ def _offset(keyword: str, item: Item, offset: int) -> str:
     return f"{text}:{minutes:02d}" if abs(offset) % 3600 else text
 
 
-def _roman_month(item: Item, moment: _Moment) -> str:
+def _roman_month(item: TemplateItem, moment: _Moment) -> str:
     """Show the month in Roman digits; those of an interval that are negative count backwards."""
     month = moment.month
     if not month:

@@ -57,7 +57,7 @@ from sql.types.jsonpath.node import (
     Current,
     Datetime,
     Either,
-    Exists,
+    ExistsPredicate,
     Expression,
     Filter,
     IsUnknown,
@@ -65,7 +65,7 @@ from sql.types.jsonpath.node import (
     Last,
     LikeRegex,
     Literal,
-    Member,
+    MemberAccessor,
     Method,
     Negation,
     Predicate,
@@ -192,7 +192,11 @@ class Evaluation:
         if isinstance(start, Current | Root):
             item = scope.current if isinstance(start, Current) else self._document
             for position, step in enumerate(steps):
-                if type(step) is not Member or type(item) is not dict or step.key not in item:
+                if (
+                    type(step) is not MemberAccessor
+                    or type(item) is not dict
+                    or step.key not in item
+                ):
                     return self._walk((item,), steps[position:], scope)
                 item = item[step.key]
             return (item,)
@@ -231,7 +235,7 @@ class Evaluation:
 
     def _apply_once(self, step: Step, item: Item, scope: _Scope) -> Iterable[Item]:
         match step:
-            case Member(key):
+            case MemberAccessor(key):
                 return self._member(key, item, scope)
             case Filter(condition):
                 inside = _Scope(scope.tolerant, item, scope.size)
@@ -339,7 +343,7 @@ class Evaluation:
                 return None if result is None else not result
             case IsUnknown(condition):
                 return self._holds(condition, scope) is None
-            case Exists(operand):
+            case ExistsPredicate(operand):
                 try:
                     return self._finds(operand, scope)
                 except SILENCED:
@@ -480,7 +484,7 @@ def _missing(error: SqlError, scope: _Scope) -> tuple[Item, ...]:
 def _unwraps(step: Step) -> bool:
     """Tell whether lax mode applies a step to an array's elements instead."""
     match step:
-        case Member() | AnyMember() | Filter() | Datetime():
+        case MemberAccessor() | AnyMember() | Filter() | Datetime():
             return True
         case Method(name):
             return name not in ("type", "size")

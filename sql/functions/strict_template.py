@@ -11,7 +11,7 @@ from typing import Final
 
 from sql.errors import InvalidDatetimeFormat
 from sql.functions.date_reader import Fields, TemplateReader, combine_fields
-from sql.functions.date_template import Item, parse_template
+from sql.functions.date_template import TemplateItem, parse_template
 from sql.functions.zones import in_range
 from sql.types.base import Datum, SqlType
 from sql.types.calendar import USECS_PER_DAY, USECS_PER_SECOND, round_half_away
@@ -64,7 +64,7 @@ class _StrictReader(TemplateReader):
             )
         return self.fields
 
-    def _same(self, item: Item) -> None:
+    def _same(self, item: TemplateItem) -> None:
         kind = "character" if item.quoted else "separator"
         if self._text[self._at : self._at + 1] != item.text:
             raise InvalidDatetimeFormat(f'unmatched format {kind} "{item.text}"')

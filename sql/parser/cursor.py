@@ -1,6 +1,6 @@
 """A place in the token lists, and the small words of the grammar: names, lists, constants.
 
-Every parser class derives from ``Cursor``. ``accept_*`` consume and return true or do nothing;
+Every parser class derives from ``TokenCursor``. ``accept_*`` consume and return true or do nothing;
 ``expect_*`` and ``parse_*`` consume or raise the syntax error at the current token.
 """
 
@@ -28,7 +28,7 @@ COL_LABEL: Final = KEYWORDS | {"IDENT"}
 Item = TypeVar("Item")
 
 
-class Cursor:
+class TokenCursor:
     """The current token is ``kinds[pos]``; ``depth`` counts open nestings."""
 
     __slots__ = ("depth", "ends", "kinds", "pos", "starts", "text", "tokens", "values")

@@ -15,7 +15,7 @@ from sql.ast.query import (
     TypeName,
 )
 from sql.errors import InvalidParameterValue, SqlError, SqlSyntaxError
-from sql.parser.cursor import TYPE_FUNCTION_NAME, Cursor
+from sql.parser.cursor import TYPE_FUNCTION_NAME, TokenCursor
 from sql.span import Span
 from sql.types.scalar_text import int4_in
 
@@ -59,7 +59,7 @@ class SimpleType(NamedTuple):
         return TypeName(name, schema, modifiers, array_dimensions, fields, span, database=database)
 
 
-class TypeNameParser(Cursor):
+class TypeNameParser(TokenCursor):
     """Typename and its parts."""
 
     __slots__ = ()

@@ -58,7 +58,7 @@ class Guess(NamedTuple):
     measure: Measure
 
 
-class Values(NamedTuple):
+class ExecutionValues(NamedTuple):
     """What expressions without columns give in one execution.
 
     ``evaluate`` may raise. ``measured`` are the guesses that are looked at before each execution:
@@ -83,7 +83,7 @@ class ColumnOrigins:
     They are None while a statement is prepared.
     """
 
-    def __init__(self, values: Values | None = None) -> None:
+    def __init__(self, values: ExecutionValues | None = None) -> None:
         self._origins: dict[int, tuple[Table, int]] = {}
         self._scans: dict[int, b.TableScan] = {}
         self._statistics: dict[int, dict[int, ColumnStatistics]] = {}

@@ -18,7 +18,7 @@ from sql.types.compare import compatible
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
 
 KEY_COST: Final = 0.1
 """Cost of looking up one key, in units of sequential pages."""
@@ -51,7 +51,7 @@ class VirtualLookup(NamedTuple):
         return keys * (1.0 + self.rows_per_key) * est.CPU_TUPLE
 
 
-def hash_cost(left_rows: float, right: Node) -> float:
+def hash_cost(left_rows: float, right: PlanNode) -> float:
     """Return the cost of joining a planned input by hash: of the smaller one a table is made."""
     few, many = sorted((left_rows, right.rows))
     return right.total_cost + (2 * few + many) * est.CPU_TUPLE
@@ -89,7 +89,7 @@ def equality_sides(condition: Any, left: set[int], right: set[int]) -> JoinKey |
     return None
 
 
-def may_look_up(scan: Any, node: Node) -> bool:
+def may_look_up(scan: Any, node: PlanNode) -> bool:
     """Tell whether a planned input is all of a table, whose rows may as well be found by key."""
     if not isinstance(scan, b.TableScan):
         return False
@@ -103,7 +103,7 @@ def may_look_up(scan: Any, node: Node) -> bool:
 
 
 def find_virtual_lookup(
-    scan: Any, node: Node, keys: Sequence[JoinKey], origins: est.ColumnOrigins
+    scan: Any, node: PlanNode, keys: Sequence[JoinKey], origins: est.ColumnOrigins
 ) -> VirtualLookup | None:
     """Return the column that finds a planned system table's rows, if an equality fixes one."""
     if (

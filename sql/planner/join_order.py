@@ -15,7 +15,7 @@ from heapq import nsmallest
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.executor.node import Node
+from sql.executor.node import PlanNode
 from sql.planner import estimate as est
 from sql.planner.join_keys import (
     Lookup,
@@ -44,16 +44,16 @@ class Relation:
     columns: set[int]
     depends_on: set[int]
     conditions: list[Any] = field(default_factory=list)
-    planned: Node | None = None
+    planned: PlanNode | None = None
 
     @property
-    def node(self) -> Node:
+    def node(self) -> PlanNode:
         """Return its plan."""
         assert self.planned is not None
         return self.planned
 
 
-class Step(NamedTuple):
+class JoinStep(NamedTuple):
     """A relation that joins, by which conditions, and what is asked of the joined rows then."""
 
     relation: Relation
@@ -71,7 +71,7 @@ class _State(NamedTuple):
 
 def join_steps(
     relations: Sequence[Relation], joins: Sequence[Any], origins: est.ColumnOrigins
-) -> list[Step]:
+) -> list[JoinStep]:
     """Return the steps in which to join the relations, the first joining nothing.
 
     Sub-queries that become joins are asked where the fewest rows are expected.
@@ -87,7 +87,7 @@ def join_steps(
     steps = []
     joined = 0
     for number in found.order:
-        steps.append(Step(relations[number], links.between(joined, number), []))
+        steps.append(JoinStep(relations[number], links.between(joined, number), []))
         joined |= 1 << number
     for condition in late:
         used, known = used_columns(condition) & everything, set[int]()

@@ -55,12 +55,12 @@ from sql.planner.walk import (
 from sql.types.catalog import ANY
 
 if TYPE_CHECKING:
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
     from sql.planner.loops import JoinKind
 
 
 @dataclass(slots=True)
-class Chain:
+class JoinChain:
     """What a chain of joins consists of: relations, and conditions on all of them."""
 
     relations: list[Relation]
@@ -78,7 +78,7 @@ class Chain:
 
 def plan_join(
     planner: Planner, plan: b.JoinPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan a join and everything joined to it by inner joins."""
     stable = [c for c in conditions if not is_volatile(c)]
     volatile = [c for c in conditions if is_volatile(c)]
@@ -96,13 +96,13 @@ def plan_join(
 
 def _inner(
     planner: Planner, plan: b.JoinPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     whole = b.JoinPlan("inner", plan.left, plan.right, plan.condition, plan.lateral)
-    chain = Chain([], list(conditions), reorders=not planner.locked)
+    chain = JoinChain([], list(conditions), reorders=not planner.locked)
     _flatten(whole, chain)
     moved = chain.renamed.keys() | {c.id for join in chain.late for c in join.right.columns}
     if any(relation.depends_on & moved for relation in chain.relations):
-        chain = Chain([], list(conditions), reorders=False)
+        chain = JoinChain([], list(conditions), reorders=False)
         _flatten(whole, chain)
     if not chain.renamed:
         return _with_late(planner, chain, needed, want)
@@ -122,7 +122,7 @@ def _inner(
     return node
 
 
-def _with_late(planner: Planner, chain: Chain, needed: set[int], want: Want) -> Node:
+def _with_late(planner: Planner, chain: JoinChain, needed: set[int], want: Want) -> PlanNode:
     """Join a chain's relations, then the system tables that only add columns."""
     wanted = needed | used_columns(tuple(join.condition for join in chain.late))
     node = _joined(planner, chain.relations, chain.pool, wanted, want)
@@ -145,7 +145,7 @@ def _with_late(planner: Planner, chain: Chain, needed: set[int], want: Want) -> 
 
 def _joined(
     planner: Planner, relations: list[Relation], pool: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Join relations on all the conditions."""
     everything = {c for relation in relations for c in relation.columns}
     pool += _implied(pool)
@@ -240,7 +240,7 @@ def _visible(
     return wanted & relation.columns
 
 
-def _flatten(plan: Any, chain: Chain) -> None:
+def _flatten(plan: Any, chain: JoinChain) -> None:
     """Take a chain of joins apart."""
     kind = _simplified(plan, chain.pool) if isinstance(plan, b.JoinPlan) else ""
     if kind == "inner":
@@ -279,7 +279,7 @@ def _selects_lateral(plan: Any) -> bool:
 
 def _join_all(
     planner: Planner, relations: list[Relation], joins: list[Any], needed: set[int]
-) -> Node:
+) -> PlanNode:
     steps = join_steps(relations, joins, planner.origins)
     first = steps[0]
     current = planner.finish(first.relation.node, first.conditions + first.after)
@@ -312,7 +312,7 @@ def _outer(
     conditions: list[Any],
     needed: set[int],
     want: Want,
-) -> Node:
+) -> PlanNode:
     left_plan, right_plan = plan.left, plan.right
     if kind == "right":
         kind, left_plan, right_plan = "left", plan.right, plan.left
@@ -387,14 +387,14 @@ def _simplified(plan: b.JoinPlan, conditions: list[Any]) -> str:
 def join_nodes(
     planner: Planner,
     kind: JoinKind,
-    left: Node,
-    right: Node,
+    left: PlanNode,
+    right: PlanNode,
     conditions: list[Any],
     needed: set[int],
     *,
     logical: Any = None,
     depends_on: set[int] | frozenset[int] = frozenset(),
-) -> Node:
+) -> PlanNode:
     """Join two planned inputs by the cheapest method that can do this kind of join."""
     left_columns, right_columns = set(left.layout), set(right.layout)
     keys, key_conditions, residual = [], [], []
@@ -410,7 +410,7 @@ def join_nodes(
     if not semi:
         output += [c for c in right.layout if c in needed]
     rows = _join_rows(planner, kind, left, right, conditions)
-    node: Node
+    node: PlanNode
     if depends_on:
         node = _dependent(planner, kind, left, right, conditions, output, depends_on, logical)
     else:
@@ -439,7 +439,7 @@ def join_nodes(
 
 
 def _join_rows(
-    planner: Planner, kind: str, left: Node, right: Node, conditions: list[Any]
+    planner: Planner, kind: str, left: PlanNode, right: PlanNode, conditions: list[Any]
 ) -> float:
     rows = max(1.0, left.rows * right.rows * est.combined(conditions, planner.origins))
     if kind in {"left", "full"}:
@@ -469,8 +469,8 @@ def _both(conditions: list[Any]) -> Any:
 def _hash_or_loop(
     planner: Planner,
     kind: JoinKind,
-    left: Node,
-    right: Node,
+    left: PlanNode,
+    right: PlanNode,
     keys: list[JoinKey],
     conditions: list[Any],
     residual: list[Any],
@@ -529,8 +529,8 @@ def _join_keys(
 def _dependent(
     planner: Planner,
     kind: JoinKind,
-    left: Node,
-    right: Node,
+    left: PlanNode,
+    right: PlanNode,
     conditions: list[Any],
     output: list[int],
     depends_on: set[int] | frozenset[int],
@@ -562,8 +562,8 @@ def _dependent(
 def _try_virtual_join(
     planner: Planner,
     kind: JoinKind,
-    left: Node,
-    right: Node,
+    left: PlanNode,
+    right: PlanNode,
     keys: list[JoinKey],
     conditions: list[Any],
     output: list[int],
@@ -599,8 +599,8 @@ def _try_virtual_join(
 def _try_index_join(
     planner: Planner,
     kind: JoinKind,
-    left: Node,
-    right: Node,
+    left: PlanNode,
+    right: PlanNode,
     keys: list[JoinKey],
     conditions: list[Any],
     output: list[int],

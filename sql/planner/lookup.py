@@ -16,7 +16,7 @@ from sql.planner.plan import NOTHING, code
 from sql.planner.walk import conjuncts, free_columns, has_subquery, is_volatile
 
 if TYPE_CHECKING:
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
     from sql.planner.plan import Planner
 
 
@@ -24,7 +24,7 @@ _REPEATED: Final = 4
 """An aggregation that costs less than this part of the grouped one is no scan of all rows."""
 
 
-def finish_scan(planner: Planner, node: Node, conditions: list[Any]) -> Node:
+def finish_scan(planner: Planner, node: PlanNode, conditions: list[Any]) -> PlanNode:
     """Apply conditions like ``Planner.finish`` to a scan that gives the same rows each time."""
     own = set(node.layout)
     keys: list[JoinKey] = []
@@ -56,7 +56,7 @@ def finish_scan(planner: Planner, node: Node, conditions: list[Any]) -> Node:
     return planner.finish(result, above)
 
 
-def finish_aggregate(planner: Planner, plan: b.AggregatePlan, node: Node) -> Node:
+def finish_aggregate(planner: Planner, plan: b.AggregatePlan, node: PlanNode) -> PlanNode:
     """Have an ungrouped aggregation that is repeated be computed once, for all keys.
 
     Where its rows are found by an index it is better repeated.

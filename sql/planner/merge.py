@@ -14,12 +14,12 @@ from sql.planner.walk import used_columns
 
 if TYPE_CHECKING:
     from sql.executor.join import LoopCode
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
 
 
 def plan_merge(
     planner: Planner, plan: b.MergePlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan MERGE."""
     del needed, want
     scan_ids = [c.id for c in plan.scan.columns]
@@ -53,13 +53,13 @@ def _used_by(change: Any) -> set[int]:
     return set()
 
 
-def _test(planner: Planner, condition: Any, child: Node) -> LoopCode:
+def _test(planner: Planner, condition: Any, child: PlanNode) -> LoopCode:
     columns = positions(child.layout, "row")
     return code(condition_function(condition, columns, planner.plan_subquery))
 
 
 def _action(
-    planner: Planner, clause: b.MergeClause, codes: TargetCodes, child: Node
+    planner: Planner, clause: b.MergeClause, codes: TargetCodes, child: PlanNode
 ) -> MergeAction:
     condition = None if clause.condition is None else _test(planner, clause.condition, child)
     change = clause.change

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
     from sql.executor.join import LoopCode
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
     from sql.executor.store import LockStrength
 
 
@@ -135,7 +135,7 @@ def view_check_function(planner: Planner, target: b.TargetTable) -> LoopCode | N
 
 def plan_modify(
     planner: Planner, plan: Any, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan a data-modifying statement."""
     del needed, want
     codes = TargetCodes(planner.catalog)
@@ -145,7 +145,7 @@ def plan_modify(
     return planner.finish(node, conditions)
 
 
-def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> Node:
+def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> PlanNode:
     values = tuple(v for v in plan.values if v is not None)
     child = planner.plan(plan.input, [], used_columns(values), NOTHING)
     row_ids = [c.id for c in plan.target.row_columns]
@@ -193,7 +193,7 @@ def _conflict(planner: Planner, plan: b.InsertPlan, conflict: b.ConflictPlan) ->
     return ConflictCode(conflict.arbiters, assign, where, changed, strength, tests, views)
 
 
-def _change(planner: Planner, plan: Any, codes: TargetCodes) -> Node:
+def _change(planner: Planner, plan: Any, codes: TargetCodes) -> PlanNode:
     is_update = isinstance(plan, b.UpdatePlan)
     scan_ids = [c.id for c in plan.scan.columns]
     assignments = dict(plan.assignments) if is_update else {}
@@ -207,7 +207,7 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> Node:
     return change_node(planner, plan, codes, child)
 
 
-def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: Node) -> ChangeNode:
+def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode) -> ChangeNode:
     """Make the node of an UPDATE or DELETE over the rows of ``child``."""
     is_update = isinstance(plan, b.UpdatePlan)
     scan_ids = [c.id for c in plan.scan.columns]
@@ -275,7 +275,7 @@ def _is_plain(expression: Any) -> bool:
     return isinstance(expression, (b.Const, b.ParameterRef, b.ColumnVar))
 
 
-def _costs(planner: Planner, node: Node, child: Node) -> None:
+def _costs(planner: Planner, node: PlanNode, child: PlanNode) -> None:
     planner.nodes += (node, child)
     node.rows = child.rows if node.layout else 0.0
     node.total_cost = child.total_cost

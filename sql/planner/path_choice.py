@@ -22,7 +22,7 @@ _CLEARLY: Final = 0.999
 """Of two paths that cost about the same the first stays: the clustering key's for one."""
 
 
-class Choice(NamedTuple):
+class PathChoice(NamedTuple):
     """The paths to read, their cost, and whether the only one is read backwards."""
 
     paths: list[AccessPath]
@@ -52,14 +52,14 @@ def choose_paths(
     conditions: list[Any],
     want: Want,
     read_by: Callable[[AccessPath], set[int]],
-) -> Choice:
+) -> PathChoice:
     """Choose among all indexes, and for each OR also among combinations of them.
 
     ``read_by`` tells which columns are looked at when a path was taken.
     """
     rows = est.table_rows(scan.table)
     alternatives = find_alternatives(scan, readable, found)
-    best: Choice | None = None
+    best: PathChoice | None = None
     for index in (None, *readable.indexes):
         pseudo = () if index is None else readable.pseudo.get(index.index_id, ())
         path = match_index(scan, index, found, pseudo)
@@ -76,7 +76,7 @@ def choose_paths(
             cost, reverse = path_cost(planner, one, rows, conditions, want, is_covered=is_covered)
             cost += avoided_cost(planner, one, want)
             if best is None or cost < best.cost * _CLEARLY:
-                best = Choice([one], cost, reverse)
+                best = PathChoice([one], cost, reverse)
     assert best is not None
     for each in alternatives:
         several = each.paths(planner, rows, conditions, NOTHING)
@@ -85,5 +85,5 @@ def choose_paths(
         cost = sum(path_cost(planner, one, rows, conditions, NOTHING)[0] for one in several)
         cost += AVOIDED_COST * planner.avoids("bitmapscan")
         if cost < best.cost:
-            best = Choice(several, cost, joined=each.condition)
+            best = PathChoice(several, cost, joined=each.condition)
     return best

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from sql.executor.cte import WithNode
 from sql.executor.explain import ExplainOptions, tree_lines
 from sql.executor.modify import AFFECTED, ModifyNode
-from sql.executor.node import BATCH_ROWS, SLOTS, Node, Operator
+from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode
 from sql.executor.pace import Pace, paced
 
 if TYPE_CHECKING:
@@ -119,7 +119,7 @@ class PhysicalPlan:
         self,
         kind: str,
         columns: tuple[OutputColumn, ...],
-        root: Node,
+        root: PlanNode,
         point: PointPlan | None,
         names: dict[int, Any],
     ) -> None:
@@ -149,11 +149,11 @@ class Execution:
 
     __slots__ = ("_context", "_modify", "_operator", "_rest")
 
-    def __init__(self, plan: PhysicalPlan, context: ExecutionContext, root: Node) -> None:
+    def __init__(self, plan: PhysicalPlan, context: ExecutionContext, root: PlanNode) -> None:
         context.cache.setdefault(SLOTS, {})
         self._context = context
         self._modify = _modifying_node(plan.root)
-        self._operator: Operator = root.open(context)
+        self._operator: RunningNode = root.open(context)
         self._rest: list[Row] = []
 
     async def next_batch(self) -> list[Row]:
@@ -183,7 +183,7 @@ class Execution:
         self._operator.close()
 
 
-def _modifying_node(node: Node) -> Node | None:
+def _modifying_node(node: PlanNode) -> PlanNode | None:
     while True:
         if isinstance(node, ModifyNode):
             return node

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.executor.join import LoopCode
-from sql.executor.node import Node, OrderKey
+from sql.executor.node import OrderKey, PlanNode
 from sql.executor.ordering import SortSpec
 from sql.executor.scan import (
     EmptyNode,
@@ -40,7 +40,7 @@ from sql.planner.codegen import (
     value_function,
 )
 from sql.planner.loops import key_rows_function
-from sql.planner.portable import SieveSource
+from sql.planner.portable import ScanPushdown
 from sql.planner.subplan import SubPlan
 from sql.planner.walk import (
     free_columns,
@@ -88,8 +88,8 @@ def code(compiled: Compiled) -> LoopCode:
     return LoopCode(compiled.call, is_async=compiled.is_async)
 
 
-Handler = Callable[["Planner", Any, list[Any], set[int], Want], Node]
-SemiJoins = Callable[["Planner", Node, list[Any]], tuple[Node, list[Any]]]
+Handler = Callable[["Planner", Any, list[Any], set[int], Want], PlanNode]
+SemiJoins = Callable[["Planner", PlanNode, list[Any]], tuple[PlanNode, list[Any]]]
 
 _OWN_COLUMNS: Final = 1 << 30
 """The binder's ids of columns are below."""
@@ -103,7 +103,7 @@ class Planner:
         catalog: Catalog,
         handlers: dict[type, Handler],
         semi_joins: SemiJoins,
-        values: est.Values | None = None,
+        values: est.ExecutionValues | None = None,
         avoided: frozenset[str] = frozenset(),
     ) -> None:
         self.catalog = catalog
@@ -114,7 +114,7 @@ class Planner:
         self.names: dict[int, Any] = {}
         self.non_null: dict[int, frozenset[int]] = {}
         self.constants: dict[int, frozenset[int]] = {}
-        self.nodes: list[Node] = []
+        self.nodes: list[PlanNode] = []
         self.stages: dict[int, Stage] = {}
         self.pending: list[Stage] = []
         self.cte_columns: dict[int, tuple[b.OutputColumn, ...]] = {}
@@ -131,7 +131,7 @@ class Planner:
 
     # Entry points.
 
-    def plan_root(self, logical: Any) -> Node:
+    def plan_root(self, logical: Any) -> PlanNode:
         """Plan a statement or sub-query whose layout must be exactly its columns."""
         wanted = tuple(c.id for c in logical.columns)
         node = self.plan(logical, [], set(wanted), NOTHING)
@@ -150,7 +150,7 @@ class Planner:
         """Return what was guessed for want of values."""
         return self.origins.guesses
 
-    def plan(self, logical: Any, conditions: list[Any], needed: set[int], want: Want) -> Node:
+    def plan(self, logical: Any, conditions: list[Any], needed: set[int], want: Want) -> PlanNode:
         """Plan a logical node; see the module."""
         return self._handlers[type(logical)](self, logical, conditions, needed, want)
 
@@ -175,11 +175,11 @@ class Planner:
             stage.node.sub_plans += compiled.sub_plans
             node = stage.node
             if stage.conditions and type(node) is TableScanNode and node.sieve is None:
-                node.sieve = SieveSource(node.table, stage.layout, stage.conditions)
+                node.sieve = ScanPushdown(node.table, stage.layout, stage.conditions)
 
     # Stages.
 
-    def finish(self, node: Node, conditions: list[Any]) -> Node:
+    def finish(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Apply conditions on top of a node.
 
         Constant ones once, sub-queries as semi-joins, the rest as a filter.
@@ -202,7 +202,7 @@ class Planner:
             node = self.filter_once(node, once)
         return node
 
-    def filter(self, node: Node, conditions: list[Any]) -> Node:
+    def filter(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Add a filter stage."""
         rows = node.rows * est.combined(conditions, self.origins)
         cost = node.rows * est.CPU_OPERATOR * len(conditions)
@@ -222,10 +222,10 @@ class Planner:
         node.details.append(("Filter", list(stage.conditions)))
         return node
 
-    def filter_once(self, node: Node, conditions: list[Any]) -> Node:
+    def filter_once(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Evaluate conditions without columns once."""
         if any(isinstance(c, b.Const) and c.value is not True for c in conditions):
-            empty: Node = EmptyNode(node.layout)
+            empty: PlanNode = EmptyNode(node.layout)
             empty.rows = 0.0
             empty.details.append(("One-Time Filter", [b.Const(False, conditions[0].type)]))  # noqa: FBT003
             return empty
@@ -244,7 +244,7 @@ class Planner:
         self.inherit(result, node)
         return result
 
-    def project(self, node: Node, columns: Sequence[int], expressions: list[Any]) -> Node:
+    def project(self, node: PlanNode, columns: Sequence[int], expressions: list[Any]) -> PlanNode:
         """Compute expressions; the result's layout is ``columns``."""
         widens = not isinstance(node, OneRowNode) and _widens(expressions)
         if (
@@ -274,7 +274,7 @@ class Planner:
         node.total_cost += node.rows * est.CPU_OPERATOR * len(expressions)
         return node
 
-    def pick(self, node: Node, columns: Sequence[int]) -> Node:
+    def pick(self, node: PlanNode, columns: Sequence[int]) -> PlanNode:
         """Make the layout exactly ``columns``."""
         wanted = tuple(columns)
         if node.layout == wanted:
@@ -284,7 +284,7 @@ class Planner:
         variables = [b.ColumnVar(c, _ANY_TYPE) for c in wanted]
         return self.project(node, wanted, variables)
 
-    def sealed(self, node: Node) -> Node:
+    def sealed(self, node: PlanNode) -> PlanNode:
         """Return the node as a child of one that is no stage.
 
         Nothing may be fused into it any more.
@@ -292,7 +292,7 @@ class Planner:
         self.nodes.append(node)
         return node
 
-    def _stage_node(self, node: Node) -> StageNode:
+    def _stage_node(self, node: PlanNode) -> StageNode:
         result = StageNode(node.layout, node)
         self.inherit(result, node)
         return result
@@ -304,7 +304,7 @@ class Planner:
         self.nodes.append(node)  # Ids must not be reused while the maps live.
         return stage
 
-    def inherit(self, node: Node, below: Node) -> None:
+    def inherit(self, node: PlanNode, below: PlanNode) -> None:
         """Start a node's estimates and properties from those of its input."""
         self.nodes += (node, below)
         node.rows, node.width = below.rows, below.width
@@ -361,7 +361,7 @@ class Planner:
         self.keep.append(expression)
         return result
 
-    def _only_subquery(self, node: Node) -> b.SubqueryExpr | None:
+    def _only_subquery(self, node: PlanNode) -> b.SubqueryExpr | None:
         """Return the sub-query whose value is all that a node computes, and forget the node."""
         stage = self.stages.get(id(node))
         if type(node) is not OneRowNode or stage is None or stage.conditions:
@@ -393,7 +393,7 @@ class Planner:
             keys.append((item.expression.id, item.descending, item.nulls_first))
         return tuple(keys)
 
-    def satisfies(self, node: Node, wanted: Sequence[OrderKey]) -> bool:
+    def satisfies(self, node: PlanNode, wanted: Sequence[OrderKey]) -> bool:
         """Tell whether a node's order includes the wanted one; constant columns do not count."""
         constants = self.constants.get(id(node), frozenset())
         non_null = self.non_null.get(id(node), frozenset())
@@ -406,7 +406,7 @@ class Planner:
             for n, h in zip(need, have, strict=False)
         )
 
-    def sort(self, node: Node, items: Sequence[b.SortItem]) -> Node:
+    def sort(self, node: PlanNode, items: Sequence[b.SortItem]) -> PlanNode:
         """Sort a node unless its order already suits."""
         keys = self.order_keys(items)
         if keys and self.satisfies(node, keys):
@@ -427,12 +427,12 @@ class Planner:
         result.details.append(("Sort Key", list(items)))
         return result
 
-    def varying_order(self, node: Node) -> list[OrderKey]:
+    def varying_order(self, node: PlanNode) -> list[OrderKey]:
         """Return a node's order without the columns that have one value in it."""
         constants = self.constants.get(id(node), frozenset())
         return [key for key in node.order if key[0] not in constants]
 
-    def mark_ordered(self, node: Node) -> None:
+    def mark_ordered(self, node: PlanNode) -> None:
         """Note that a node's order is used, and so that of what it comes from."""
         node.keeps_order = True
         while node.children and not isinstance(node, TableScanNode):
@@ -447,7 +447,7 @@ class Planner:
             return None
         return code(value_function([expression], self.plan_subquery, single=True))
 
-    def hashed_rows(self, columns: Sequence[b.OutputColumn], node: Node) -> LoopCode:
+    def hashed_rows(self, columns: Sequence[b.OutputColumn], node: PlanNode) -> LoopCode:
         """Compile the hash keys of whole rows, which may be the rows themselves."""
         if node.layout == tuple(c.id for c in columns) and not any(
             hash_key(c.type) for c in columns

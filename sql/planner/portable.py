@@ -9,7 +9,7 @@ immutable built-in functions and operators, and the boolean forms. What has no c
 (parameters, ``now()``, columns of an enclosing query) travels as the value that it has here, beside
 the sieve: so that one sieve serves many executions, and is compiled once where it arrives.
 
-An expression's form is a list that begins with a letter; see ``_Writer`` and ``_Reader``.
+An expression's form is a list that begins with a letter; see ``_Writer`` and ``_FormReader``.
 """
 
 from __future__ import annotations
@@ -169,7 +169,7 @@ def _oid_of(operator: Operator) -> int:
     return operator.oid
 
 
-class SieveSource:
+class ScanPushdown:
     """What a planned scan may leave to storage elsewhere; written down when it is first asked for.
 
     ``grouping`` is (group expressions, aggregate calls) of an aggregation right above the scan:
@@ -285,7 +285,7 @@ def _is_mergeable(call: b.AggregateCall) -> bool:
 # Receiving
 
 
-class _Reader:
+class _FormReader:
     """Makes bound expressions of forms; columns have their positions as ids."""
 
     def __init__(self) -> None:
@@ -373,7 +373,7 @@ class Sifter:
     def __init__(self, form: bytes) -> None:
         """Compile a sieve. Raises msgspec.MsgspecError."""
         sieve = _sieve.decode(form)
-        reader = _Reader()
+        reader = _FormReader()
         self.columns = sieve.columns
         layout = range(len(sieve.columns))
         conditions = reader.read_all(sieve.conditions)
@@ -402,7 +402,7 @@ class Sifter:
 
     @staticmethod
     def _aggregate(
-        reader: _Reader, oid: int, args: tuple[Any, ...], condition: Any
+        reader: _FormReader, oid: int, args: tuple[Any, ...], condition: Any
     ) -> b.AggregateCall:
         aggregate: Any = REGISTRY.by_oid[oid]
         kept = None if condition is None else reader.read(condition)

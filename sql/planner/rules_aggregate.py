@@ -29,7 +29,7 @@ from sql.planner.plan import (
     code,
     sort_specs,
 )
-from sql.planner.portable import SieveSource, can_merge
+from sql.planner.portable import ScanPushdown, can_merge
 from sql.planner.walk import (
     has_subquery,
     is_volatile,
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.executor.join import LoopCode
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
 
 _ORDER_FREE: Final = {"count", "sum_int", "avg_int", "min", "max", "bool_and", "bool_or"}
 """Aggregates of one argument that do not care which of equal values they get, nor when."""
@@ -52,7 +52,7 @@ _ORDER_FREE: Final = {"count", "sum_int", "avg_int", "min", "max", "bool_and", "
 
 def plan_aggregate(
     self: Planner, plan: b.AggregatePlan, conditions: list[Any], _needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan GROUP BY; conditions on group columns go below it."""
     if not plan.groups and not plan.aggregates and type(plan.input) is not b.OneRow:
         # There is one row whatever the input has: as in PostgreSQL, nothing of it is computed.
@@ -156,7 +156,7 @@ def _extremes(plan: b.AggregatePlan) -> b.ProjectPlan | None:
     return b.ProjectPlan(b.OneRow(), tuple(expressions), plan.columns)
 
 
-def aggregate_node(self: Planner, plan: b.AggregatePlan, child: Node) -> AggregateNode:
+def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> AggregateNode:
     """Build the aggregation over a planned input."""
     calls = [_normal_call(call) for _, call in plan.aggregates]
     expressions = [e for _, e in plan.groups]
@@ -195,9 +195,9 @@ def aggregate_node(self: Planner, plan: b.AggregatePlan, child: Node) -> Aggrega
     if sets == [every] and type(child) is TableScanNode and can_merge(expressions, calls):
         stage = self.stages.get(id(child))
         if stage is None:
-            node.sieve = SieveSource(child.table, child.layout, (), (expressions, calls))
+            node.sieve = ScanPushdown(child.table, child.layout, (), (expressions, calls))
         elif stage.expressions is None:
-            node.sieve = SieveSource(
+            node.sieve = ScanPushdown(
                 child.table, stage.layout, stage.conditions, (expressions, calls)
             )
     node.rows = self.origins.combinations(expressions)

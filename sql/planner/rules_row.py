@@ -30,7 +30,7 @@ from sql.planner.plan import (
     code,
     renamed_order,
 )
-from sql.planner.portable import SieveSource
+from sql.planner.portable import ScanPushdown
 from sql.planner.rules_scan import function_call
 from sql.planner.walk import (
     conjuncts,
@@ -44,12 +44,12 @@ from sql.planner.windows import window_loop
 from sql.types.catalog import ANY as _ANY_TYPE
 
 if TYPE_CHECKING:
-    from sql.executor.node import Node, OrderKey
+    from sql.executor.node import OrderKey, PlanNode
 
 
 def plan_project_set(
     self: Planner, plan: b.ProjectSet, conditions: list[Any], needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan set-returning functions of a select list."""
     below = needed | used_columns(tuple(e for _, e in plan.sets)) | used_columns(tuple(conditions))
     own = {c.id for c in plan.input.columns}
@@ -68,7 +68,7 @@ def plan_project_set(
 
 def plan_filter(
     self: Planner, plan: b.FilterPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Hand conditions to the input; volatile ones stay above."""
     own = conjuncts(plan.condition)
     volatile = [c for c in conditions if is_volatile(c)]
@@ -81,7 +81,7 @@ def plan_filter(
 
 def plan_project(
     self: Planner, plan: b.ProjectPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan a projection: needed columns only, conditions rewritten for its input."""
     mapping = {c.id: e for c, e in zip(plan.columns, plan.expressions, strict=True)}
     opaque = {
@@ -122,7 +122,7 @@ def plan_project(
     return self.finish(node, kept)
 
 
-def _rename(self: Planner, node: Node, columns: list[int]) -> Node:
+def _rename(self: Planner, node: PlanNode, columns: list[int]) -> PlanNode:
     """Give a node's columns new ids without touching rows.
 
     By a projection that is never compiled.
@@ -149,7 +149,7 @@ def _rename(self: Planner, node: Node, columns: list[int]) -> Node:
 
 def plan_window(
     self: Planner, plan: b.WindowPlan, conditions: list[Any], needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan window calls over sorted input."""
     partition = {e.id for e in plan.partition_by if isinstance(e, b.ColumnVar)}
     own = {c.id for c in plan.columns}
@@ -175,14 +175,14 @@ def plan_window(
 
 def plan_distinct(
     self: Planner, plan: b.DistinctPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan DISTINCT and DISTINCT ON."""
     if plan.keys is None:
         pushed = [c for c in conditions if not is_volatile(c)]
         wanted = replace(want, any_order=True)
         child = self.plan(plan.input, pushed, {c.id for c in plan.columns}, wanted)
         child = self.pick(child, [c.id for c in plan.columns])
-        node: Node = DistinctNode(child, self.hashed_rows(plan.columns, child))
+        node: PlanNode = DistinctNode(child, self.hashed_rows(plan.columns, child))
         self.inherit(node, child)
         node.details.append(
             ("Group Key", [b.ColumnVar(c.id, c.type, name=c.name) for c in plan.columns])
@@ -198,7 +198,7 @@ def plan_distinct(
 
 def plan_sort(
     self: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan ORDER BY, asking the input for the order first."""
     late = _with_sets_last(plan) or _with_volatile_last(plan)
     if late is not None:
@@ -257,7 +257,7 @@ def _with_volatile_last(plan: b.SortPlan) -> b.ProjectPlan | None:
 
 def plan_limit(
     self: Planner, plan: b.LimitPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan LIMIT and tell the nodes below how many rows suffice."""
     below = needed | used_columns(tuple(conditions)) | used_columns(plan.ties)
     first_rows = not isinstance(plan.limit, b.Const) or (
@@ -300,11 +300,11 @@ def _push_order(self: Planner, sort: SortNode) -> None:
     if type(node) is TableScanNode:
         layout = node.layout if stage is None else stage.layout
         conditions = () if stage is None else stage.conditions
-        node.sieve = SieveSource(node.table, layout, conditions, order=items)
+        node.sieve = ScanPushdown(node.table, layout, conditions, order=items)
         sort.scan = node
 
 
-def _push_bound(self: Planner, limit: LimitNode, node: Node) -> None:
+def _push_bound(self: Planner, limit: LimitNode, node: PlanNode) -> None:
     """Tell the nodes below how many rows suffice, as far as rows pass one to one."""
     while True:
         stage = self.stages.get(id(node))

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.executor.bitmap import BitmapScanNode
 from sql.executor.scan import (
-    FunctionCall,
     FunctionScanNode,
     IndexScanNode,
     OneRowNode,
+    ScannedCall,
     SequenceScanNode,
     StagedNode,
     TableScanNode,
@@ -35,7 +35,7 @@ from sql.planner.codegen import (
 )
 from sql.planner.indexes import readable_indexes
 from sql.planner.lookup import finish_scan
-from sql.planner.path_choice import Choice, choose_paths
+from sql.planner.path_choice import PathChoice, choose_paths
 from sql.planner.path_costs import path_share
 from sql.planner.prefixes import WHOLES
 from sql.planner.spans import span_maker
@@ -53,7 +53,7 @@ from sql.types.catalog import RECORD
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
     from sql.planner.plan import (
         Planner,
         Want,
@@ -63,7 +63,7 @@ if TYPE_CHECKING:
 
 def plan_one_row(
     self: Planner, _plan: b.OneRow, conditions: list[Any], _needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan SELECT without FROM."""
     node = OneRowNode(())
     node.total_cost = est.CPU_TUPLE
@@ -72,7 +72,7 @@ def plan_one_row(
 
 def plan_table_scan(
     self: Planner, plan: b.TableScan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Choose the access path of a table."""
     self.origins.add(plan)
     table = plan.table
@@ -119,7 +119,7 @@ def plan_table_scan(
 
 
 def _read_paths(
-    self: Planner, plan: b.TableScan, choice: Choice, read_by: Callable[[AccessPath], set[int]]
+    self: Planner, plan: b.TableScan, choice: PathChoice, read_by: Callable[[AccessPath], set[int]]
 ) -> StagedNode:
     """Return the node that reads what was chosen."""
     table = plan.table
@@ -215,7 +215,7 @@ def compose_spans(values: Compiled, make: Callable[..., Any]) -> tuple[Callable[
 
 def plan_virtual_scan(
     self: Planner, plan: b.VirtualScan, conditions: list[Any], _needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan a system table: all of it, or what a column's value finds."""
     table = plan.table
     rows = table.row_count(self.catalog.snapshot)
@@ -264,7 +264,7 @@ def _key_of_pattern(conditions: list[Any], by_id: dict[int, int]) -> VirtualKey 
 
 def plan_sequence_scan(
     self: Planner, plan: b.SequenceScan, conditions: list[Any], _needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan a scan of a sequence."""
     node = SequenceScanNode([c.id for c in plan.columns], plan.sequence)
     return self.finish(node, conditions)
@@ -272,7 +272,7 @@ def plan_sequence_scan(
 
 def plan_values(
     self: Planner, plan: b.ValuesPlan, conditions: list[Any], _needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan VALUES."""
     rows = []
     sub_plans: list[Any] = []
@@ -305,10 +305,10 @@ def function_call(
     *,
     composite: bool,
     expected: tuple[SqlType, ...] = (),
-) -> FunctionCall:
+) -> ScannedCall:
     """Compile one call of a function scan or select list."""
     compiled = row_function([expression], positions(layout, "row"), self.plan_subquery, single=True)
-    return FunctionCall(
+    return ScannedCall(
         compiled.call,
         is_async=compiled.is_async,
         returns_set=returns_set(expression),
@@ -320,7 +320,7 @@ def function_call(
 
 def plan_function_scan(
     self: Planner, plan: b.FunctionScan, conditions: list[Any], _needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan functions in FROM."""
     calls = []
     at = 0

@@ -41,12 +41,12 @@ from sql.planner.walk import (
 )
 
 if TYPE_CHECKING:
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
 
 
 def plan_set_operation(
     self: Planner, plan: b.SetOperationPlan, conditions: list[Any], needed: set[int], _want: Want
-) -> Node:
+) -> PlanNode:
     """Plan UNION, INTERSECT and EXCEPT; of UNION ALL only the columns that are needed."""
     pushed = [c for c in conditions if not is_volatile(c)]
     wanted = list(range(len(plan.columns)))
@@ -65,7 +65,7 @@ def plan_set_operation(
     layout = [plan.columns[at].id for at in wanted]
     left, right = sides[0], sides[-1]
     cost = sum(side.total_cost for side in sides)
-    result: Node
+    result: PlanNode
     if plan.operator == "union":
         result = AppendNode(layout, _flat_append(sides))
         result.rows = sum(side.rows for side in sides)
@@ -111,9 +111,9 @@ def _arms(plan: b.SetOperationPlan) -> list[Any]:
     return [left, *reversed(arms)]
 
 
-def _flat_append(sides: list[Node]) -> list[Node]:
+def _flat_append(sides: list[PlanNode]) -> list[PlanNode]:
     """Chains of UNION ALL are one Append."""
-    out: list[Node] = []
+    out: list[PlanNode] = []
     for side in sides:
         if type(side) is AppendNode:
             out += side.children
@@ -124,7 +124,7 @@ def _flat_append(sides: list[Node]) -> list[Node]:
 
 def plan_with(
     self: Planner, plan: b.WithPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan WITH: definitions that are referenced once are inlined."""
     counts = Contents(plan).reads
     definitions = []
@@ -186,7 +186,7 @@ def _define(self: Planner, definition: b.CteDefinition) -> CteDefinitionPlan:
 
 def plan_cte_scan(
     self: Planner, plan: b.CteScan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan a reference to a CTE."""
     inline = self.cte_inline.get(plan.cte_id)
     if inline is not None:
@@ -207,7 +207,7 @@ def plan_cte_scan(
 
 def plan_lock(
     self: Planner, plan: b.LockPlan, conditions: list[Any], needed: set[int], want: Want
-) -> Node:
+) -> PlanNode:
     """Plan a locking clause."""
     below = _below_projection(plan)
     if below is not None:

@@ -28,11 +28,13 @@ from sql.planner.walk import (
 )
 
 if TYPE_CHECKING:
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
     from sql.planner.plan import Planner
 
 
-def apply_semi_joins(planner: Planner, node: Node, conditions: list[Any]) -> tuple[Node, list[Any]]:
+def apply_semi_joins(
+    planner: Planner, node: PlanNode, conditions: list[Any]
+) -> tuple[PlanNode, list[Any]]:
     """Join what can be joined; returns the new node and the conditions that remain."""
     remaining = []
     for condition in conditions:
@@ -44,7 +46,7 @@ def apply_semi_joins(planner: Planner, node: Node, conditions: list[Any]) -> tup
     return node, remaining
 
 
-def _try(planner: Planner, node: Node, condition: Any) -> Node | None:
+def _try(planner: Planner, node: PlanNode, condition: Any) -> PlanNode | None:
     negated = isinstance(condition, b.BoolExpr) and condition.kind == "not"
     subquery = condition.operands[0] if negated else condition
     if not isinstance(subquery, b.SubqueryExpr):

@@ -14,13 +14,13 @@ from sql.planner.semijoin import apply_semi_joins
 if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement
     from sql.catalog.catalog import Catalog
-    from sql.planner.estimate import Values
+    from sql.planner.estimate import ExecutionValues
 
 
 def plan_statement(
     bound: BoundStatement,
     catalog: Catalog,
-    values: Values | None = None,
+    values: ExecutionValues | None = None,
     avoided: frozenset[str] = frozenset(),
 ) -> PhysicalPlan:
     """Plan a bound statement; StatementTooComplex (54001) when it nests too deeply.

@@ -26,7 +26,7 @@ from sql.types.record import RecordValue
 
 if TYPE_CHECKING:
     from sql.binder.bound import OutputColumn
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
@@ -121,7 +121,7 @@ class SubPlan:
 
     def __init__(
         self,
-        node: Node,
+        node: PlanNode,
         kind: str,
         *,
         correlated: bool,

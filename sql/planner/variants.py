@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.errors import SqlError
 from sql.planner.codegen import value_function
-from sql.planner.estimate import SHARE_MIN, Values
+from sql.planner.estimate import SHARE_MIN, ExecutionValues
 from sql.planner.statement import plan_statement
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def plan_for_values(
             found = known[id(expression)] = expression, value
         return found[1]
 
-    values = Values(evaluate, frozenset(generic.guesses))
+    values = ExecutionValues(evaluate, frozenset(generic.guesses))
     return plan_statement(bound, catalog, values, generic.avoided)
 
 

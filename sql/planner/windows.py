@@ -16,7 +16,7 @@ from sql.types.compare import sort_key
 
 if TYPE_CHECKING:
     from sql.binder import bound as b
-    from sql.executor.node import Node
+    from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
     from sql.functions.registry import Function
     from sql.planner.codegen import Compiled
@@ -28,7 +28,7 @@ def _code(compiled: Compiled) -> LoopCode:
     return LoopCode(compiled.call, is_async=compiled.is_async)
 
 
-def window_loop(planner: Planner, plan: b.WindowPlan, child: Node) -> WindowLoop:
+def window_loop(planner: Planner, plan: b.WindowPlan, child: PlanNode) -> WindowLoop:
     """Compile the parts of a window: partition keys, peer keys, arguments, frame."""
     layout = child.layout
     sub = planner.plan_subquery

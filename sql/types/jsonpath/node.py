@@ -104,7 +104,7 @@ class IsUnknown:
 
 
 @dataclass(frozen=True, slots=True)
-class Exists:
+class ExistsPredicate:
     """``exists (operand)``."""
 
     operand: "Expression"
@@ -128,7 +128,7 @@ class LikeRegex:
 
 
 @dataclass(frozen=True, slots=True)
-class Member:
+class MemberAccessor:
     """``.key``."""
 
     key: str
@@ -189,5 +189,7 @@ class JsonPath:
 
 
 Expression = Literal | Variable | Root | Current | Last | Arithmetic | Sign | Chain
-Predicate = Comparison | Both | Either | Negation | IsUnknown | Exists | StartsWith | LikeRegex
-Step = Member | AnyMember | AnyElement | Subscripts | AnyLevel | Filter | Method | Datetime
+Predicate = (
+    Comparison | Both | Either | Negation | IsUnknown | ExistsPredicate | StartsWith | LikeRegex
+)
+Step = MemberAccessor | AnyMember | AnyElement | Subscripts | AnyLevel | Filter | Method | Datetime

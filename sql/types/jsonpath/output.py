@@ -21,7 +21,7 @@ from sql.types.jsonpath.node import (
     Current,
     Datetime,
     Either,
-    Exists,
+    ExistsPredicate,
     Expression,
     Filter,
     IsUnknown,
@@ -29,7 +29,7 @@ from sql.types.jsonpath.node import (
     Last,
     LikeRegex,
     Literal,
-    Member,
+    MemberAccessor,
     Method,
     Negation,
     Predicate,
@@ -106,7 +106,7 @@ def _text(node: Node) -> str:
             return f"!({_text(condition)})"
         case IsUnknown(condition):
             return f"({_text(condition)}) is unknown"
-        case Exists(operand):
+        case ExistsPredicate(operand):
             return f"exists ({_text(operand)})"
         case StartsWith(operand, prefix):
             return f"{_operand(operand, node)} starts with {_text(prefix)}"
@@ -126,7 +126,7 @@ def _constant(value: object) -> str:
 def _start(node: Node) -> str:
     """Write what steps follow."""
     match node:
-        case Negation() | IsUnknown() | Exists():
+        case Negation() | IsUnknown() | ExistsPredicate():
             return f"({_text(node)})"
         case Literal(Decimal()):
             return f"({_text(node)})"
@@ -136,7 +136,7 @@ def _start(node: Node) -> str:
 
 def _step(step: Step) -> str:
     match step:
-        case Member(key):
+        case MemberAccessor(key):
             return f".{quote_json(key)}"
         case AnyMember():
             return ".*"

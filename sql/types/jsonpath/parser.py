@@ -32,7 +32,7 @@ from sql.types.jsonpath.node import (
     Current,
     Datetime,
     Either,
-    Exists,
+    ExistsPredicate,
     Expression,
     Filter,
     IsUnknown,
@@ -40,7 +40,7 @@ from sql.types.jsonpath.node import (
     Last,
     LikeRegex,
     Literal,
-    Member,
+    MemberAccessor,
     Method,
     Negation,
     Predicate,
@@ -311,13 +311,13 @@ class _Parser:
             return Chain(start.start, (*start.steps, *steps))
         return Chain(start, tuple(steps))
 
-    def _exists(self) -> Exists:
+    def _exists(self) -> ExistsPredicate:
         self._expect("(")
         self._enter()
         operand = self._expression(self._operation(_COMPARING + 1))
         self._depth -= 1
         self._expect(")")
-        return Exists(operand)
+        return ExistsPredicate(operand)
 
     def _parenthesized(self) -> Expression | Predicate:
         self._expect("(")
@@ -376,7 +376,7 @@ class _Parser:
             raise self._error()
         self._advance()
         if token.kind is Kind.STRING or not self._is_operator("("):
-            return Member(token.text)
+            return MemberAccessor(token.text)
         return self._method(token.text.lower())
 
     def _method(self, name: str) -> Step:

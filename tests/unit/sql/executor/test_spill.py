@@ -13,7 +13,7 @@ from sql.executor.aggregate import state_creator
 from sql.executor.external_sort import SortedRuns
 from sql.executor.node import BATCH_ROWS
 from sql.executor.ordering import SortSpec, sorted_positions
-from sql.executor.spill import KeptRows, Place
+from sql.executor.spill import KeptRows, ReadPosition
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Aggregate
 from sql.types.array import ArrayValue
@@ -138,7 +138,7 @@ def test_runs_are_merged_in_several_steps_and_stay_stable() -> None:
 def test_kept_rows_are_read_while_they_grow() -> None:
     space = Space()
     kept = KeptRows(Runner(memory_bytes=200_000, new_file=space.new_file).context())
-    first, second = Place(), Place()
+    first, second = ReadPosition(), ReadPosition()
     seen: list[Any] = []
     for number in range(5000):
         kept.append([(number, "text" * 10)])

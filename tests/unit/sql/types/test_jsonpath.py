@@ -22,17 +22,17 @@ from sql.types.jsonpath.node import (
     JsonPath,
     Last,
     Literal,
-    Member,
+    MemberAccessor,
     Root,
     Subscripts,
 )
 
 
 def test_a_path_is_its_nodes() -> None:
-    price = Chain(Current(), (Member("price"),))
+    price = Chain(Current(), (MemberAccessor("price"),))
     condition = Comparison(">", price, Literal(Decimal(5)))
     assert parse_jsonpath("strict $.items[*] ? (@.price > 5)") == JsonPath(
-        Chain(Root(), (Member("items"), AnyElement(), Filter(condition))), strict=True
+        Chain(Root(), (MemberAccessor("items"), AnyElement(), Filter(condition))), strict=True
     )
     before_last = Arithmetic("-", Last(), Literal(Decimal(1)))
     assert parse_jsonpath("$[0, last - 1 to last]").root == Chain(
