@@ -68,7 +68,7 @@ class Known(NamedTuple):
     node_id: int
 
 
-class Redirect(NamedTuple):
+class LeaderRedirect(NamedTuple):
     """Only the leader decides."""
 
     address: str
@@ -81,7 +81,7 @@ class Refuse(NamedTuple):
     is_final: bool = True
 
 
-Verdict = Admit | Known | Redirect | Refuse
+Verdict = Admit | Known | LeaderRedirect | Refuse
 
 
 def decide(request: JoinRequest, data: ClusterData, view: LeaderView) -> Verdict:
@@ -91,7 +91,7 @@ def decide(request: JoinRequest, data: ClusterData, view: LeaderView) -> Verdict
     """
     if view.leader_id != view.self_id or not view.leader_id:
         if view.leader_id and view.leader_address:
-            return Redirect(view.leader_address)
+            return LeaderRedirect(view.leader_address)
         return Refuse("no leader of the metadata group is known; retry", is_final=False)
     if request.cluster_id and request.cluster_id != data.cluster_id:
         return Refuse(
@@ -319,8 +319,8 @@ def member_nodes(data: ClusterData, groups: tuple[MemberGroup, ...]) -> tuple[Me
     )
 
 
-def refusal_response(verdict: Redirect | Refuse) -> JoinResponse:
+def refusal_response(verdict: LeaderRedirect | Refuse) -> JoinResponse:
     """Return the answer to a node that is not taken in here."""
-    if isinstance(verdict, Redirect):
+    if isinstance(verdict, LeaderRedirect):
         return JoinResponse(success=False, error=leader_redirect(verdict.address))
     return JoinResponse(success=False, error=verdict.sentence, is_final=verdict.is_final)

@@ -53,7 +53,7 @@ from cluster.membership.message import (
     encode_message,
     parse_leader_redirect,
 )
-from cluster.membership.resolver import DnsResolver, LookupFailed, Resolver
+from cluster.membership.resolver import DnsResolver, LookupFailed, SrvResolver
 from cluster.membership.seeds import SeedList
 from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import GREET, JOIN, PING, TOPOLOGY_PUSH
@@ -83,7 +83,7 @@ class MembershipDriver:
         group_ids: tuple[int, ...],
         clock: Callable[[], float],
         settings: StartSettings | None = None,
-        resolver: Resolver | None = None,
+        resolver: SrvResolver | None = None,
         on_phase: Callable[[str, str], None] | None = None,
         alone: Identity | None = None,
         wall_ms: Callable[[], int] = int,

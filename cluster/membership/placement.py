@@ -85,7 +85,7 @@ class TransferLeadership(NamedTuple):
 Step = ConfChange | TransferLeadership
 
 
-class Target(NamedTuple):
+class TargetPlacement(NamedTuple):
     """Where a group should be; both in the order in which the nodes joined."""
 
     voters: tuple[int, ...]
@@ -109,7 +109,7 @@ def next_step(view: GroupView, nodes: tuple[PlacementNode, ...]) -> Step | None:
     return None
 
 
-def target_of(view: GroupView, nodes: tuple[PlacementNode, ...]) -> Target:
+def target_of(view: GroupView, nodes: tuple[PlacementNode, ...]) -> TargetPlacement:
     """Return where the group should be, given the nodes and where it is."""
     ordered = sorted(nodes, key=lambda node: (node.join_order, node.node_id))
     staying = [node for node in ordered if _may_hold(node)]
@@ -125,7 +125,9 @@ def target_of(view: GroupView, nodes: tuple[PlacementNode, ...]) -> Target:
         others = [node for node in others if node in spare or node in replicas]
     if view.group_id == METADATA_GROUP:
         others += [node for node in ordered if _leaves_with_data(node)]
-    return Target(tuple(node.node_id for node in voters), tuple(node.node_id for node in others))
+    return TargetPlacement(
+        tuple(node.node_id for node in voters), tuple(node.node_id for node in others)
+    )
 
 
 def _odd(count: int) -> int:
@@ -206,7 +208,7 @@ def nodes_to_activate(view: GroupView, nodes: tuple[PlacementNode, ...]) -> tupl
 
 
 def _add_learner(
-    view: GroupView, target: Target, nodes: tuple[PlacementNode, ...]
+    view: GroupView, target: TargetPlacement, nodes: tuple[PlacementNode, ...]
 ) -> ConfChange | None:
     """Give the next node that should have a replica one, if it is there to receive it."""
     present = {*view.configuration.voters, *view.configuration.learners}
@@ -218,7 +220,7 @@ def _add_learner(
 
 
 def _promote(
-    view: GroupView, target: Target, nodes: tuple[PlacementNode, ...]
+    view: GroupView, target: TargetPlacement, nodes: tuple[PlacementNode, ...]
 ) -> ConfChange | None:
     """Let a learner vote, if the even number in between does not last."""
     voters, learners = view.configuration.voters, view.configuration.learners
@@ -240,7 +242,7 @@ def _promote(
 
 
 def _reduce_voters(
-    view: GroupView, target: Target, nodes: tuple[PlacementNode, ...]
+    view: GroupView, target: TargetPlacement, nodes: tuple[PlacementNode, ...]
 ) -> Step | None:
     """Take a voter away that should not vote any more, after its replacement came."""
     voters = view.configuration.voters
@@ -264,7 +266,7 @@ def _reduce_voters(
     return change if _keeps_quorum(view, live, change) else None
 
 
-def _waits_for_replacement(view: GroupView, target: Target) -> bool:
+def _waits_for_replacement(view: GroupView, target: TargetPlacement) -> bool:
     """Tell whether somebody is to vote first, in place of those that go."""
     voters = view.configuration.voters
     is_missing = any(node_id not in voters for node_id in target.voters)
@@ -281,7 +283,7 @@ def _rank(view: GroupView, node_id: int) -> tuple[int, int]:
     return view.match_indexes.get(node_id, 0), -node_id
 
 
-def _remove_learner(view: GroupView, target: Target) -> ConfChange | None:
+def _remove_learner(view: GroupView, target: TargetPlacement) -> ConfChange | None:
     for learner in view.configuration.learners:
         if learner not in target.learners and learner not in target.voters:
             return ConfChange("remove", learner)

@@ -16,7 +16,7 @@ class LookupFailed(Exception):
     """DNS gave no answer; the text says why."""
 
 
-class Resolver(Protocol):
+class SrvResolver(Protocol):
     """Looks SRV names up."""
 
     async def lookup(self, name: str) -> list[SrvRecord]:

@@ -48,7 +48,7 @@ class Expired(TokenFault):
     """Its time is over."""
 
 
-class Token(NamedTuple):
+class VerifiedToken(NamedTuple):
     """A token that this cluster's secret made."""
 
     for_node: int
@@ -70,7 +70,7 @@ def hash_of(text: str) -> bytes:
     return hashlib.sha256(_decode(text)).digest()
 
 
-def read_token(text: str, secret: bytes, now_seconds: float) -> Token:
+def read_token(text: str, secret: bytes, now_seconds: float) -> VerifiedToken:
     """Check a token's text. ``now_seconds`` is Unix time.
 
     Raises WrongLength, InvalidHex, InvalidMac, Expired, in this order.
@@ -82,7 +82,7 @@ def read_token(text: str, secret: bytes, now_seconds: float) -> Token:
     for_node, expires_at_seconds = _CLAIMS.unpack(claims)
     if now_seconds >= expires_at_seconds:
         raise Expired("token: it has expired")
-    return Token(for_node, expires_at_seconds, hashlib.sha256(token).digest())
+    return VerifiedToken(for_node, expires_at_seconds, hashlib.sha256(token).digest())
 
 
 def _decode(text: str) -> bytes:
@@ -98,7 +98,9 @@ def _mac(secret: bytes, claims: bytes) -> bytes:
     return hmac.digest(secret, claims, hashlib.sha256)
 
 
-def check_use(record: TokenRecord | None, token: Token, *, node_id: int, now_ms: int) -> str:
+def check_use(
+    record: TokenRecord | None, token: VerifiedToken, *, node_id: int, now_ms: int
+) -> str:
     """Return why a node may not begin to use a token now, "" if it may.
 
     What is decided here on the leader's applied state is decided again when the transition is

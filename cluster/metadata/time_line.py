@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 STEPS_MAX: Final = 8
 
 
-class Step(NamedTuple):
+class TimeLineStep(NamedTuple):
     """From ``clock_ms`` on the timestamps went on from ``line_ms``, which is later."""
 
     clock_ms: int
@@ -32,7 +32,7 @@ class Step(NamedTuple):
 class TimeLine(NamedTuple):
     """The newest steps, in the order of the clock."""
 
-    steps: tuple[Step, ...] = ()
+    steps: tuple[TimeLineStep, ...] = ()
 
     def at(self, clock_ms: int) -> int:
         """Return where the timestamps' time stands at a time of the clock. Never falls with it."""
@@ -55,7 +55,7 @@ class TimeLine(NamedTuple):
         """Return the line after the clock was found behind: steps of its future never were."""
         steps = (
             *(step for step in self.steps if step.clock_ms < clock_ms),
-            Step(clock_ms, line_ms),
+            TimeLineStep(clock_ms, line_ms),
         )
         return TimeLine(steps[-STEPS_MAX:])
 
@@ -71,7 +71,7 @@ def read_time_line(text: str) -> TimeLine:
         clock_ms, _, lead_ms = item.partition("+")
         if not (clock_ms.isdecimal() and lead_ms.isdecimal()):
             return TimeLine()
-        steps.append(Step(int(clock_ms), int(clock_ms) + int(lead_ms)))
+        steps.append(TimeLineStep(int(clock_ms), int(clock_ms) + int(lead_ms)))
     return TimeLine(tuple(sorted(steps)))
 
 

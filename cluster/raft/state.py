@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from cluster.raft.progress import Progress
 
 
-class Role(enum.StrEnum):
+class RaftRole(enum.StrEnum):
     """What a replica does; whether it is a voter or a learner is the configuration's matter."""
 
     FOLLOWER = "follower"
@@ -35,10 +35,10 @@ class Role(enum.StrEnum):
 
 # Reading a member from its class takes 0.1 us, and ``propose`` and ``may_serve`` are on the hot
 # path of every statement.
-FOLLOWER: Final = Role.FOLLOWER
-PRE_CANDIDATE: Final = Role.PRE_CANDIDATE
-CANDIDATE: Final = Role.CANDIDATE
-LEADER: Final = Role.LEADER
+FOLLOWER: Final = RaftRole.FOLLOWER
+PRE_CANDIDATE: Final = RaftRole.PRE_CANDIDATE
+CANDIDATE: Final = RaftRole.CANDIDATE
+LEADER: Final = RaftRole.LEADER
 
 
 class ReplicaState:
@@ -63,7 +63,7 @@ class ReplicaState:
         hard_state = log.hard_state()
         self.term = hard_state.term
         self.voted_for = hard_state.voted_for
-        self.role: Role = FOLLOWER
+        self.role: RaftRole = FOLLOWER
         self.leader_id = NOBODY
         self.applied_index = applied_index
         self.commit_index = max(hard_state.commit_index, applied_index)

@@ -60,8 +60,8 @@ from cluster.swim.message import (
     Message,
     Nack,
     NackReason,
-    Ping,
     PingReq,
+    SwimPing,
     update_of,
 )
 from cluster.swim.probe_order import ProbeOrder
@@ -85,7 +85,7 @@ class Outgoing(NamedTuple):
     message: Message
 
 
-class Ready(NamedTuple):
+class SwimReady(NamedTuple):
     """Effects in the order in which they are wanted: news to subscribers, messages to send."""
 
     changes: list[StateChange]
@@ -221,10 +221,10 @@ class SwimCore:
         for update in message.piggyback:
             if self._merge(update, now) is MergeOutcome.INSERT:
                 self._announce(NodeId(update.node_id))
-        if self.local.rank() > local.rank() and not isinstance(message, Ping):
+        if self.local.rank() > local.rank() and not isinstance(message, SwimPing):
             self._ping(source, sender, 0)  # an Ack would have carried the refutation
         match message:
-            case Ping():
+            case SwimPing():
                 self._on_ping(message, source, is_newcomer=is_newcomer)
             case PingReq():
                 self._on_ping_req(message, source, now)
@@ -244,7 +244,7 @@ class SwimCore:
         sender still asks, and does nothing.
         """
         sender = NodeId(message.sender.node_id)
-        if not isinstance(message, Ping) or now < self._stale_answerable_at.get(sender, now):
+        if not isinstance(message, SwimPing) or now < self._stale_answerable_at.get(sender, now):
             return
         if len(self._stale_answerable_at) >= STALE_ANSWERS_MAX:
             self._stale_answerable_at.clear()
@@ -283,9 +283,9 @@ class SwimCore:
         if self._probe is not None and self._probe.target == node_id:
             self._end_probe(now)
 
-    def ready(self) -> Ready:
+    def ready(self) -> SwimReady:
         """Drain what has to be carried out now."""
-        ready = Ready(self.table.changes, self._outgoing)
+        ready = SwimReady(self.table.changes, self._outgoing)
         self.table.changes, self._outgoing = [], []
         return ready
 
@@ -440,7 +440,7 @@ class SwimCore:
         if isinstance(entry, SeedPing) and is_number(parse_address(entry.address)[0]):
             self._seeds.pop(entry.address, None)
 
-    def _on_ping(self, ping: Ping, source: str, *, is_newcomer: bool) -> None:
+    def _on_ping(self, ping: SwimPing, source: str, *, is_newcomer: bool) -> None:
         self.counters.pings_received += 1
         sender = NodeId(ping.sender.node_id)
         self._ack(source, sender, ping.probe_id, self.local.node_id)
@@ -550,7 +550,7 @@ class SwimCore:
         )
 
     def _ping(self, address: str, recipient: NodeId, probe_id: int) -> None:
-        ping = Ping(probe_id, update_of(self.local), self._piggyback_for(recipient))
+        ping = SwimPing(probe_id, update_of(self.local), self._piggyback_for(recipient))
         self._outgoing.append(Outgoing(address, recipient, ping))
 
     def _ack(self, source: str, recipient: NodeId, probe_id: int, target: NodeId) -> None:

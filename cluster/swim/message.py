@@ -59,7 +59,7 @@ class MemberUpdate(msgspec.Struct, frozen=True, gc=False, array_like=True):
 Piggyback = Annotated[tuple[MemberUpdate, ...], msgspec.Meta(max_length=PIGGYBACK_RECEIVED_MAX)]
 
 
-class Ping(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
+class SwimPing(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
     """Asks whether the receiver is alive; answered by an Ack with the same ``probe_id``."""
 
     probe_id: Unsigned
@@ -103,7 +103,7 @@ class Nack(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
     piggyback: Piggyback = ()
 
 
-Message = Union[Ping, PingReq, Ack, Nack]
+Message = Union[SwimPing, PingReq, Ack, Nack]
 _decoder: Final[msgspec.msgpack.Decoder[Message]] = msgspec.msgpack.Decoder(Message)
 _encoder: Final = msgspec.msgpack.Encoder()
 

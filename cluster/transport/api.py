@@ -7,7 +7,7 @@ Three ways to speak to a peer, named by its address (``host:port``):
 * a **stream**: chunks in both directions, flow-controlled, opened by a request.
 
 The difference between *surely not handled* (``PeerUnavailable``) and *perhaps handled*
-(``OutcomeUnknown``) is kept up to the client of the database: it is the one thing that may not be
+(``CallUnanswered``) is kept up to the client of the database: it is the one thing that may not be
 blurred. What travels is opaque bytes; ``methods`` lists the numbers.
 """
 
@@ -27,7 +27,7 @@ class PeerUnavailable(TransportError):
     """The request was surely not handled: breaker open, no connection, refused, never sent."""
 
 
-class OutcomeUnknown(TransportError):
+class CallUnanswered(TransportError):
     """The request was sent and no answer came: it may have been handled."""
 
 
@@ -126,7 +126,7 @@ class Transport(Protocol):
     ) -> Coroutine[Any, Any, bytes]:
         """Ask and wait for the answer.
 
-        Raises PeerUnavailable, OutcomeUnknown, or RemoteError with what the peer's handler said.
+        Raises PeerUnavailable, CallUnanswered, or RemoteError with what the peer's handler said.
         """
 
     def open_stream(self, address: str, method: int, payload: bytes) -> Coroutine[Any, Any, Stream]:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from cluster.transport import frame as f
 from cluster.transport.environment import Environment
-from cluster.transport.handshake import Handshake, HandshakeRefused, Step, write_reason
+from cluster.transport.handshake import Handshake, HandshakeRefused, HandshakeStep, write_reason
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -260,7 +260,7 @@ class Connection:
         if self._decoder.error and self.session is None and not self.is_over:
             self._refuse(HandshakeRefused(self._decoder.error, "us"))
 
-    def _send_step(self, step: Step) -> None:
+    def _send_step(self, step: HandshakeStep) -> None:
         for frame_type, payload in step.frames:
             self._sequence += 1
             self.write(f.encode_frame(f.ENVELOPE_VERSION, frame_type, self._sequence, payload))
@@ -289,7 +289,7 @@ class Connection:
     def _refuse(self, refused: HandshakeRefused) -> None:
         """End a handshake; the peer hears why if it was us, and both remember."""
         if refused.by == "us":
-            self._send_step(Step(((f.REFUSED, write_reason(refused.reason)),)))
+            self._send_step(HandshakeStep(((f.REFUSED, write_reason(refused.reason)),)))
         peer = self.peer
         address = self.socket_address if peer is None else peer.address or self.socket_address
         if self.link is not None:

@@ -69,7 +69,7 @@ class HandshakeRefused(Exception):
         self.by = by
 
 
-class Step(NamedTuple):
+class HandshakeStep(NamedTuple):
     """What one frame led to: frames to send, and whether the peer is established."""
 
     frames: tuple[tuple[int, bytes], ...] = ()
@@ -144,11 +144,11 @@ class Handshake:
         self._admit = admit
         self._peer_hello_bytes = b""
 
-    def start(self) -> Step:
+    def start(self) -> HandshakeStep:
         """Begin: the dialler speaks first."""
-        return Step(((HELLO, self._hello_bytes),) if self._is_dialler else ())
+        return HandshakeStep(((HELLO, self._hello_bytes),) if self._is_dialler else ())
 
-    def on_frame(self, frame_type: int, payload: bytes) -> Step:
+    def on_frame(self, frame_type: int, payload: bytes) -> HandshakeStep:
         """Advance by one frame. Raises HandshakeRefused; if it is by us, tell the peer."""
         if frame_type == REFUSED:
             raise HandshakeRefused(read_reason(payload), "peer")
@@ -158,7 +158,7 @@ class Handshake:
             return self._on_proof(payload)
         raise HandshakeRefused("the peer does not keep to the handshake", "us")
 
-    def _on_hello(self, payload: bytes) -> Step:
+    def _on_hello(self, payload: bytes) -> HandshakeStep:
         try:
             hello = _hello_decoder.decode(payload)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
@@ -181,10 +181,10 @@ class Handshake:
         if reason := self._check(self.peer, hello):
             raise HandshakeRefused(reason, "us")
         if self._is_dialler:
-            return Step(((PROOF, self._proof(of_dialler=True)),))
-        return Step(((HELLO, self._hello_bytes),))
+            return HandshakeStep(((PROOF, self._proof(of_dialler=True)),))
+        return HandshakeStep(((HELLO, self._hello_bytes),))
 
-    def _on_proof(self, payload: bytes) -> Step:
+    def _on_proof(self, payload: bytes) -> HandshakeStep:
         assert self.peer is not None
         expected = self._proof(of_dialler=not self._is_dialler)
         if not hmac.compare_digest(payload, expected):
@@ -195,8 +195,8 @@ class Handshake:
         if reason := self._admit(self.peer):
             raise HandshakeRefused(reason, "us")
         if self._is_dialler:
-            return Step(is_established=True)
-        return Step(((PROOF, self._proof(of_dialler=False)),), is_established=True)
+            return HandshakeStep(is_established=True)
+        return HandshakeStep(((PROOF, self._proof(of_dialler=False)),), is_established=True)
 
     def _proof(self, *, of_dialler: bool) -> bytes:
         """HMAC over role, both hellos in the order of the roles, and the binding.

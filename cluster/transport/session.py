@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from cluster.transport import frame as f
-from cluster.transport.api import OutcomeUnknown, Peer, PeerUnavailable, RemoteError
+from cluster.transport.api import CallUnanswered, Peer, PeerUnavailable, RemoteError
 from cluster.transport.completion import Completion
 from cluster.transport.config import FRAME_BYTES_MAX
 from cluster.transport.faults import FaultGate
@@ -142,7 +142,7 @@ class Session:
             stream.break_off(f"{self.address}: {self.lost_by}")
         for call in list(self._calls.values()):
             if call.is_sent:
-                self._end_call(call, OutcomeUnknown(f"{self.address}: {self.lost_by}"))
+                self._end_call(call, CallUnanswered(f"{self.address}: {self.lost_by}"))
             else:
                 self._end_call(call, PeerUnavailable(f"{self.address}: {self.lost_by}"))
         for waiter in self._connect_waiters:
@@ -450,7 +450,7 @@ class Session:
             self._heard_count == call.heard_at_send
             and timeout_seconds >= self._environment.settings.ping_interval_seconds
         )
-        self._end_call(call, OutcomeUnknown(f"{self.address}: no answer to {name} {within}"))
+        self._end_call(call, CallUnanswered(f"{self.address}: no answer to {name} {within}"))
         if is_silent:
             self._on_silent_call()
 

@@ -6,7 +6,7 @@ virtual time runs it, and a test under asyncio as well (give ``loop``).
 
 Kept as the real transport keeps it: order per pair and direction, at most once (unless
 ``duplicate`` is asked for), calls that end in ``PeerUnavailable`` when surely not handled and in
-``OutcomeUnknown`` otherwise, streams with windows that break with their connection, refusals of
+``CallUnanswered`` otherwise, streams with windows that break with their connection, refusals of
 strangers, ``on_peer_lost`` in both directions.
 
 Not done here: bytes of frames, circuit breakers, queues that fill up (the network takes all).
@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from cluster.transport.api import (
-    OutcomeUnknown,
+    CallUnanswered,
     Peer,
     PeerHealth,
     PeerUnavailable,
@@ -256,14 +256,14 @@ class MemoryTransport:
             lambda: _complete(
                 completion,
                 b"",
-                OutcomeUnknown(f"no answer to {name} from {address} within {timeout_seconds:g} s"),
+                CallUnanswered(f"no answer to {name} from {address} within {timeout_seconds:g} s"),
             ),
         )
         arrive = lambda: target.handle_call(self, method, payload, completion)  # noqa: E731
         self.network.deliver(self.identity.address, address, arrive)
         try:
             answer = await completion
-        except (OutcomeUnknown, PeerUnavailable) as error:
+        except (CallUnanswered, PeerUnavailable) as error:
             self._note(address, failures=1, last_error=str(error))
             raise
         finally:
@@ -347,7 +347,7 @@ class MemoryTransport:
         """Lose the connections with a peer."""
         known = address in self._health or address in self._ends
         for completion in list(self._pending.get(address, ())):
-            completion.set_error(OutcomeUnknown(f"the connection to {address} was lost"))
+            completion.set_error(CallUnanswered(f"the connection to {address} was lost"))
         self._break_streams(address, f"the connection to {address} was lost")
         if self.is_closed or not known:
             return

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from cluster.transport.api import OutcomeUnknown, RemoteError
+from cluster.transport.api import CallUnanswered, RemoteError
 from nodedb.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ class Calls:
         self._taken: set[tuple[int, int, int]] = set()
 
     async def call(self, target: int, kind: str, payload: bytes) -> bytes:
-        """Return a node's answer. Raises RemoteError, OutcomeUnknown."""
+        """Return a node's answer. Raises RemoteError, CallUnanswered."""
         node = self._node
         self._next_number += 1
         number = self._next_number
@@ -46,7 +46,7 @@ class Calls:
         content = msgspec.msgpack.encode((number, node.incarnation, life, payload))
         late = node.random.uniform(1, 9) if node.random.random() < STRAY_SHARE else 0.0
         node.world.time.later(late, lambda: self._send(target, kind, content))
-        timer = node.later(CALL_SECONDS, lambda: waiter.set_error(OutcomeUnknown("no answer")))
+        timer = node.later(CALL_SECONDS, lambda: waiter.set_error(CallUnanswered("no answer")))
         try:
             return await waiter
         finally:

@@ -37,7 +37,7 @@ class Transcript:
         self.world.is_recording = True
         self.drops: set[tuple[int, int, str]] = set()
         self.world.drop_if = lambda sender, to, message: bool(
-            {(sender, to, ""), (sender, to, type(message).__name__)} & self.drops
+            {(sender, to, ""), (sender, to, kind_of(message))} & self.drops
         )
 
     def run(self, line: str) -> list[str]:
@@ -117,7 +117,7 @@ def change_text(change: Change) -> str:
 def sent_text(sent: Sent) -> str:
     message: Message = sent.message
     to = sent.destination.removeprefix("10.0.0.").removesuffix(":9400")
-    what = f"{type(message).__name__} #{message.probe_id}"
+    what = f"{kind_of(message)} #{message.probe_id}"
     if isinstance(message, PingReq):
         what += f" target=n{message.target}"
     elif isinstance(message, Ack) and message.target != message.sender.node_id:
@@ -149,3 +149,8 @@ def test_transcript(path: Path) -> None:
 
 def test_there_are_scripts() -> None:
     assert len(SCRIPTS) >= 5
+
+
+def kind_of(message: object) -> str:
+    """Return the name that the paper has for a message."""
+    return type(message).__name__.removeprefix("Swim")

@@ -11,8 +11,8 @@ from cluster.ids import VSHARD_COUNT
 from cluster.membership.admission import (
     Admit,
     Known,
+    LeaderRedirect,
     LeaderView,
-    Redirect,
     Refuse,
     decide,
     join_command,
@@ -91,8 +91,8 @@ def test_the_leader_admits_and_others_redirect() -> None:
     cluster = Cluster()
     assert decide(request(), cluster, LEADER) == Admit(2)
     other = LeaderView(2, 1, A, NOW_MS)
-    assert decide(request(), cluster, other) == Redirect(A)
-    answer = refusal_response(Redirect(A))
+    assert decide(request(), cluster, other) == LeaderRedirect(A)
+    answer = refusal_response(LeaderRedirect(A))
     assert (answer.success, answer.error) == (False, f"not leader; retry at {A}")
 
 

@@ -15,8 +15,8 @@ from cluster.membership.tokens import (
     Expired,
     InvalidHex,
     InvalidMac,
-    Token,
     TokenFault,
+    VerifiedToken,
     WrongLength,
     beginning,
     check_use,
@@ -41,7 +41,9 @@ def test_the_bytes_are_the_references() -> None:
     expected = claims + hmac.new(SECRET, claims, hashlib.sha256).digest()
     assert expected.hex() == TEXT
     assert len(TEXT) == TOKEN_TEXT_LENGTH == 96
-    assert read_token(TEXT, SECRET, NOW) == Token(3, NOW + 60, hashlib.sha256(expected).digest())
+    assert read_token(TEXT, SECRET, NOW) == VerifiedToken(
+        3, NOW + 60, hashlib.sha256(expected).digest()
+    )
     assert read_token(TEXT.upper(), SECRET, NOW).token_hash == hash_of(TEXT)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 from cluster.metadata.oracle import pack_timestamp
-from cluster.metadata.time_line import Step, TimeLine, read_time_line
+from cluster.metadata.time_line import TimeLine, TimeLineStep, read_time_line
 
 HOUR_MS = 3_600_000
 NOW = 1_700_000_000_000
@@ -51,4 +51,4 @@ def test_it_never_falls_whatever_the_clock_did() -> None:
 def test_what_it_cannot_read_counts_for_nothing() -> None:
     assert read_time_line("") == TimeLine()
     assert read_time_line("later") == TimeLine()
-    assert read_time_line("5+3") == TimeLine((Step(5, 8),))
+    assert read_time_line("5+3") == TimeLine((TimeLineStep(5, 8),))

@@ -31,7 +31,7 @@ from cluster.raft.message import (
     VoteResponse,
 )
 from cluster.raft.progress import ProgressState
-from cluster.raft.state import Role
+from cluster.raft.state import RaftRole
 
 CONFIG = RaftConfig(quiesce_after_seconds=0)
 
@@ -64,7 +64,7 @@ def settle(core: RaftCore, now: float = 5.0) -> None:
 
 def test_an_only_voter_leads_and_serves_at_once_and_for_ever() -> None:
     core = only_voter()
-    assert (core.role, core.term, core.leader_id) == (Role.LEADER, 1, 1)
+    assert (core.role, core.term, core.leader_id) == (RaftRole.LEADER, 1, 1)
     assert core.lease_until == math.inf
     assert core.may_serve(1e12)
     core.tick(1e9)
@@ -149,7 +149,7 @@ def test_a_leader_whose_first_entry_is_taken_back_tries_again_later() -> None:
     )
     log.discard_after(0)
     core.on_proposals_discarded()
-    assert core.role is Role.FOLLOWER
+    assert core.role is RaftRole.FOLLOWER
     with pytest.raises(NotLeader):
         core.propose(b"x")
     core.tick(5.0 + 2 * CONFIG.election_timeout_seconds_max)
@@ -255,9 +255,9 @@ def test_a_pre_vote_counts_for_the_term_it_was_asked_for(term: int) -> None:
     cluster.campaign(3)
     core = cluster.core(3)
     core.step(PreVoteResponse(GROUP, 2, 3, term, is_granted=True), cluster.now)
-    assert (core.role, core.term) == (Role.PRE_CANDIDATE, 1)
+    assert (core.role, core.term) == (RaftRole.PRE_CANDIDATE, 1)
     core.step(PreVoteResponse(GROUP, 2, 3, 2, is_granted=True), cluster.now)
-    assert (core.role, core.term) == (Role.CANDIDATE, 2)
+    assert (core.role, core.term) == (RaftRole.CANDIDATE, 2)
 
 
 # Leases (PROTOCOL rules 35 to 38)
@@ -323,7 +323,7 @@ def test_rule_36_a_replica_is_silent_after_its_start() -> None:
         core.step(PreVoteRequest(GROUP, 3, 2, 50, 99, 49), now)
         core.campaign(now)
         core.tick(now)
-        assert core.role is Role.FOLLOWER
+        assert core.role is RaftRole.FOLLOWER
         assert core.term == 1
         assert not core.ready().messages
     core.step(VoteRequest(GROUP, 3, 2, 50, 99, 49, is_forced=False), silent_until)
@@ -407,7 +407,7 @@ def test_a_driver_cannot_make_a_voter_break_its_promise() -> None:
     cluster = RaftCluster([1, 2, 3], config=CONFIG)
     cluster.elect(1)
     cluster.campaign(2)
-    assert cluster.core(2).role is Role.FOLLOWER
+    assert cluster.core(2).role is RaftRole.FOLLOWER
     assert not cluster.network
 
 
@@ -421,7 +421,7 @@ def test_an_only_voter_by_a_change_that_may_not_be_committed_is_silent_too() -> 
     cluster.network.clear()
     cluster.restart(1)
     assert leader.may_serve(cluster.now)
-    assert cluster.core(1).role is Role.FOLLOWER
+    assert cluster.core(1).role is RaftRole.FOLLOWER
     cluster.isolate(1)
     cluster.run(3000)
     assert cluster.core(1).is_leader
@@ -449,7 +449,7 @@ def test_a_leader_that_removes_itself_can_be_elected_again_until_that_is_committ
     cluster.run_until(lambda: cluster.core(2).is_leader)
     cluster.run(1000)
     assert cluster.core(2).configuration == Configuration((2,))
-    assert cluster.core(1).role is Role.FOLLOWER
+    assert cluster.core(1).role is RaftRole.FOLLOWER
 
 
 def test_a_leader_is_deposed_by_a_higher_term_only() -> None:
@@ -458,7 +458,7 @@ def test_a_leader_is_deposed_by_a_higher_term_only() -> None:
     core.step(VoteRequest(GROUP, 3, 1, 9, 9, 9, is_forced=False), cluster.now + 100)
     assert core.is_leader
     core.step(HeartbeatResponse(GROUP, 3, 1, 9, 0, 0), cluster.now)
-    assert (core.role, core.term) == (Role.FOLLOWER, 9)
+    assert (core.role, core.term) == (RaftRole.FOLLOWER, 9)
 
 
 # Reads

@@ -20,7 +20,7 @@ from cluster.raft.message import (
     VoteRequest,
     VoteResponse,
 )
-from cluster.raft.state import Role
+from cluster.raft.state import RaftRole
 
 CONFIG = RaftConfig(quiesce_after_seconds=0)
 
@@ -129,7 +129,7 @@ def test_r4_a_candidate_keeps_its_vote_when_it_meets_its_terms_leader() -> None:
     core = cluster.core(2)
     core._become_candidate(cluster.now, is_forced=False)
     core.step(Heartbeat(7, 1, 2, 1, 0, 1), cluster.now)
-    assert (core.role, core.voted_for, core.leader_id) == (Role.FOLLOWER, 2, 1)
+    assert (core.role, core.voted_for, core.leader_id) == (RaftRole.FOLLOWER, 2, 1)
     core.step(VoteRequest(7, 3, 2, 1, 9, 9, is_forced=True), cluster.now)
     assert core.voted_for == 2
     cluster.turn(2)
@@ -166,7 +166,7 @@ def test_r5_a_leader_without_quorum_steps_down() -> None:
     core = cluster.elect(1)
     cluster.isolate(1)
     cluster.run(CONFIG.election_timeout_ms_max + 200)
-    assert core.role is not Role.LEADER
+    assert core.role is not RaftRole.LEADER
     assert core.leader_id == 0
 
 

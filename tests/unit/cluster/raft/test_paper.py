@@ -35,7 +35,7 @@ from cluster.raft.message import (
     decode_messages,
     encode_messages,
 )
-from cluster.raft.state import Role
+from cluster.raft.state import RaftRole
 
 CONFIG = RaftConfig(quiesce_after_seconds=0)
 START = 100.0
@@ -88,17 +88,17 @@ def elected(cluster: RaftCluster, node_id: int = 1) -> RaftCore:
 # 5.1 Raft basics
 
 
-@pytest.mark.parametrize("role", [Role.FOLLOWER, Role.CANDIDATE, Role.LEADER])
-def test_5_1_a_larger_term_is_adopted_and_makes_a_follower(role: Role) -> None:
+@pytest.mark.parametrize("role", [RaftRole.FOLLOWER, RaftRole.CANDIDATE, RaftRole.LEADER])
+def test_5_1_a_larger_term_is_adopted_and_makes_a_follower(role: RaftRole) -> None:
     """§5.1: if a server's term is smaller, it updates it; candidates and leaders step down."""
     core = make_core([1])
-    if role is not Role.FOLLOWER:
+    if role is not RaftRole.FOLLOWER:
         core._become_candidate(READY, is_forced=False)
-    if role is Role.LEADER:
+    if role is RaftRole.LEADER:
         core.step(VoteResponse(GROUP, 2, 1, core.term, is_granted=True), READY)
     assert core.role is role
     core.step(append(9, (1, 1)), READY)
-    assert (core.role, core.term, core.voted_for) == (Role.FOLLOWER, 9, 0)
+    assert (core.role, core.term, core.voted_for) == (RaftRole.FOLLOWER, 9, 0)
 
 
 @pytest.mark.parametrize(
@@ -139,8 +139,8 @@ def test_5_1_the_term_survives_a_restart() -> None:
 
 def test_5_2_servers_begin_as_followers() -> None:
     """§5.2: when servers start up, they begin as followers. (An only voter leads at once.)"""
-    assert make_core().role is Role.FOLLOWER
-    assert make_core([1, 4], hard_state=HardState(7, 1, 0)).role is Role.FOLLOWER
+    assert make_core().role is RaftRole.FOLLOWER
+    assert make_core([1, 4], hard_state=HardState(7, 1, 0)).role is RaftRole.FOLLOWER
 
 
 def test_5_2_a_follower_that_hears_its_leader_stays_one() -> None:
@@ -152,7 +152,7 @@ def test_5_2_a_follower_that_hears_its_leader_stays_one() -> None:
         core.step(append(1, (0, 0), round=at + 1), now)
         core.tick(now)
         turn(core, now)
-    assert core.role is Role.FOLLOWER
+    assert core.role is RaftRole.FOLLOWER
     assert core.leader_id == 2
 
 
@@ -182,7 +182,7 @@ def test_5_2_a_follower_without_leader_starts_an_election() -> None:
     now = READY + CONFIG.election_timeout_seconds_max
     core.tick(now)
     assert [type(message) for message in turn(core, now)] == [PreVoteRequest, PreVoteRequest]
-    assert core.role is Role.PRE_CANDIDATE
+    assert core.role is RaftRole.PRE_CANDIDATE
     assert core.term == 1
 
 
@@ -190,29 +190,29 @@ def test_5_2_a_candidate_votes_for_itself_in_a_new_term_and_asks_all() -> None:
     """§5.2: it increments its term, votes for itself, and asks the others in parallel."""
     core = make_core([2, 2])
     core._become_candidate(READY, is_forced=False)
-    assert (core.term, core.voted_for, core.role) == (3, 1, Role.CANDIDATE)
+    assert (core.term, core.voted_for, core.role) == (3, 1, RaftRole.CANDIDATE)
     assert turn(core) == [VoteRequest(GROUP, 1, peer, 3, 2, 2, is_forced=False) for peer in (2, 3)]
 
 
 @pytest.mark.parametrize(
     ("size", "granted", "refused", "role"),
     [
-        (1, 0, 0, Role.LEADER),
-        (3, 1, 0, Role.LEADER),
-        (3, 2, 0, Role.LEADER),
-        (3, 0, 1, Role.CANDIDATE),
-        (3, 0, 2, Role.FOLLOWER),
-        (4, 1, 0, Role.CANDIDATE),
-        (4, 2, 0, Role.LEADER),
-        (5, 1, 0, Role.CANDIDATE),
-        (5, 2, 0, Role.LEADER),
-        (5, 1, 2, Role.CANDIDATE),
-        (5, 1, 3, Role.FOLLOWER),
-        (5, 2, 2, Role.LEADER),
+        (1, 0, 0, RaftRole.LEADER),
+        (3, 1, 0, RaftRole.LEADER),
+        (3, 2, 0, RaftRole.LEADER),
+        (3, 0, 1, RaftRole.CANDIDATE),
+        (3, 0, 2, RaftRole.FOLLOWER),
+        (4, 1, 0, RaftRole.CANDIDATE),
+        (4, 2, 0, RaftRole.LEADER),
+        (5, 1, 0, RaftRole.CANDIDATE),
+        (5, 2, 0, RaftRole.LEADER),
+        (5, 1, 2, RaftRole.CANDIDATE),
+        (5, 1, 3, RaftRole.FOLLOWER),
+        (5, 2, 2, RaftRole.LEADER),
     ],
 )
 def test_5_2_a_majority_of_the_whole_cluster_wins(
-    size: int, granted: int, refused: int, role: Role
+    size: int, granted: int, refused: int, role: RaftRole
 ) -> None:
     """§5.2: a candidate wins if it receives votes from a majority in the same term."""
     core = make_core(voters=tuple(range(1, size + 1)))
@@ -231,7 +231,7 @@ def test_5_2_the_same_vote_counts_once() -> None:
         core.step(VoteResponse(GROUP, 2, 1, core.term, is_granted=True), READY)
     # Nor does the vote of somebody who is no voter.
     core.step(VoteResponse(GROUP, 9, 1, core.term, is_granted=True), READY)
-    assert core.role is Role.CANDIDATE
+    assert core.role is RaftRole.CANDIDATE
 
 
 @pytest.mark.parametrize("first", [2, 3])
@@ -267,9 +267,9 @@ def test_5_2_a_candidate_recognises_a_leader_of_its_term() -> None:
     core._become_candidate(READY, is_forced=False)
     turn(core)
     core.step(append(1, (1, 1)), READY)
-    assert core.role is Role.CANDIDATE
+    assert core.role is RaftRole.CANDIDATE
     core.step(append(2, (1, 1)), READY)
-    assert (core.role, core.leader_id, core.term) == (Role.FOLLOWER, 2, 2)
+    assert (core.role, core.leader_id, core.term) == (RaftRole.FOLLOWER, 2, 2)
     # BEHAVIOUR 16.1 R4: it has voted, for itself; nobody else gets that vote.
     assert core.voted_for == 1
 
@@ -663,7 +663,7 @@ def test_6_new_servers_catch_up_without_a_vote() -> None:
     assert cluster.core(1).commit_index == 3  # Its acknowledgement is not needed,
     cluster.heal()
     cluster.core(2).campaign(cluster.now + 10)  # and it does not campaign.
-    assert cluster.core(2).role is Role.FOLLOWER
+    assert cluster.core(2).role is RaftRole.FOLLOWER
     cluster.run(300)
     assert cluster.core(2).applied_index == 3
 
@@ -684,10 +684,10 @@ def test_6_a_leader_that_is_removed_steps_down_when_that_is_committed() -> None:
     cluster.step(appends[1])
     cluster.deliver(0)
     assert leader.commit_index == 2
-    assert leader.role is Role.FOLLOWER
+    assert leader.role is RaftRole.FOLLOWER
     cluster.run_until(lambda: cluster.leader is not None)
     cluster.run(6000)
-    assert leader.role is Role.FOLLOWER
+    assert leader.role is RaftRole.FOLLOWER
 
 
 @pytest.mark.parametrize("heard_seconds_ago", [0.0, 0.749])

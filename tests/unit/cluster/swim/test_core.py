@@ -14,8 +14,8 @@ from cluster.swim.message import (
     Message,
     Nack,
     NackReason,
-    Ping,
     PingReq,
+    SwimPing,
     update_of,
 )
 
@@ -66,7 +66,7 @@ class Bench:
 
 
 def probes(sent: list[Outgoing]) -> list[Outgoing]:
-    return [one for one in sent if isinstance(one.message, Ping) and one.message.probe_id]
+    return [one for one in sent if isinstance(one.message, SwimPing) and one.message.probe_id]
 
 
 def requests(sent: list[Outgoing]) -> list[Outgoing]:
@@ -224,7 +224,7 @@ def test_suspects_are_probed_and_told_the_dead_are_only_told() -> None:
     told = [one for one in sent if one.recipient == 2]
     assert len(told) == 4, "at 0, 0.25, 0.5 and 0.75 s"
     for one in told:
-        assert isinstance(one.message, Ping)
+        assert isinstance(one.message, SwimPing)
         assert one.message.piggyback[0] == update_of(peer(2, SUSPECT), 3)
     bench.receive(Ack(0, update_of(peer(3)), NodeId(3), (update_of(peer(2, DEAD)),)))
     sent = []
@@ -242,7 +242,7 @@ def test_what_a_message_carries_is_merged_before_it_is_answered() -> None:
     rumour = MemberUpdate(1, "10.0.0.1:9400", SUSPECT, 0, 1, 3)
     (answer,) = [
         one
-        for one in bench.receive(Ping(5, update_of(peer(2)), (rumour,)))
+        for one in bench.receive(SwimPing(5, update_of(peer(2)), (rumour,)))
         if one.message.probe_id == 5
     ]
     assert isinstance(answer.message, Ack)
@@ -252,7 +252,7 @@ def test_what_a_message_carries_is_merged_before_it_is_answered() -> None:
 def test_answers_go_where_the_question_came_from_and_nothing_else_does() -> None:
     """Behind address translation the observed source is not the advertised address."""
     bench = Bench()
-    answers = bench.receive(Ping(5, update_of(peer(2))), source="172.17.0.1:51234")
+    answers = bench.receive(SwimPing(5, update_of(peer(2))), source="172.17.0.1:51234")
     assert {one.destination for one in answers} == {"172.17.0.1:51234"}
     assert bench.core.member(NodeId(2)) == peer(2)
     (probe,) = probes(bench.advance(1.0))
@@ -304,14 +304,14 @@ def test_the_table_of_questions_is_bounded() -> None:
     request = PingReq(77, update_of(peer(2)), NodeId(3), "10.0.0.3:9400")
     for _ in range(IN_FLIGHT_MAX):
         (ping,) = bench.receive(request)
-        assert isinstance(ping.message, Ping)
+        assert isinstance(ping.message, SwimPing)
     (nack,) = bench.receive(request)
     assert isinstance(nack.message, Nack)
     assert nack.message.reason is NackReason.RATE_LIMITED
     # They expire, so helping goes on.
     bench.advance(10.0)
     (ping,) = [one for one in bench.receive(request) if one.recipient == 3]
-    assert isinstance(ping.message, Ping)
+    assert isinstance(ping.message, SwimPing)
 
 
 # Lifeguard
@@ -367,7 +367,7 @@ def test_a_message_to_a_suspect_carries_the_suspicion_first() -> None:
     bench = Bench(2, 3, 4, 5, 6, 7, 8, 9, piggyback_max=1)
     bench.receive(Ack(0, update_of(peer(3)), NodeId(3), (update_of(peer(9, SUSPECT), 3),)))
     (answer,) = [
-        one for one in bench.receive(Ping(5, update_of(peer(9)))) if one.message.probe_id == 5
+        one for one in bench.receive(SwimPing(5, update_of(peer(9)))) if one.message.probe_id == 5
     ]
     assert answer.message.piggyback == (update_of(peer(9, SUSPECT), 3),)
 
@@ -383,7 +383,7 @@ def test_telling_suspects_and_the_dead_uses_nothing_up() -> None:
     told = bench.take()
     assert len(told) == 50
     assert all(news in one.message.piggyback for one in told)
-    (answer,) = bench.receive(Ping(9, update_of(peer(3))))
+    (answer,) = bench.receive(SwimPing(9, update_of(peer(3))))
     assert news in answer.message.piggyback
 
 
@@ -437,21 +437,21 @@ def test_a_seed_that_turns_out_to_be_ourselves(seed: str, left: list[str]) -> No
 def test_a_seed_that_became_a_member_otherwise_is_not_pinged_any_more() -> None:
     bench = Bench()
     bench.core.join_addresses(["10.0.0.2:9400"], 0.0)
-    bench.receive(Ping(5, update_of(peer(2))))
+    bench.receive(SwimPing(5, update_of(peer(2))))
     bench.advance(1.0)
     assert bench.core.unknown_seeds() == []
 
 
 def test_a_newcomer_is_told_the_table_in_messages_of_six() -> None:
     bench = Bench(*range(2, 16))
-    answers = bench.receive(Ping(5, update_of(peer(99))))
+    answers = bench.receive(SwimPing(5, update_of(peer(99))))
     introductions = [one for one in answers if one.message.probe_id == 0]
     assert [len(one.message.piggyback) for one in introductions] == [6, 6, 2]
     told = {update.node_id for one in introductions for update in one.message.piggyback}
     assert told == set(range(2, 16))
-    again = bench.receive(Ping(6, update_of(peer(99))))
+    again = bench.receive(SwimPing(6, update_of(peer(99))))
     assert [one.message.probe_id for one in again] == [6], "only once"
-    later = bench.receive(Ping(7, update_of(peer(99, boot=2))))
+    later = bench.receive(SwimPing(7, update_of(peer(99, boot=2))))
     assert len(later) == 4, "and again after a restart"
 
 
@@ -460,7 +460,7 @@ def test_a_newcomer_is_told_the_table_in_messages_of_six() -> None:
 
 def test_a_stale_ping_is_answered_with_the_boot_to_exceed_once_per_interval() -> None:
     bench = Bench(2)
-    stale = Ping(5, update_of(peer(2, boot=0)))
+    stale = SwimPing(5, update_of(peer(2, boot=0)))
 
     def tell() -> list[Outgoing]:
         bench.core.on_stale_message(stale, known_boot=1, source="10.0.0.2:9400", now=bench.now)
@@ -504,7 +504,7 @@ def test_an_old_stale_nack_does_nothing(probe_id: int) -> None:
 def test_our_id_at_another_address_is_reported() -> None:
     bench = Bench(2)
     twin = Member(NodeId(1), "10.0.0.66:9400", boot=1)
-    assert bench.receive(Ping(5, update_of(twin))) == []
+    assert bench.receive(SwimPing(5, update_of(twin))) == []
     assert bench.core.table.conflicts == ["10.0.0.66:9400"]
     assert bench.core.counters.identity_conflicts == 1
 
@@ -529,7 +529,7 @@ def test_leaving_tells_members_until_they_know() -> None:
     assert bench.core.next_wakeup == float("inf"), "it probes nobody any more"
     bench.core.tick(100.0)
     assert bench.take() == []
-    (answer,) = bench.receive(Ping(5, update_of(peer(2))))
+    (answer,) = bench.receive(SwimPing(5, update_of(peer(2))))
     assert answer.message.sender.state is LEFT, "but says so when asked"
 
 

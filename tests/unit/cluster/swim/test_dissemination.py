@@ -10,7 +10,7 @@ from cluster.swim.member import MemberState
 from cluster.swim.message import (
     PIGGYBACK_BYTES_MAX,
     MemberUpdate,
-    Ping,
+    SwimPing,
     encode_message,
 )
 from cluster.swim.suspicion import Suspicion
@@ -86,7 +86,7 @@ def test_a_message_stays_below_one_frame() -> None:
     taken = queue.take(16)
     assert len(taken) == 3
     sender = update(2**62, 2**64 - 1, "x" * 240 + ":65535")
-    body = encode_message(Ping(2**62, sender, taken))
+    body = encode_message(SwimPing(2**62, sender, taken))
     assert len(body) < PIGGYBACK_BYTES_MAX + 350
     # What did not fit has not been counted as sent: it comes next.
     assert ids(queue.take(16)) == [2**62 + 4, 2**62 + 5, 2**62 + 6]

@@ -13,7 +13,7 @@ from cluster.ids import NodeId
 from cluster.swim import InvalidSwimSetting, Member, MemberState, SwimSettings
 from cluster.swim.driver import SwimDriver, _source_text
 from cluster.swim.envelope import Sealer
-from cluster.swim.message import Ping, encode_message, update_of
+from cluster.swim.message import SwimPing, encode_message, update_of
 from cluster.transport.faults import FaultPolicy
 from tests.lib.fault_text import parse_faults
 
@@ -200,7 +200,7 @@ def test_garbage_foreign_and_replayed_datagrams_are_counted_and_ignored() -> Non
         target = ("127.0.0.1", cluster.ports[1])
         counters = cluster.drivers[1].counters
         forged = update_of(Member(NodeId(2), cluster.address(2), DEAD, incarnation=50, boot=50))
-        message = encode_message(Ping(1, update_of(Member(NodeId(2), "9.9.9.9:9")), (forged,)))
+        message = encode_message(SwimPing(1, update_of(Member(NodeId(2), "9.9.9.9:9")), (forged,)))
 
         def seal(secret: bytes, cluster_id: str, recipient: int, boot: int) -> bytes:
             sealer = Sealer(secret=secret, cluster_id=cluster_id, node_id=NodeId(2))

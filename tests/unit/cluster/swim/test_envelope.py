@@ -23,7 +23,7 @@ from cluster.swim.envelope import (
     derive_key,
 )
 from cluster.swim.member import Member
-from cluster.swim.message import Ping, encode_message, update_of
+from cluster.swim.message import SwimPing, encode_message, update_of
 
 SECRET = b"secret"
 A, B, C = NodeId(1), NodeId(2), NodeId(3)
@@ -185,7 +185,7 @@ def test_garbage_is_refused(garbage: bytes) -> None:
     [
         b"garbage",
         # Signed by node 1, said to be from node 3.
-        encode_message(Ping(1, update_of(Member(C, "a:1")))),
+        encode_message(SwimPing(1, update_of(Member(C, "a:1")))),
     ],
 )
 def test_an_authentic_datagram_with_a_bad_body_is_counted(body: bytes) -> None:

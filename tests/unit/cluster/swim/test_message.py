@@ -15,8 +15,8 @@ from cluster.swim.message import (
     Message,
     Nack,
     NackReason,
-    Ping,
     PingReq,
+    SwimPing,
     UndecodableMessage,
     decode_message,
     encode_message,
@@ -28,8 +28,8 @@ A_HEX = "96 01 a3 613a31 00 02 03 00"
 B_HEX = "96 cd012c a3 623a32 01 cf ffffffffffffffff 01 07"
 
 GOLDEN: list[tuple[Message, str]] = [
-    (Ping(9, A), f"94 01 09 {A_HEX} 90"),
-    (Ping(9, A, (B,)), f"94 01 09 {A_HEX} 91 {B_HEX}"),
+    (SwimPing(9, A), f"94 01 09 {A_HEX} 90"),
+    (SwimPing(9, A, (B,)), f"94 01 09 {A_HEX} 91 {B_HEX}"),
     (PingReq(9, A, 300, "b:2", (B,)), f"96 02 09 {A_HEX} cd012c a3623a32 91 {B_HEX}"),
     (Ack(9, A, 1, (B,)), f"95 03 09 {A_HEX} 01 91 {B_HEX}"),
     (Nack(9, A, NackReason.STALE_BOOT, 17), f"96 04 09 {A_HEX} 03 11 90"),
@@ -59,10 +59,10 @@ def test_numbers_of_states_and_reasons_are_part_of_the_wire() -> None:
 
 
 def test_a_field_of_a_later_version_is_ignored() -> None:
-    message = msgspec.msgpack.decode(encode_message(Ping(9, A, (B,))))
+    message = msgspec.msgpack.decode(encode_message(SwimPing(9, A, (B,))))
     message.append("new")
     message[3][0].append("also new")
-    assert decode_message(msgspec.msgpack.encode(message)) == Ping(9, A, (B,))
+    assert decode_message(msgspec.msgpack.encode(message)) == SwimPing(9, A, (B,))
 
 
 def raw(**changed: object) -> bytes:
@@ -88,9 +88,9 @@ def raw(**changed: object) -> bytes:
         raw(state=4),
         raw(incarnation=-1),
         raw(boot=2**63),
-        encode_message(Ping(9, A, (B,) * (PIGGYBACK_RECEIVED_MAX + 1))),
-        encode_message(Ping(9, A, (B,)))[:-1],
-        encode_message(Ping(9, A)) + b"\x00",
+        encode_message(SwimPing(9, A, (B,) * (PIGGYBACK_RECEIVED_MAX + 1))),
+        encode_message(SwimPing(9, A, (B,)))[:-1],
+        encode_message(SwimPing(9, A)) + b"\x00",
         b"\x91" * 5000,
     ],
 )
@@ -100,7 +100,7 @@ def test_what_is_no_message(body: bytes) -> None:
 
 
 def test_raw_is_a_message_unless_changed() -> None:
-    assert isinstance(decode_message(raw()), Ping)
+    assert isinstance(decode_message(raw()), SwimPing)
 
 
 @settings(deadline=None)

@@ -11,7 +11,7 @@ from swim_world import CLUSTER_ID, SECRET, World, address_of
 from cluster.ids import NodeId
 from cluster.swim import MemberState, SwimSettings
 from cluster.swim.envelope import Sealer
-from cluster.swim.message import Ping, encode_message, update_of
+from cluster.swim.message import SwimPing, encode_message, update_of
 
 ALIVE, SUSPECT, DEAD, LEFT = MemberState
 
@@ -317,7 +317,7 @@ def test_replayed_and_foreign_datagrams_change_nothing() -> None:
     forged = Sealer(secret=b"guess", cluster_id=CLUSTER_ID, node_id=NodeId(2))
     dead = update_of(world.core(2).local)
     for sealer in (foreign, forged):
-        body = encode_message(Ping(1, dead))
+        body = encode_message(SwimPing(1, dead))
         world.inject(1, sealer.seal(body, recipient=NodeId(1), boot=9), address_of(2))
     counters = world.core(1).counters
     assert counters.bad_replay + counters.bad_boot == len(captured)

@@ -10,7 +10,7 @@ import pytest
 import uvloop
 
 from cluster.transport import frame as f
-from cluster.transport.api import OutcomeUnknown, PeerUnavailable, RemoteError, StreamBroken
+from cluster.transport.api import CallUnanswered, PeerUnavailable, RemoteError, StreamBroken
 from cluster.transport.config import FRAME_BYTES_MAX
 from nodedb.waiter import Runner
 from tests.lib.fault_text import parse_faults
@@ -228,7 +228,7 @@ def test_a_peer_that_dies_amid_a_call_leaves_an_unknown_outcome(run: Any, pair: 
             await eventually(lambda: one.transport.counters.calls_sent)
             await one.call(two)
             await two.transport.close()
-            with pytest.raises(OutcomeUnknown, match="connection"):
+            with pytest.raises(CallUnanswered, match="connection"):
                 await asyncio.wait_for(call, 5)
             with pytest.raises(StreamBroken):
                 await stream.receive()
@@ -410,7 +410,7 @@ def test_a_silent_peer_is_noticed(run: Any, pair: Any) -> None:
         async with running(one, two):
             await one.call(two)
             two.faults.apply(parse_faults("cut *"))
-            with pytest.raises(OutcomeUnknown):
+            with pytest.raises(CallUnanswered):
                 await one.call(two, seconds=0.1)
             await eventually(lambda: two.address in one.lost)
             assert "nothing heard for 0.5 s" in one.transport.health()[0].last_error
@@ -532,7 +532,7 @@ def test_closing_fails_what_is_under_way_and_leaves_no_task(run: Any, pair: Any)
             call = asyncio.create_task(one.transport.call(two.address, 4, b"", 30.0))
             await eventually(lambda: one.transport.counters.calls_sent == 2)
             await one.transport.close()
-            with pytest.raises(OutcomeUnknown):
+            with pytest.raises(CallUnanswered):
                 await call
             with pytest.raises(PeerUnavailable, match="was closed"):
                 await one.call(two)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 import uvloop
 
-from cluster.transport.api import OutcomeUnknown, PeerUnavailable, StreamBroken
+from cluster.transport.api import CallUnanswered, PeerUnavailable, StreamBroken
 from tests.lib.fault_text import parse_faults
 from tests.unit.cluster.transport.nodes import MESSAGE, SINK, Node, eventually, running
 
@@ -45,9 +45,9 @@ def test_one_direction_only(run: Any) -> None:
             assert one.transport.send(two.address, MESSAGE, b"heard")
             await eventually(lambda: two.heard)
             assert two.transport.send(one.address, MESSAGE, b"lost")
-            with pytest.raises(OutcomeUnknown):
+            with pytest.raises(CallUnanswered):
                 await one.call(two, seconds=0.2)
-            with pytest.raises(OutcomeUnknown):
+            with pytest.raises(CallUnanswered):
                 await two.call(one, seconds=0.2)
             assert one.heard == []
             one.faults.apply(parse_faults("heal"))

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import uvloop
 
-from cluster.transport.api import OutcomeUnknown, PeerUnavailable, StreamBroken
+from cluster.transport.api import CallUnanswered, PeerUnavailable, StreamBroken
 from tests.unit.cluster.transport.nodes import MESSAGE, SINK, Node, eventually, running
 
 ROOT = Path(__file__).resolve().parents[4]
@@ -59,7 +59,7 @@ def test_a_killed_process_leaves_an_unknown_outcome_and_comes_back() -> None:
                 await eventually(lambda: one.transport.counters.calls_sent == 2)
                 await one.call(address)
                 process.kill()
-                with pytest.raises(OutcomeUnknown, match=address):
+                with pytest.raises(CallUnanswered, match=address):
                     await asyncio.wait_for(call, 5)
                 with pytest.raises(StreamBroken):
                     await stream.receive()
@@ -85,7 +85,7 @@ def test_a_frozen_process_is_lost_and_found_again() -> None:
             assert await one.call(address) == b"hi"
             os.kill(process.pid, signal.SIGSTOP)
             try:
-                with pytest.raises(OutcomeUnknown):
+                with pytest.raises(CallUnanswered):
                     await one.call(address, seconds=0.2)
                 await eventually(lambda: one.lost == [address])
                 assert "nothing heard" in one.transport.health()[0].last_error

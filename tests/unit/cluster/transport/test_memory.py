@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from cluster.transport.api import (
-    OutcomeUnknown,
+    CallUnanswered,
     Peer,
     PeerUnavailable,
     RemoteError,
@@ -123,9 +123,9 @@ def test_a_cut_is_silent_and_one_sided() -> None:
     world.network.cut("a:1", "b:1")
     assert a.send("b:1", MESSAGE, b"lost") is True
     assert b.send("a:1", MESSAGE, b"arrives") is True
-    with pytest.raises(OutcomeUnknown, match=r"no answer to ping from b:1 within 0\.5 s"):
+    with pytest.raises(CallUnanswered, match=r"no answer to ping from b:1 within 0\.5 s"):
         world.run(a.call("b:1", ECHO, b"", 0.5), 1)
-    with pytest.raises(OutcomeUnknown):
+    with pytest.raises(CallUnanswered):
         world.run(b.call("a:1", ECHO, b"", 0.5), 1)
     assert world.heard == [("a", 2, b"arrives")]
     assert world.lost == []
@@ -193,7 +193,7 @@ def test_a_killed_node_leaves_unknown_outcomes_and_broken_streams() -> None:
     b.close()
     world.timers.advance(1)
     call, stream = (type(error) for _, error in world.outcomes)
-    assert {call, stream} == {OutcomeUnknown, StreamBroken}
+    assert {call, stream} == {CallUnanswered, StreamBroken}
     assert world.lost == [("a", "b:1")]
     assert a.send("b:1", MESSAGE, b"") is False
     again = world.add(2, "b", incarnation=2)

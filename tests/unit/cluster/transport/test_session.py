@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from cluster.transport import frame as f
-from cluster.transport.api import OutcomeUnknown, Peer, PeerUnavailable, RemoteError
+from cluster.transport.api import CallUnanswered, Peer, PeerUnavailable, RemoteError
 from cluster.transport.completion import Completion
 from cluster.transport.config import FRAME_BYTES_MAX
 from tests.unit.cluster.transport.sessions import Pair
@@ -103,7 +103,7 @@ def test_a_deadline_that_passes_after_it_left_is_an_unknown_outcome() -> None:
     pair.start(pair.dialler.session.call(ECHO, b"x", 1.0))
     pair.flush()
     pair.timers.advance(1.0)
-    assert isinstance(pair.outcomes[0][1], OutcomeUnknown)
+    assert isinstance(pair.outcomes[0][1], CallUnanswered)
     assert str(pair.outcomes[0][1]) == "accepter:1: no answer to ping within 1 s"
     assert pair.silent_calls == 1
 
@@ -114,7 +114,7 @@ def test_a_call_with_a_short_deadline_does_not_condemn_the_peer() -> None:
         pair.start(pair.dialler.session.call(ECHO, b"x", 0.02))
         pair.flush()
         pair.timers.advance(0.02)
-    assert all(isinstance(outcome[1], OutcomeUnknown) for outcome in pair.outcomes)
+    assert all(isinstance(outcome[1], CallUnanswered) for outcome in pair.outcomes)
     assert len(pair.outcomes) == 10
     assert pair.silent_calls == 0
 
@@ -133,7 +133,7 @@ def test_a_slow_handler_of_a_peer_that_lives_is_no_silent_call() -> None:
     pair.start(pair.dialler.session.call(4, b"y", 1.0))
     pair.settle()
     pair.timers.advance(1.5)
-    assert isinstance(pair.outcomes[1][1], OutcomeUnknown)
+    assert isinstance(pair.outcomes[1][1], CallUnanswered)
     assert pair.silent_calls == 0
     # The answer that comes too late is not sent at all.
     pending[0].set_result(b"late")
@@ -151,7 +151,7 @@ def test_the_end_of_the_connection_tells_sent_from_unsent() -> None:
     pair.dialler.session.send_message(1, b"unsent")
     pair.dialler.session.lose("the peer closed the connection")
     sent, unsent = (error for _, error in pair.outcomes)
-    assert isinstance(sent, OutcomeUnknown)
+    assert isinstance(sent, CallUnanswered)
     assert isinstance(unsent, PeerUnavailable)
     assert pair.dialler.session.dropped_count == 1
     assert pair.dialler.session.send_message(1, b"x") is False

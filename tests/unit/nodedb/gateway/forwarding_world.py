@@ -16,7 +16,7 @@ import msgspec
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import CatalogChange, encode_command
-from cluster.transport.api import OutcomeUnknown, Peer, PeerHealth, PeerUnavailable
+from cluster.transport.api import CallUnanswered, Peer, PeerHealth, PeerUnavailable
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.virtual import virtual_tables
 from nodedb.gateway.loopback import Loopback
@@ -392,7 +392,7 @@ class CallEnd:
             raise PeerUnavailable("connection refused")
         if address in calls.silent:
             late: Waiter[bytes] = Waiter()
-            error = OutcomeUnknown(f"no answer within {seconds:g} s")
+            error = CallUnanswered(f"no answer within {seconds:g} s")
             calls.schedule.later(seconds, lambda: late.set_error(error))
             return await late
         calls.called.append((address, method))
