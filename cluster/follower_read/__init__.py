@@ -10,12 +10,12 @@ from cluster.follower_read.level import (
     Strong,
     parse_level,
 )
-from cluster.follower_read.message import Ask, BadMessage, Closed, Pair
+from cluster.follower_read.message import Ask, BadFollowerReadMessage, Closed, Pair
 from cluster.follower_read.replica import ClosedTimestamps, OracleSamples
 
 __all__ = [
     "Ask",
-    "BadMessage",
+    "BadFollowerReadMessage",
     "BoundedStaleness",
     "Choice",
     "Closed",

@@ -49,7 +49,7 @@ class Closed(msgspec.Struct, frozen=True, array_like=True):
     pairs: tuple[Pair, ...]
 
 
-class BadMessage(Exception):
+class BadFollowerReadMessage(Exception):
     """Bytes that are no message of a known version; the connection is at fault."""
 
 
@@ -64,7 +64,7 @@ def encode_message(message: Ask | Closed) -> bytes:
 
 
 def decode_message(data: bytes) -> Ask | Closed:
-    """Read a message; BadMessage for anything else."""
+    """Read a message; BadFollowerReadMessage for anything else."""
     prefix, body = data[:2], memoryview(data)[2:]
     try:
         if prefix == _ASK:
@@ -72,6 +72,6 @@ def decode_message(data: bytes) -> Ask | Closed:
         if prefix == _CLOSED:
             return _closed_decoder.decode(body)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-        raise BadMessage(str(error)) from error
+        raise BadFollowerReadMessage(str(error)) from error
     reason = f"closed timestamps of version {prefix!r}"
-    raise BadMessage(reason)
+    raise BadFollowerReadMessage(reason)

@@ -76,7 +76,7 @@ class PeerHealth(NamedTuple):
     dropped_count: int = 0  # messages that were not accepted, or lost with a connection
 
 
-class Refusal(NamedTuple):
+class HandshakeRefusal(NamedTuple):
     """A handshake that ended with a sentence, said by us or to us."""
 
     address: str  # as dialled, or as the peer advertises; the socket's where it said nothing

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from cluster.transport.accepting import Acceptor
 from cluster.transport.address import join_address, split_address
-from cluster.transport.api import Peer, PeerHealth, PeerUnavailable, Refusal
+from cluster.transport.api import HandshakeRefusal, Peer, PeerHealth, PeerUnavailable
 from cluster.transport.certificate import CertificateInfo, is_node_certificate, spki_pin
 from cluster.transport.config import FRAME_BYTES_MAX, LocalIdentity, TransportSettings
 from cluster.transport.connection import Channel, Connection
@@ -181,7 +181,7 @@ class TcpTransport:
         now = self.now()
         return [self._links[address].health(now) for address in sorted(self._links)]
 
-    def refusals(self) -> list[Refusal]:
+    def refusals(self) -> list[HandshakeRefusal]:
         """Return the newest refused handshakes, oldest first."""
         return self._refusals.newest()
 

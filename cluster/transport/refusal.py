@@ -6,7 +6,7 @@ import logging
 from collections import deque
 from typing import Final
 
-from cluster.transport.api import Refusal
+from cluster.transport.api import HandshakeRefusal
 
 _LOGGER: Final = logging.getLogger("cluster.transport")
 _REFUSALS_MAX: Final = 64
@@ -36,7 +36,7 @@ class Refusals:
     """The newest refused handshakes; one repeated in a row only counts on."""
 
     def __init__(self) -> None:
-        self._kept: deque[Refusal] = deque(maxlen=_REFUSALS_MAX)
+        self._kept: deque[HandshakeRefusal] = deque(maxlen=_REFUSALS_MAX)
 
     def note(self, now: float, address: str, node_id: int, by: str, reason: str) -> None:
         """Remember one; the first of its kind is logged."""
@@ -45,11 +45,11 @@ class Refusals:
             if old[:4] == (address, node_id, by, reason):
                 times = old.times + 1
                 self._kept.remove(old)
-        self._kept.append(Refusal(address, node_id, by, reason, now, times))
+        self._kept.append(HandshakeRefusal(address, node_id, by, reason, now, times))
         if times == 1:
             verb = "refused a connection with" if by == "us" else "was refused by"
             _LOGGER.warning("%s %s: %s", verb, address, reason)
 
-    def newest(self) -> list[Refusal]:
+    def newest(self) -> list[HandshakeRefusal]:
         """Return them, oldest first."""
         return list(self._kept)

@@ -359,7 +359,7 @@ class MoveNode(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-class MoveVshards(Node, frozen=True):
+class AlterVshards(Node, frozen=True):
     """``ALTER CLUSTER MOVE VSHARDS n [- m], ... TO GROUP g``; ``CANCEL MIGRATION ALL | n, ...``.
 
     ``ranges`` hold first and last; ``group_id`` 0: they stay where they are.
@@ -439,7 +439,7 @@ UtilityStatement = Union[
     AlterSystem,
     AlterCluster,
     MoveNode,
-    MoveVshards,
+    AlterVshards,
     ResizeGroup,
     KillConnection,
     Rebalance,

@@ -4,9 +4,9 @@ from typing import Final, Literal
 
 from sql.ast.utility import (
     AlterCluster,
+    AlterVshards,
     KillConnection,
     MoveNode,
-    MoveVshards,
     Rebalance,
     ResizeGroup,
 )
@@ -26,7 +26,7 @@ class ClusterParser(RoleParser):
 
     __slots__ = ()
 
-    def parse_alter_cluster(self, start: int) -> AlterCluster | MoveNode | MoveVshards:
+    def parse_alter_cluster(self, start: int) -> AlterCluster | MoveNode | AlterVshards:
         """ALTER CLUSTER and ALTER NODE n, both with SET or RESET; ALTER CLUSTER ... NODE n."""
         self.pos += 1
         node_id = 0
@@ -57,7 +57,7 @@ class ClusterParser(RoleParser):
             raise self.unexpected()
         return MoveNode(word, node_id, is_dry_run, self.span(start))
 
-    def _move_vshards(self, start: int) -> MoveVshards:
+    def _move_vshards(self, start: int) -> AlterVshards:
         if not (self.accept_word("vshards") or self.accept_word("vshard")):
             raise self.unexpected()
         ranges = self.parse_list(self._vshard_range)
@@ -65,7 +65,7 @@ class ClusterParser(RoleParser):
         group_id = self.parse_integer()
         if not group_id:
             raise self.error_at("the metadata group holds no vshards", self.pos - 1)
-        return MoveVshards(ranges, group_id, self.span(start))
+        return AlterVshards(ranges, group_id, self.span(start))
 
     def parse_resize_group(self, start: int) -> ResizeGroup:
         """ALTER GROUP with a number, which no role has for a name: SPLIT, MERGE INTO."""
@@ -85,7 +85,7 @@ class ClusterParser(RoleParser):
             raise self.error_at(f"vshards are numbered from 0 to {VSHARD_COUNT - 1}", at)
         return first, last
 
-    def parse_operators_word(self) -> MoveVshards | KillConnection | Rebalance | None:
+    def parse_operators_word(self) -> AlterVshards | KillConnection | Rebalance | None:
         """CANCEL MIGRATION, KILL CONNECTION, REBALANCE; None for anything else.
 
         Their first words are no keywords.
@@ -101,7 +101,7 @@ class ClusterParser(RoleParser):
         self.pos += 1
         is_all = self.accept("all")
         ranges = ((0, VSHARD_COUNT - 1),) if is_all else self.parse_list(self._vshard_range)
-        return MoveVshards(ranges, 0, self.span(start))
+        return AlterVshards(ranges, 0, self.span(start))
 
     def accept_word(self, word: str) -> bool:
         """Consume a word that is no keyword of PostgreSQL's."""

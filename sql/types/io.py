@@ -111,7 +111,7 @@ BinaryInput = Callable[[bytes], Datum]
 BinaryOutput = Callable[[Datum], bytes]
 
 
-class RegResolver(Protocol):
+class RegNames(Protocol):
     """Names behind the reg types and the labels of enums; the catalog's part."""
 
     def output(self, sql_type: SqlType, oid: int, /) -> str | None:
@@ -152,7 +152,7 @@ class FormatContext:
     extra_float_digits: int
     interval_style: str
     now: int | None
-    reg_resolver: RegResolver | None
+    reg_resolver: RegNames | None
     time_zone: str
 
     def __init__(
@@ -163,7 +163,7 @@ class FormatContext:
         extra_float_digits: int = 1,
         bytea_output: str = "hex",
         now: int | None = None,
-        reg_resolver: RegResolver | None = None,
+        reg_resolver: RegNames | None = None,
     ) -> None:
         self.date_style = date_style
         self.interval_style = interval_style

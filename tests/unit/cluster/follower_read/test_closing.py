@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.follower_read import Ask, BadMessage, Closed, GroupCloser, Pair
+from cluster.follower_read import Ask, BadFollowerReadMessage, Closed, GroupCloser, Pair
 from cluster.follower_read.message import decode_message, encode_message
 
 
@@ -71,5 +71,5 @@ def test_messages_there_and_back(message: Ask | Closed) -> None:
 
 @pytest.mark.parametrize("data", [b"", b"\1", b"\2\1\x92\1\2", b"\1\1\x91\1", b"\1\2nonsense"])
 def test_bad_messages(data: bytes) -> None:
-    with pytest.raises(BadMessage):
+    with pytest.raises(BadFollowerReadMessage):
         decode_message(data)
