@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.follower_read import (
     Ask,
-    BadMessage,
+    BadFollowerReadMessage,
     Closed,
     ClosedTimestamps,
     GroupCloser,
@@ -138,7 +138,7 @@ class FollowerReads:
     def _on_message(self, peer: Peer, payload: bytes) -> None:
         try:
             message = decode_message(payload)
-        except BadMessage as error:
+        except BadFollowerReadMessage as error:
             _LOGGER.warning("node %d at %s: %s", peer.node_id, peer.address, error)
             return
         if message.sender != peer.node_id:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from cluster.metadata.data import NodeRecord
-    from cluster.transport.api import PeerHealth, Refusal
+    from cluster.transport.api import HandshakeRefusal, PeerHealth
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.replica import Replica
     from nodedb.kv.replicator import Replicator
@@ -27,7 +27,7 @@ class PeerSource(Protocol):
     def health(self) -> list[PeerHealth]:
         """Return the peers dialled."""
 
-    def refusals(self) -> list[Refusal]:
+    def refusals(self) -> list[HandshakeRefusal]:
         """Return the handshakes that ended with a sentence."""
 
 
@@ -168,7 +168,7 @@ class LiveClusterView:
         return is_led and METADATA_GROUP in replicas
 
 
-def _when(refusal: Refusal) -> float:
+def _when(refusal: HandshakeRefusal) -> float:
     return refusal.at
 
 

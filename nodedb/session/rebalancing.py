@@ -60,7 +60,7 @@ COLUMNS: Final = (
 
 
 async def move_vshards(
-    session: SessionContext, statement: u.MoveVshards, *, in_multi_statement: bool
+    session: SessionContext, statement: u.AlterVshards, *, in_multi_statement: bool
 ) -> Result:
     """Say where vshards are to be, or that they stay.
 

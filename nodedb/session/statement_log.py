@@ -38,7 +38,7 @@ _ADMINISTRATION: Final = (
     u.AlterSystem,
     u.AlterCluster,
     u.MoveNode,
-    u.MoveVshards,
+    u.AlterVshards,
     u.ResizeGroup,
     u.CreateFromPrepared,
 )

@@ -181,7 +181,7 @@ async def execute_utility(  # one case per statement
             return await leaving.move_node(
                 session, statement, in_multi_statement=in_multi_statement
             )
-        case u.MoveVshards():
+        case u.AlterVshards():
             return await rebalancing.move_vshards(
                 session, statement, in_multi_statement=in_multi_statement
             )

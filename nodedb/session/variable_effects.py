@@ -9,7 +9,7 @@ from cluster.follower_read import ReadLevel, Strong, parse_level
 from nodedb.session.variable_values import split_identifiers
 from sql.ast.deparse_names import quoting_all
 from sql.parser.rules import STANDARD, Rules
-from sql.types.io import FormatContext, RegResolver
+from sql.types.io import FormatContext, RegNames
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -69,7 +69,7 @@ class EffectiveSettings(ABC):
         self.on_role_change: Callable[[], None] = lambda: None
         self.on_encoding_change: Callable[[str], None] = lambda _name: None
         self.format = FormatContext()
-        self.reg_resolver: RegResolver | None = None
+        self.reg_resolver: RegNames | None = None
         self.rules = STANDARD
         self.avoided_methods: frozenset[str] = frozenset()
         """The compatibility settings that change what a statement's text means."""
@@ -113,7 +113,7 @@ class EffectiveSettings(ABC):
     def refresh(self, key: str) -> None:
         """Follow a variable whose value may be another one."""
 
-    def set_reg_resolver(self, resolver: RegResolver) -> None:
+    def set_reg_resolver(self, resolver: RegNames) -> None:
         """Give output and input of the reg types the session's catalog."""
         self.reg_resolver = resolver
         if self.rules.quotes_all:
@@ -134,7 +134,7 @@ class EffectiveSettings(ABC):
 class _QuotedNames:
     """The names of objects, all in quotes."""
 
-    def __init__(self, resolver: RegResolver) -> None:
+    def __init__(self, resolver: RegNames) -> None:
         self.input = resolver.input
         self.output = quoting_all(resolver.output)
 
