@@ -45,15 +45,14 @@ _CLASSES: Final = ((240, 32), (224, 8), (192, 24), (128, 16), (0, 8))
 _MULTICAST: Final = 224
 
 _SPACE: Final = r"[ \t-\r]*"
-_NUMBER: Final = rf"{_SPACE}[0-9a-fA-F]+"
-_OCTET: Final = rf"(?:{_SPACE}[0-9a-fA-F]{{1,2}}+)"
+# As C's "%x" and "%2x" read numbers: with a sign or a prefix, which count towards the width.
+_NUMBER: Final = rf"{_SPACE}([+-]?(?>0[xX][0-9a-fA-F]*|[0-9a-fA-F]+))"
+_OCTET: Final = rf"{_SPACE}((?>0[xX]|[+-][0-9a-fA-F]|[0-9a-fA-F]{{1,2}}))"
 _MACADDR: Final = re.compile(r"(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}")
-_MACADDR_NUMBERS: Final = re.compile(
-    rf"(?:{_NUMBER}:){{5}}{_NUMBER}{_SPACE}|(?:{_NUMBER}-){{5}}{_NUMBER}{_SPACE}"
-)
-_MACADDR_OCTETS: Final = re.compile(
-    rf"{_OCTET}{{3}}[:-]?{_OCTET}{{3}}{_SPACE}"
-    rf"|{_OCTET}{{2}}(?:\.{_OCTET}{{2}}){{2}}{_SPACE}|{_OCTET}{{2}}(?:-{_OCTET}{{2}}){{2}}{_SPACE}"
+_MACADDR_FORMS: Final = (
+    *(sign.join([_NUMBER] * 6) for sign in ":-"),
+    *(sign.join([_OCTET * 3] * 2) for sign in ":-"),
+    *(sign.join([_OCTET * 2] * 3) for sign in (r"\.", "-", "")),
 )
 # PostgreSQL overlooks one character behind the last octet.
 _MACADDR8: Final = re.compile(
@@ -271,14 +270,13 @@ def macaddr_in(text: str) -> bytes:
     """Read six octets; 22003 for a number above 255."""
     if _MACADDR.fullmatch(text) is not None:
         return bytes.fromhex(text.replace(":", ""))
-    if _MACADDR_NUMBERS.fullmatch(text) is not None:
-        numbers = [int(number, 16) for number in re.findall("[0-9a-fA-F]+", text)]
-        if max(numbers) > 255:
-            raise NumericValueOutOfRange(f'invalid octet value in "macaddr" value: "{text}"')
-        return bytes(numbers)
-    if _MACADDR_OCTETS.fullmatch(text) is None:
-        raise invalid_syntax("macaddr", text)
-    return bytes([int(number, 16) for number in re.findall("[0-9a-fA-F]{1,2}", text)])
+    for form in _MACADDR_FORMS:
+        if (match := re.fullmatch(form + _SPACE, text)) is not None:
+            numbers = [int(number.rstrip("xX"), 16) for number in match.groups()]
+            if any(abs(number) >> 64 or number % 2**32 > 255 for number in numbers):
+                raise NumericValueOutOfRange(f'invalid octet value in "macaddr" value: "{text}"')
+            return bytes(number % 256 for number in numbers)
+    raise invalid_syntax("macaddr", text)
 
 
 def macaddr8_in(text: str) -> bytes:

@@ -107,8 +107,8 @@ EXPECTED: Final[tuple[Known, ...]] = (
         "rows are changed a batch at a time: of faults in several rows any may be named",
         "update t1 set a = 10 / (id - 3) returning ('x' || id)::int",
         r"update|merge|insert.*(select|\) *, *\()",
-        # 21000: a row that ON CONFLICT or MERGE changes twice.
-        "^SQLSTATE 2[23]..., not 2[123]",
+        # 21000: a row that ON CONFLICT or MERGE changes twice. 44000: one outside its view.
+        "^SQLSTATE (2[23]...|44000), not (2[123]|44000)",
     ),
     Known(
         "a cursor or portal without ORDER BY that is read in parts returns rows in the order of "
@@ -151,12 +151,6 @@ EXPECTED: Final[tuple[Known, ...]] = (
         (Bound("select ('{3,NULL}'::int[])[:1]", is_binary=True),),
         "binary",
         f"^{NULL_FLAGS}$",
-    ),
-    Known(
-        "PostgreSQL reads signs between the digits of a macaddr",
-        "select '2024-02-29'::macaddr",
-        "\\d-\\d",
-        "^SQLSTATE 22003, not 22P02",
     ),
 )
 # Defects that somebody is at: they go when they are mended.

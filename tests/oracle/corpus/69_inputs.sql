@@ -568,7 +568,6 @@ select '1e3'::macaddr;
 select '0x1F'::macaddr;
 select 'abc'::macaddr;
 select 't'::macaddr;
--- @differs: PostgreSQL reads signs between the digits of a macaddr
 select '2024-02-30'::macaddr;
 select '2024-02-29 25:00'::macaddr;
 select 'infinity'::macaddr;
