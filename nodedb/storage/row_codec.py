@@ -19,6 +19,7 @@ without a stored form of their own go through one msgspec call.
 import struct
 from collections.abc import Callable, Sequence
 from decimal import Decimal
+from operator import itemgetter
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -164,7 +165,7 @@ def _batch_decoder(
     fast = msgspec.msgpack.Decoder(list[shape]).decode
 
     def decode(values: Sequence[bytes], skip: int) -> list[Row]:
-        payloads = [value[skip:] for value in values] if skip else values
+        payloads = map(itemgetter(slice(skip, None)), values) if skip else values
         data = b"".join((_ARRAY32(_ARRAY32_TAG, len(values)), *payloads))
         rows: Any
         try:

@@ -10,6 +10,7 @@ time.
 from __future__ import annotations
 
 from itertools import islice
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.kept_rows import Batch
@@ -407,7 +408,7 @@ class IndexScan:
             return []
         clusterings = codec.decode_clusterings(pointers, skipped)
         if self._read_run is not None and len(clusterings) >= _RUN_ROWS_MIN:
-            values = self._neighbours([number for (number,) in clusterings])
+            values = self._neighbours(list(map(itemgetter(0), clusterings)))
             if values is not None:
                 return self._decode(values, HEADER_BYTES)
         payloads, skipped = await self._read(clusterings)
@@ -419,7 +420,8 @@ class IndexScan:
 
         If there are as many rows as numbers from the first to the last, each has its place.
         """
-        first, last = min(numbers), max(numbers)
+        ordered = sorted(numbers)  # One pass where they are, and then nothing is put in order.
+        first, last = ordered[0], ordered[-1]
         count = last - first + 1
         if count > 2 * len(numbers):
             return None
@@ -429,4 +431,6 @@ class IndexScan:
         if values is None:
             self._read_run = None
             return None
+        if count == len(numbers) and ordered == numbers:
+            return values
         return [values[number - first] for number in numbers]
