@@ -26,7 +26,7 @@ WORLD   ?= groups
 LEDGER  ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help setup run test test-groups test-all lint fmt bench bench-cluster sim golden clean
+.PHONY: help setup run test test-all lint fmt bench bench-cluster sim golden clean
 
 help: ## List the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -46,11 +46,7 @@ run: setup ## Start a node in the foreground (data in node-data/, no passwords o
 test: setup ## Unit, golden, property, tidy, oracle, end-to-end and short kill tests
 	$(PYTEST) -m '$(FAST)' -n $(WORKERS) --dist loadfile $(ARGS)
 
-test-groups: setup ## Nodes whose rows are in three data groups pass the tests of clients
-	DATA_GROUPS=3 $(PYTEST) -m '$(FAST) and not one_group' -n $(WORKERS) --dist loadfile $(ARGS) \
-		tests/oracle tests/clients tests/e2e
-
-test-all: setup test-groups ## Every test, the slow ones too
+test-all: setup ## Every test, the slow ones too
 	$(PYTEST) -m 'not docker' $(ARGS)
 
 lint: setup ## ruff, formatting, types, import contracts
@@ -58,6 +54,7 @@ lint: setup ## ruff, formatting, types, import contracts
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
 	$(BIN)/lint-imports
+	$(BIN)/lint-imports tools/sans_io.toml
 
 fmt: setup ## Format and sort imports
 	$(BIN)/ruff check --fix-only --quiet .

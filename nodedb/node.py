@@ -18,21 +18,17 @@ import logging
 import os
 import secrets
 import signal
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.core import StartFailed
 from cluster.metadata.command import encode_command
-from cluster.metadata.oracle import TimestampOracle, pack_timestamp
-from cluster.raft.message import Configuration
 from cluster.transport.api import TransportError
 from cluster.transport.credentials.driver import CredentialsError
 from cluster.transport.methods import EXECUTE
 from nodedb import preemption, stack
 from nodedb.admin.leaving import go_or_stay
 from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
-from nodedb.catalog.metadata import MetadataState
 from nodedb.catalog.virtual import virtual_tables
 from nodedb.certificates import CertificateError
 from nodedb.certificates.client_tls import describe_tls
@@ -40,12 +36,10 @@ from nodedb.client_port import listen_to_clients, port_settings, read_client_tls
 from nodedb.clock import (
     Clock,
     FaultClock,
-    LineClock,
     SystemClock,
     boot_seconds,
     processor_seconds,
 )
-from nodedb.collecting import REPLICATED_TTL_SECONDS_MIN, Collection, LeaderVersions
 from nodedb.config.node_config import RELOADED_SETTINGS, Address, changed_settings
 from nodedb.config.node_facts import node_facts
 from nodedb.console.console import Console
@@ -62,24 +56,20 @@ from nodedb.http.starting import StartingResponder, listen
 from nodedb.http.tokens import TokenIssuer
 from nodedb.kv.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.fault_points import PassPlace, fault_points, pass_no_step, pass_none
-from nodedb.kv.group import DataGroup
-from nodedb.kv.replicator import Replicator
 from nodedb.log import set_node
 from nodedb.member.activity import TRY_PERIOD_SECONDS, Activity
 from nodedb.member.data_groups import DataGroups
 from nodedb.member.joining import Entrance
 from nodedb.member.key_change import change_key, is_new_key
 from nodedb.member.links import RaftLinks
-from nodedb.member.member import Member, founding_configuration
+from nodedb.member.member import Member
 from nodedb.member.processor import ProcessorWatch
 from nodedb.member.timekeeping import Timekeeping
-from nodedb.member.tuning import agreed_config, raft_config
 from nodedb.memory import (
     MemoryReturn,
     NodeMemory,
     fitting_map_bytes,
     memory_releaser,
-    node_memory,
     private_bytes,
 )
 from nodedb.metrics import MetricsRegistry
@@ -95,6 +85,7 @@ from nodedb.metrics.memory import collect_memory
 from nodedb.metrics.processor import collect_processor
 from nodedb.metrics.sql import collect_sql
 from nodedb.metrics.storage import collect_storage, collect_wal
+from nodedb.node_data import NodeData
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
 from nodedb.pgwire.driver import PgWireServer
@@ -113,9 +104,7 @@ from nodedb.storage.wal import Wal
 from nodedb.supervisor import LoopSchedule, loop_result
 from nodedb.temporary_files import TemporaryFiles
 from nodedb.tracing import Tracer
-from nodedb.txn.checks import ALL_CHECKS, checks_of
-from nodedb.txn.manager import TransactionManager
-from nodedb.variables.settings import BY_NAME, node_setting
+from nodedb.variables.settings import BY_NAME
 from sql.ast.utility import MoveNode
 from sql.errors import SqlError
 
@@ -128,7 +117,6 @@ if TYPE_CHECKING:
     from cluster.metadata.command import JoinTokenTransition
     from cluster.metadata.outcome import Outcome
     from nodedb.config import NodeConfig
-    from nodedb.kv.leaseholder import Leaseholder
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.storage.log_file import LogDirectory
 
@@ -255,7 +243,7 @@ class Node:
             self._open_groups(schedule, pass_place)
         self._open_sessions(schedule)
         timekeeping = Timekeeping(
-            self.transactions, self.metadata, self._clock, self._line_clock, schedule
+            self.transactions, self.metadata, self._clock, self.data.line_clock, schedule
         )
         timekeeping.run()
         self._processor = ProcessorWatch(self._clock, schedule, processor_seconds)
@@ -271,14 +259,14 @@ class Node:
         if self._member is not None:
             assert self._entrance is not None
             self._member.serve(self._entrance.addresses(self.sql.port, self._http.port))
-        self._collections[0].schedule_rounds()
-        self.room.run(self._collections, self._member)
+        self.data.collections[0].schedule_rounds()
+        self.room.run(self.data.collections, self._member)
         self.sessions.load.run()
         self.sessions.auto_analyze.run()
         self.transactions.memory.watch(schedule)
         release = memory_releaser()
         if release is not None:
-            MemoryReturn(schedule, private_bytes, self.group.kept.idle_first(release)).run()
+            MemoryReturn(schedule, private_bytes, self.data.group.kept.idle_first(release)).run()
         self._register_reloads()
         self._phases.finish()
 
@@ -313,97 +301,28 @@ class Node:
             if entrance is None
             else RaftLinks(entrance.transport, self._address_of, self.node_id)
         )
-        self.metadata = MetadataState(self.engine)
-        self.replicator = Replicator(
+        self.data = NodeData(
+            self._config,
             self.wal,
             self.engine,
+            self._clock,
             schedule,
-            self._on_fatal,
-            pass_place or pass_none,
             node_id=self.node_id,
-            config=agreed_config(
-                self.metadata.cluster,
-                raft_config(self._config, 0 if entrance is None else entrance.file.promise_ms()),
-            ),
-            now=boot_seconds,
-            seed=secrets.randbits(32),
-            outside=self._links,
+            started=started,
+            links=self._links,
+            promise_ms=0 if entrance is None else entrance.file.promise_ms(),
+            phases=self._phases,
+            on_fatal=self._on_fatal,
+            pass_place=pass_place or pass_none,
         )
-        self.group = DataGroup(FIRST_DATA_GROUP, self.engine)
-        self.groups: dict[int, DataGroup] = {FIRST_DATA_GROUP: self.group}
-        founding = None if started is None else founding_configuration(started)
-        self.replicator.start_group(METADATA_GROUP, self.metadata, founding)
-        self._phases.enter("data_groups_replay")
-        self.replicator.start_group(FIRST_DATA_GROUP, self.group, founding)
-        if started is not None:
-            # The metadata group has those that were founded since; a new node was told of all.
-            known = self.metadata.cluster.groups or {g.group_id for g in started.routing.groups}
-            for group_id in sorted(known):
-                if group_id > FIRST_DATA_GROUP:
-                    self._open_group(group_id)
+        self.metadata, self.replicator = self.data.metadata, self.data.replicator
+        self.transactions = self.data.transactions
         self._closers.append(self.replicator.close)
-        oracle = TimestampOracle(
-            max(self.metadata.timestamp_window, self.group.last_timestamp, pack_timestamp(1))
-        )
-        memory = node_memory(self._config.memory_bytes)
-        self.transactions = TransactionManager(
-            group=self.group,
-            replicator=self.replicator,
-            oracle=oracle,
-            clock=self._clock,
-            schedule=schedule,
-            checks=checks_of(os.environ) if self._config.fault_injection else ALL_CHECKS,
-            memory=memory,
-            bytes_max=memory.transaction_bytes,
-            snapshot_age_seconds_max=node_setting(self._config.variables, "max_snapshot_age")
-            / 1000,
-        )
-        if started is not None:
-            self.transactions.is_replicated = True
-            self.transactions.timestamps.is_replicated = True
-            self.transactions.tenure = 0
-            self.transactions.outcome_of = self.metadata.refusal
-        self._line_clock = LineClock(self._clock)
-        self.transactions.timestamps.follow(self._line_clock)
-        ttl_seconds = self._config.gc_ttl_seconds
-        self._collections = [
-            Collection(self.transactions, self._clock, schedule, ttl_seconds, line_at=self._line_at)
-        ]
         self.room = RoomKeeper(self.engine, self.wal, self.replicator, schedule, self._config)
         if needs_founding(self.metadata, started):
             self._found()
         if not self.store.manifest.cluster_id:
             self.store.set_cluster_id(secrets.token_hex(8))
-
-    def _open_group(self, group_id: int) -> DataGroup:
-        """Start this node's replica of a data group that is not the first one."""
-        assert self._started is not None
-        record = self.metadata.cluster.groups.get(group_id)
-        configuration = founding_configuration(self._started)
-        if record is not None and record.founders:
-            # All who are to vote begin alike; others hear from the log who is in the group.
-            is_founder = self.node_id in record.founders
-            configuration = Configuration(record.founders if is_founder else (), ())
-        machine = self.groups[group_id] = DataGroup(group_id, self.engine)
-        self.replicator.start_group(group_id, machine, configuration)
-        return machine
-
-    def _collect_in(self, schedule: LoopSchedule, leader: Leaseholder) -> None:
-        """Collect garbage in a group as far as nobody reads it; the first one has that already."""
-        if leader.group.group_id == FIRST_DATA_GROUP:
-            return
-        collection = Collection(
-            LeaderVersions(leader.group, self.replicator, leader.readable_from),
-            self._clock,
-            schedule,
-            max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),
-            line_at=self._line_at,
-        )
-        self._collections.append(collection)
-        collection.schedule_rounds()
-
-    def _line_at(self, clock_ms: int) -> int:
-        return self._line_clock.line.at(clock_ms)
 
     def _address_of(self, node_id: int) -> str | None:
         return None if self._member is None else self._member.address_of(node_id)
@@ -423,7 +342,7 @@ class Node:
             schedule=schedule,
             clock=self._clock,
             make_scram_secret=make_scram_secret,
-            collect_garbage=self.collect_garbage,
+            collect_garbage=self.data.collect_garbage,
             defaults=_session_defaults(config, self.transactions.memory, config.sql_addr.port),
             node_id=self.node_id,
             rpc_address=str(config.advertise_rpc or config.rpc_addr),
@@ -465,7 +384,7 @@ class Node:
             clock=self._clock,
             schedule=schedule,
             faults=None if self._faults is None else self._faults.policy,
-            reload_group=self._reload_group,
+            reload_group=self.data.reload_group,
             on_foreign=self._on_foreign,
             on_decommissioned=self._on_decommissioned,
             trouble=lambda: self._processor.trouble,
@@ -475,12 +394,12 @@ class Node:
         sessions.stale_reads.reach_newest_by(member.newest_reads)
         DataGroups(
             member,
-            self.groups,
+            self.data.groups,
             self.transactions,
             self.metadata,
             schedule,
-            self._open_group,
-            partial(self._collect_in, schedule),
+            self.data.open_group,
+            self.data.collect_in,
             sessions.stale_reads.reach_newest_by,
             member.follower_reads.closed_in,
             pass_no_step if self._faults is None else self._faults.pass_step,
@@ -532,12 +451,6 @@ class Node:
         except (SqlError, TransportError) as error:
             raise MoveRefused(str(error)) from error
         return told
-
-    def _reload_group(self, group_id: int) -> None:
-        """Have a group's machine read its state again: a snapshot has replaced it."""
-        machine = self.replicator.replicas[group_id].machine
-        assert isinstance(machine, (MetadataState, DataGroup))
-        machine.reload()
 
     def _on_decommissioned(self) -> None:
         """Leave at once: no group answers this node any more, so its clients go elsewhere."""
@@ -697,11 +610,6 @@ class Node:
             f"ready sql=postgresql://nodedb@{sql}/nodedb http=http://{http} rpc={rpc} "
             f"node={self.node_id} cluster={self.store.manifest.cluster_id}"
         )
-
-    async def collect_garbage(self) -> None:
-        """Collect everything the watermark allows, now (VACUUM)."""
-        for collection in self._collections:
-            await collection.collect_now()
 
     # Drain; implements ``nodedb.drain.DrainTarget``
 

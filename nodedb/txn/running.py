@@ -86,8 +86,12 @@ class RunningTransactions:
         checks: Checks = ALL_CHECKS,
         snapshot_age_seconds_max: float = SNAPSHOT_AGE_SECONDS_MAX_DEFAULT,
         memory: NodeMemory = UNLIMITED,
+        outcome_of: Callable[[int], str] | None = None,
     ) -> None:
-        """Take over a group that has been started; ``checks`` is for tests of tests."""
+        """Take over a group that has been started; ``checks`` is for tests of tests.
+
+        ``outcome_of`` is given by a member of a cluster, which has no tenure until it is elected.
+        """
         self.group = group
         self.locks = LockTable()
         self.lock_waits = LockWaits(self.locks, schedule, clock)
@@ -112,8 +116,8 @@ class RunningTransactions:
         self.written = WrittenRows()
         self.commit_count = 0
         self.rollback_count = 0
-        self.tenure = SOLE_TENURE
-        self.is_replicated = False
+        self.tenure = SOLE_TENURE if outcome_of is None else 0
+        self.is_replicated = self.timestamps.is_replicated = outcome_of is not None
         """Other nodes hold replicas: an entry is not durable by this node's flush alone."""
         self.finishing_count = 0
         """Decided transactions whose rows are not applied yet: nothing begins meanwhile."""
@@ -123,7 +127,7 @@ class RunningTransactions:
         """Commits under way whose rows may become visible before their catalog change does."""
         self._requests: set[tuple[int, int]] = set()
         """Names of requests whose commit was begun in this tenure, until they are recorded."""
-        self.outcome_of: Callable[[int], str] = _always_applied
+        self.outcome_of = outcome_of or _always_applied
         """Why the metadata group refused the entry at an index, "" if it did not."""
 
     @property

@@ -23,8 +23,6 @@ PSQL = shutil.which("psql")
 NODEDB = Path(sys.executable).with_name("nodedb")
 # FORWARD=1: every node forwards its clients' statements to itself, as it would to a leader elsewhere.
 FORWARDS = bool(os.environ.get("FORWARD"))
-# DATA_GROUPS=3: every node by itself is a cluster of one whose rows are spread over so many data groups.
-GROUPS = os.environ.get("DATA_GROUPS", "")
 
 
 class NodeFailed(Exception):
@@ -47,7 +45,7 @@ class NodeProcess:
         store: Path,
         *flags: str,
         insecure: bool = True,
-        groups: str = GROUPS,
+        groups: str = "",
         program: Sequence[str] = (str(NODEDB),),
     ) -> None:
         self.store = store
@@ -214,7 +212,7 @@ def running(
     store: Path,
     *flags: str,
     insecure: bool = True,
-    groups: str = GROUPS,
+    groups: str = "",
     program: Sequence[str] = (str(NODEDB),),
 ) -> Iterator[NodeProcess]:
     """Run a node for the length of a block; prints its log if the block fails."""

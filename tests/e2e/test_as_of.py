@@ -173,7 +173,6 @@ def test_definitions_of_the_past_are_not_there(
         assert rows(connection, "SELECT count(*) FROM seen AS OF SYSTEM TIME '-1ms'") == [(0,)]
 
 
-@pytest.mark.one_group
 def test_below_the_collection_threshold(store: Path) -> None:
     with running(store, "--gc-ttl-seconds", "0") as node, node.connect() as connection:
         connection.autocommit = True

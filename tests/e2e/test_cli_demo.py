@@ -105,7 +105,6 @@ def test_a_kept_demo_goes_on_with_its_data(tmp_path: Path) -> None:
         assert path.stat().st_mode & 0o077 == 0, path
 
 
-@pytest.mark.one_group
 def test_node_status_and_info(node: NodeProcess) -> None:
     sql_url = f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
     done = run_to_end(["node", "status", "--format", "json", "--url", sql_url])

@@ -37,7 +37,6 @@ def properties(connection: psycopg.Connection, statement: str) -> dict[str, str]
     return dict(cursor.fetchall())  # type: ignore[arg-type]
 
 
-@pytest.mark.one_group
 def test_show_ranges(connection: psycopg.Connection) -> None:
     connection.execute("CREATE TABLE t (a int PRIMARY KEY)")
     cursor = connection.execute("SHOW RANGES")
@@ -61,7 +60,6 @@ def test_show_ranges(connection: psycopg.Connection) -> None:
     assert all(row[7] for row in rows if row[0] < 50), "5000 rows leave no vshard empty"
 
 
-@pytest.mark.one_group
 def test_show_routing(connection: psycopg.Connection) -> None:
     cursor = connection.execute("SHOW ROUTING")
     assert names(cursor) == ["vshard_id", "group_id", "leaseholder_node_id", "leaseholder_addr"]
@@ -73,7 +71,6 @@ def test_show_routing(connection: psycopg.Connection) -> None:
     assert {row[1:] for row in rows} == {(1, node_id, address)}
 
 
-@pytest.mark.one_group
 def test_a_row_is_where_its_key_says(connection: psycopg.Connection) -> None:
     """The vshard that counts one key more is the one that SHOW ROUTING names."""
     connection.execute(
@@ -185,7 +182,6 @@ def test_show_schema_version_follows_ddl(connection: psycopg.Connection) -> None
     assert after["node_id"] == "1"
 
 
-@pytest.mark.one_group
 def test_show_nodes_and_one_of_them(connection: psycopg.Connection) -> None:
     cursor = connection.execute("SHOW NODES")
     assert names(cursor)[:4] == ["node_id", "address", "state", "raft_groups"]
@@ -197,7 +193,6 @@ def test_show_nodes_and_one_of_them(connection: psycopg.Connection) -> None:
     assert found["raft_groups"] == "0, 1"
 
 
-@pytest.mark.one_group
 def test_show_cluster(connection: psycopg.Connection) -> None:
     found = properties(connection, "SHOW CLUSTER")
     assert found["nodes_total"] == found["nodes_active"] == "1"
@@ -207,7 +202,6 @@ def test_show_cluster(connection: psycopg.Connection) -> None:
     assert found["topology_version"].isdigit()
 
 
-@pytest.mark.one_group
 def test_show_raft_groups(connection: psycopg.Connection) -> None:
     connection.execute("CREATE TABLE t (a int)")
     cursor = connection.execute("SHOW RAFT GROUPS")
@@ -241,7 +235,6 @@ def test_show_peer_health(connection: psycopg.Connection) -> None:
     assert cursor.fetchall() == []
 
 
-@pytest.mark.one_group
 def test_rows_of_shows_are_filtered_joined_and_aliased(connection: psycopg.Connection) -> None:
     assert connection.execute(
         "SELECT vshard_id FROM [SHOW RANGES] WHERE vshard_id % 512 = 3 ORDER BY 1"
@@ -276,7 +269,6 @@ def test_the_views_are_found_along_the_search_path(connection: psycopg.Connectio
         connection.execute("CREATE TABLE mine (a int)")
 
 
-@pytest.mark.one_group
 def test_a_prepared_statement_shows_what_is_true_now(connection: psycopg.Connection) -> None:
     connection.execute("CREATE TABLE t (a int PRIMARY KEY)")
     connection.execute("PREPARE count_keys AS SELECT sum(keys)::int FROM [SHOW RANGES]")

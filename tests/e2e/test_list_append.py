@@ -57,7 +57,6 @@ def test_level_shows_nothing_it_forbids(
     run_and_judge(fresh_node, level, 1, SHORT_SECONDS, shape)
 
 
-@pytest.mark.one_group
 @pytest.mark.timeout(60)
 @pytest.mark.parametrize(("check", "level"), CHECKS.items())
 def test_level_without_its_check_is_caught(store: Path, check: str, level: Level) -> None:

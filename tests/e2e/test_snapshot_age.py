@@ -10,7 +10,7 @@ from psycopg import IsolationLevel, errors
 from nodedb.copy.backup_message import End, Header, TableRows, decode_backup, split_rows
 from tests.e2e.node_process import NodeProcess, running
 
-pytestmark = [pytest.mark.timeout(120), pytest.mark.one_group]
+pytestmark = [pytest.mark.timeout(120)]
 ROWS = 5000
 TOO_OLD = "snapshot too old"
 

@@ -94,7 +94,6 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("tester") / "store"
 
 
-@pytest.mark.one_group
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize(
     ("check", "name"),

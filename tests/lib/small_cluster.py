@@ -80,10 +80,8 @@ class Member(SimulatedMember):
             oracle=TimestampOracle(pack_timestamp(1)),
             clock=self.clock,
             schedule=self,
+            outcome_of=self.metadata.refusal,
         )
-        self.manager.is_replicated = self.manager.timestamps.is_replicated = True
-        self.manager.tenure = 0
-        self.manager.outcome_of = self.metadata.refusal
         self.leadership = DataLeadership(
             self.replicator, self.manager, self.metadata, lambda node_id: f"node-{node_id}"
         )

@@ -21,7 +21,7 @@ from sql import errors as sql_errors
 
 ROOT = Path(__file__).parents[2]
 LINE_MAX = 100
-FILE_LINES_MAX = 800
+FILE_LINES_MAX = {"nodedb": 699, "sql": 800, "cluster": 800}
 PACKAGES = ("nodedb", "sql", "cluster")
 
 # Files longer than FILE_LINES_MAX that are not tables; each may only shrink to below it.
@@ -110,7 +110,7 @@ def test_files_are_short_enough() -> None:
     long_files = {
         name
         for name in python_files(*PACKAGES)
-        if not is_table(name) and text_of(name).count("\n") > FILE_LINES_MAX
+        if not is_table(name) and text_of(name).count("\n") > FILE_LINES_MAX[name.split("/")[0]]
     }
     assert long_files <= LONG_FILES, f"split these: {sorted(long_files - LONG_FILES)}"
 

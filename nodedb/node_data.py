@@ -1,0 +1,160 @@
+"""What a node makes of its log and its engine: the groups' replicas, and transactions over them."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from typing import TYPE_CHECKING
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.oracle import TimestampOracle, pack_timestamp
+from cluster.raft.message import Configuration
+from nodedb.catalog.metadata import MetadataState
+from nodedb.clock import (
+    Clock,
+    LineClock,
+    boot_seconds,
+)
+from nodedb.collecting import REPLICATED_TTL_SECONDS_MIN, Collection, LeaderVersions
+from nodedb.kv.group import DataGroup
+from nodedb.kv.replicator import Replicator
+from nodedb.member.member import founding_configuration
+from nodedb.member.tuning import agreed_config, raft_config
+from nodedb.memory import (
+    node_memory,
+)
+from nodedb.txn.checks import ALL_CHECKS, checks_of
+from nodedb.txn.manager import TransactionManager
+from nodedb.variables.settings import node_setting
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.membership.core import Started
+    from nodedb.config import NodeConfig
+    from nodedb.errors import StorageError
+    from nodedb.http.phases import StartPhases
+    from nodedb.kv.fault_points import PassPlace
+    from nodedb.kv.leaseholder import Leaseholder
+    from nodedb.member.links import RaftLinks
+    from nodedb.storage.lmdb_engine import LmdbEngine
+    from nodedb.storage.wal import Wal
+    from nodedb.supervisor import LoopSchedule
+
+
+class NodeData:
+    """``started`` and ``links`` are those of a member of a cluster, else None."""
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        wal: Wal,
+        engine: LmdbEngine,
+        clock: Clock,
+        schedule: LoopSchedule,
+        *,
+        node_id: int,
+        started: Started | None,
+        links: RaftLinks | None,
+        promise_ms: int,
+        phases: StartPhases,
+        on_fatal: Callable[[StorageError], None],
+        pass_place: PassPlace,
+    ) -> None:
+        """Read the log back into the groups."""
+        self._config = config
+        self._engine = engine
+        self._clock = clock
+        self._schedule = schedule
+        self._started = started
+        self.metadata = MetadataState(engine)
+        self.replicator = Replicator(
+            wal,
+            engine,
+            schedule,
+            on_fatal,
+            pass_place,
+            node_id=node_id,
+            config=agreed_config(
+                self.metadata.cluster,
+                raft_config(config, promise_ms),
+            ),
+            now=boot_seconds,
+            seed=secrets.randbits(32),
+            outside=links,
+        )
+        self.group = DataGroup(FIRST_DATA_GROUP, engine)
+        self.groups: dict[int, DataGroup] = {FIRST_DATA_GROUP: self.group}
+        founding = None if started is None else founding_configuration(started)
+        self.replicator.start_group(METADATA_GROUP, self.metadata, founding)
+        phases.enter("data_groups_replay")
+        self.replicator.start_group(FIRST_DATA_GROUP, self.group, founding)
+        if started is not None:
+            # The metadata group has those that were founded since; a new node was told of all.
+            known = self.metadata.cluster.groups or {g.group_id for g in started.routing.groups}
+            for group_id in sorted(known):
+                if group_id > FIRST_DATA_GROUP:
+                    self.open_group(group_id)
+        oracle = TimestampOracle(
+            max(self.metadata.timestamp_window, self.group.last_timestamp, pack_timestamp(1))
+        )
+        memory = node_memory(config.memory_bytes)
+        self.transactions = TransactionManager(
+            group=self.group,
+            replicator=self.replicator,
+            oracle=oracle,
+            clock=clock,
+            schedule=schedule,
+            checks=checks_of(os.environ) if config.fault_injection else ALL_CHECKS,
+            memory=memory,
+            bytes_max=memory.transaction_bytes,
+            snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
+            outcome_of=None if started is None else self.metadata.refusal,
+        )
+        self.line_clock = LineClock(clock)
+        self.transactions.timestamps.follow(self.line_clock)
+        ttl_seconds = config.gc_ttl_seconds
+        self.collections = [
+            Collection(self.transactions, clock, schedule, ttl_seconds, line_at=self._line_at)
+        ]
+
+    def open_group(self, group_id: int) -> DataGroup:
+        """Start this node's replica of a data group that is not the first one."""
+        assert self._started is not None
+        record = self.metadata.cluster.groups.get(group_id)
+        configuration = founding_configuration(self._started)
+        if record is not None and record.founders:
+            # All who are to vote begin alike; others hear from the log who is in the group.
+            is_founder = self.replicator.node_id in record.founders
+            configuration = Configuration(record.founders if is_founder else (), ())
+        machine = self.groups[group_id] = DataGroup(group_id, self._engine)
+        self.replicator.start_group(group_id, machine, configuration)
+        return machine
+
+    def reload_group(self, group_id: int) -> None:
+        """Have a group's machine read its state again: a snapshot has replaced it."""
+        machine = self.replicator.replicas[group_id].machine
+        assert isinstance(machine, (MetadataState, DataGroup))
+        machine.reload()
+
+    def collect_in(self, leader: Leaseholder) -> None:
+        """Collect garbage in a group as far as nobody reads it; the first one has that already."""
+        if leader.group.group_id == FIRST_DATA_GROUP:
+            return
+        collection = Collection(
+            LeaderVersions(leader.group, self.replicator, leader.readable_from),
+            self._clock,
+            self._schedule,
+            max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),
+            line_at=self._line_at,
+        )
+        self.collections.append(collection)
+        collection.schedule_rounds()
+
+    def _line_at(self, clock_ms: int) -> int:
+        return self.line_clock.line.at(clock_ms)
+
+    async def collect_garbage(self) -> None:
+        """Collect everything the watermark allows, now (VACUUM)."""
+        for collection in self.collections:
+            await collection.collect_now()
