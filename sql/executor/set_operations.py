@@ -28,6 +28,8 @@ def unseen_rows(rows: Sequence[Row], keys: Iterable[Any], seen: dict[Any, None])
     if keys is rows:
         count = len(seen)
         seen.update(dict.fromkeys(rows))
+        if len(seen) - count == len(rows):
+            return list(rows)
         new = list(islice(reversed(seen), len(seen) - count))
         new.reverse()
         return new

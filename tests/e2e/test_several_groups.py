@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 import psycopg
@@ -101,7 +102,7 @@ def answers(connection: psycopg.Connection) -> list[tuple[str, Any]]:
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
-    directory = tmp_path_factory.mktemp("spread")
+    directory = tmp_path_factory.mktemp("groups")
     with running_cluster(directory, 3, "--num-groups", "3") as cluster:
         wait_for(lambda: len(leaders(cluster)) == 3, 20, "leader of its own on each node")
         yield cluster
@@ -257,6 +258,48 @@ def test_a_statement_about_one_distribution_key_asks_one_group(cluster: ClusterP
 
     assert asked("tenant = 3") == asked("tenant = 3 AND id > 100") == 1
     assert asked("tenant > 3") == 3
+
+
+def test_a_long_transaction_commits_whole_beside_others(cluster: ClusterProcess) -> None:
+    """More keys than a leader takes in one step, then more bytes than one entry holds."""
+    node, other = cluster.nodes[:2]
+    query(node, "CREATE TABLE bulk (id int, t text)")
+    seen: set[int] = set()
+    with ThreadPoolExecutor(1) as pool:
+        load = pool.submit(query, node, "INSERT INTO bulk SELECT generate_series(1, 380000)")
+        while not load.done():
+            seen.add(query(other, "SELECT count(*) FROM bulk WHERE id > 0")[0][0])
+            query(other, "INSERT INTO bulk VALUES (0), (0), (0)")
+        load.result()
+    assert seen <= {0, 380_000}
+    assert query(other, "SELECT sum(id) FROM bulk") == [(380_000 * 380_001 // 2,)]
+    query(
+        node,
+        "DROP TABLE bulk; CREATE TABLE wide (tenant int, id int, t text, PRIMARY KEY (tenant, id)) "
+        "WITH (distribute_by = 'tenant'); "
+        "INSERT INTO wide SELECT 1, i, repeat('x', 100000) FROM generate_series(1, 520) i",
+    )
+    assert query(other, "SELECT sum(length(t)) FROM wide") == [(52_000_000,)]
+    query(node, "DROP TABLE wide")
+
+
+def test_rows_of_a_tenant_are_found_by_upserts_and_the_fast_path(cluster: ClusterProcess) -> None:
+    """Their group follows from a part of the key, however a statement comes to it."""
+    with psycopg.connect(cluster.leader(1).dsn(), autocommit=True, prepare_threshold=0) as client:
+        client.execute(
+            "CREATE TABLE desk (tenant int, id int, n int, PRIMARY KEY (tenant, id)) "
+            "WITH (distribute_by = 'tenant')"
+        )
+        for tenant in range(20):
+            insert = "INSERT INTO desk VALUES (%s, 1, 0)"
+            client.execute(insert, [tenant])
+            with pytest.raises(psycopg.errors.UniqueViolation):
+                client.execute(insert, [tenant])
+            client.execute(f"{insert} ON CONFLICT (tenant, id) DO UPDATE SET n = 5", [tenant])
+            client.execute("UPDATE desk SET n = n + 1 WHERE tenant = %s AND id = 1", [tenant])
+            client.execute("UPDATE desk SET id = 2 WHERE tenant = %s AND id = 1", [tenant])
+        found = client.execute("SELECT * FROM desk ORDER BY 1").fetchall()
+    assert found == [(tenant, 2, 6) for tenant in range(20)]
 
 
 def test_a_lost_leader_loses_no_transfer(cluster: ClusterProcess) -> None:
