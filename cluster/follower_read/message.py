@@ -30,10 +30,14 @@ class Pair(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class Ask(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """``sender`` wants to know what is closed; ``number`` tells its asks apart."""
+    """``sender`` wants to know what is closed; ``number`` tells its asks apart.
+
+    ``oracle_timestamp`` is what the oracle has just told it, for a leader that has none.
+    """
 
     sender: int
     number: int
+    oracle_timestamp: int = 0
 
 
 class Closed(msgspec.Struct, frozen=True, array_like=True):

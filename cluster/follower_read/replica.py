@@ -88,11 +88,6 @@ class OracleSamples:
         if len(samples) > SAMPLES_MAX:
             del samples[1:-1:2]
 
-    @property
-    def newest(self) -> int:
-        """The newest timestamp that the oracle is known to have handed out, 0 for none."""
-        return self._samples[-1][0] if self._samples else 0
-
     def age(self, timestamp: int, now: float) -> float:
         """Return how many seconds ago a read at ``timestamp`` was up to date, at the most.
 

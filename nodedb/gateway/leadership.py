@@ -1,8 +1,7 @@
 """Who serves the rows: what the statement path asks before it reads or writes anything.
 
-Until rows are spread over several groups, one data group holds all of them, and the node that leads
-it under a lease runs every statement that touches rows or descriptors. The other nodes forward
-whole batches to it.
+The node that leads the first data group under a lease coordinates the statements that touch rows or
+descriptors. The other nodes forward whole batches to it.
 """
 
 from collections.abc import Callable

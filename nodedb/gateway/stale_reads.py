@@ -42,6 +42,9 @@ class ClosedSource(Protocol):
     def want(self) -> None:
         """Follow them for a while from now on."""
 
+    async def catch_up(self, timestamp: int) -> None:
+        """Wait a moment for a timestamp to be usable."""
+
     def usable(self) -> Collection[int]:
         """Return up to which timestamp this node's replica of each group serves; 0: none."""
 

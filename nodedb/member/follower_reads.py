@@ -6,8 +6,8 @@ cluster in which nobody uses stale reads there is not one message, nobody takes 
 groups sleep. The rules are in ``cluster.follower_read``.
 
 A leader whose group was asleep has no lease. It renews that first, by asking a quorum, and answers
-a moment later (``on_turn``). One that does not host the oracle closes at the newest timestamp that
-it has itself been told, so it asks too, for as long as it is asked.
+a moment later (``on_turn``). The oracle's node is asked first; the other leaders close at the
+timestamp of its answer, which is passed on to them.
 
 A read concerns the metadata group and every data group, so it is at what all of them have closed.
 """
@@ -49,6 +49,10 @@ ASK_SECONDS: Final = 0.2
 """How often an interested node asks: how old its reads are, roughly."""
 INTEREST_SECONDS: Final = 10.0
 """So long after the last stale read a node goes on asking."""
+CATCH_UP_SECONDS: Final = 0.1
+HURRIED_SECONDS: Final = 0.02
+POLL_SECONDS: Final = 0.002
+"""How long a session waits for its replicas, and how often the node asks, and looks, meanwhile."""
 OWED_SECONDS: Final = 1.0
 """An ask that could not be answered within this is forgotten: it is asked again by then."""
 ALL_GROUPS_VERSION: Final = 7
@@ -82,7 +86,9 @@ class FollowerReads:
         self._closed = ClosedTimestamps()
         self._samples = OracleSamples()
         self._closers: dict[int, GroupCloser] = {}
-        self._wanted_until = self._sampled_until = -math.inf
+        self._wanted_until = self._asked_at = -math.inf
+        self._told = 0
+        """The newest timestamp of the oracle that an ask has brought."""
         self._is_asking = False
         self._waking: set[int] = set()
         """Groups led here whose leases are being renewed."""
@@ -104,21 +110,19 @@ class FollowerReads:
 
     def want(self) -> None:
         """Ask the leaders for a while from now on."""
-        now = self._now()
-        if now >= self._wanted_until:
-            self._heard = set()
-        self._wanted_until = now + INTEREST_SECONDS
-        self._begin_asking()
-
-    def _sample_for_others(self) -> None:
-        """Ask the oracle alone: two leaders that asked each other would never stop."""
-        self._sampled_until = self._now() + OWED_SECONDS
-        self._begin_asking()
-
-    def _begin_asking(self) -> None:
+        self._wanted_until = self._now() + INTEREST_SECONDS
         if not self._is_asking:
             self._is_asking = True
+            self._heard = set()
             self._ask()
+
+    async def catch_up(self, timestamp: int) -> None:
+        """Ask at once, and wait a moment for a timestamp to be closed everywhere."""
+        deadline = self._now() + CATCH_UP_SECONDS
+        while min(self.usable()) < timestamp and self._now() < deadline:
+            if self._now() >= self._asked_at + HURRIED_SECONDS:
+                self._ask_oracle()
+            await self._transactions.pause(POLL_SECONDS)
 
     def usable(self) -> list[int]:
         """Return up to which timestamp this node's replica of each group serves; 0: none."""
@@ -145,18 +149,23 @@ class FollowerReads:
     # Asking
 
     def _ask(self) -> None:
-        now = self._now()
-        if now >= max(self._wanted_until, self._sampled_until):
+        if self._now() >= self._wanted_until:
             self._is_asking = False
             return
-        replicas = self._replicator.replicas
-        groups = self._groups() if now < self._wanted_until else (METADATA_GROUP,)
-        leaders = {replicas[g].core.leader_id for g in groups if g in replicas}
-        ask = Ask(self._node_id, self._samples.ask(now))
-        for leader in sorted(leaders - {0}):
-            self._send(leader, ask)
-        self.ask_count += 1
+        self._ask_oracle()
         self._schedule.later(ASK_SECONDS, self._ask)
+
+    def _ask_oracle(self) -> None:
+        self._asked_at = self._now()
+        self.ask_count += 1
+        if leader := self._replicator.replicas[METADATA_GROUP].core.leader_id:
+            self._send(leader, Ask(self._node_id, self._samples.ask(self._asked_at)))
+
+    def _ask_others(self, told: Closed) -> None:
+        replicas = self._replicator.replicas
+        leaders = {replicas[g].core.leader_id for g in self._groups() if g in replicas}
+        for leader in sorted(leaders - {0, told.sender}):
+            self._send(leader, Ask(self._node_id, told.number, told.oracle_timestamp))
 
     def _on_message(self, peer: Peer, payload: bytes) -> None:
         try:
@@ -175,11 +184,13 @@ class FollowerReads:
 
     def _take(self, message: Ask | Closed) -> None:
         if isinstance(message, Ask):
+            self._told = max(self._told, message.oracle_timestamp)
             self._owed[message.sender] = message.number, self._now()
             self.on_turn()
             return
         if message.oracle_timestamp:
             self._samples.answer(message.number, message.oracle_timestamp)
+            self._ask_others(message)
         for pair in message.pairs:
             self._closed.add(pair)
             self._heard.add(pair.group_id)
@@ -220,9 +231,7 @@ class FollowerReads:
         From the oracle itself it is above everything acknowledged before (PROTOCOL rules 39, 47).
         """
         if not hosts_oracle:
-            if self._owed.keys() - {self._node_id}:
-                self._sample_for_others()
-            return self._samples.newest
+            return self._told
         # Asking renews the leases of groups that slept.
         return self._transactions.timestamps.sample() if self._leadership.may_serve else 0
 

@@ -84,6 +84,7 @@ class Forwarder:
         self._is_at_home = True
         """Its locks, channels and temporary tables, if any, are at this node."""
         self._is_closed = False
+        self._stale = local_reads.StaleBatches(self._session)
         self._has_seen_newest = False
         """Statements have run here while this node led."""
         self._silent_address: str | None = None
@@ -224,25 +225,11 @@ class Forwarder:
         batch = place_batch(self._front, messages, is_whole=is_whole)
         if batch.placement is Placement.HERE:
             return None
-        if self._reads_here(batch) or await self._enters_newest(batch):
+        if await self._stale.enter(batch, self._choose) or await self._enters_newest(batch):
             return None
         if isinstance(messages[-1], m.Sync) or isinstance(messages[0], m.Query):
             batch.add_whole(decoder.take_peeked(), messages)
         return batch
-
-    def _reads_here(self, batch: Batch) -> bool:
-        """Have a batch read from this node's replicas, if its session allows it and they may."""
-        session = self._session
-        choice = self._choose(batch)
-        if choice is None:
-            return False
-        session.node.stale_reads.note(choice)
-        if choice.refusal:
-            batch.may_be_stale = True
-            return False
-        session.seen_timestamp = max(session.seen_timestamp, choice.timestamp)
-        session.block.read_at(choice.timestamp)
-        return True
 
     async def _enters_newest(self, batch: Batch) -> bool:
         """Have a single statement run here as of now, if this node soon can."""

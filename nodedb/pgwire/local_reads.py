@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.follower_read import Strong
+from cluster.follower_read import Refusal, Strong
 from nodedb.execution.as_of import text_of
 from nodedb.execution.as_of import wanted as wanted_past
 from nodedb.gateway.placement import Placement
@@ -12,6 +12,8 @@ from sql.ast.query import Select, SetOperation, Values
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from cluster.follower_read import Choice, ReadLevel
     from nodedb.context.context import SessionContext as Session
     from nodedb.gateway.stale_reads import AsOf
@@ -19,6 +21,41 @@ if TYPE_CHECKING:
 
 _STRONG: Final = Strong()
 _QUERIES: Final = (Select, SetOperation, Values)
+BEHIND_MAX: Final = 8
+"""After so many reads in a row that went to the leader one waits for this node's replicas."""
+
+
+class StaleBatches:
+    """Those of one session."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._behind_count = 0
+
+    async def enter(self, batch: Batch, choose: Callable[[Batch], Choice | None]) -> bool:
+        """Have a batch read from this node's replicas, if its session allows it and they may."""
+        session = self._session
+        choice, source = choose(batch), session.node.stale_reads.source
+        is_behind = choice is not None and choice.refusal is Refusal.BEHIND_SESSION
+        self._behind_count = self._behind_count + 1 if is_behind else 0
+        # Each answer of the leader puts it ahead again, for as long as others write. Where waiting
+        # does not help it is tried ever more rarely.
+        if (
+            self._behind_count >= BEHIND_MAX
+            and self._behind_count.bit_count() == 1
+            and source is not None
+        ):
+            await source.catch_up(session.seen_timestamp)
+            choice = choose(batch)
+        if choice is None:
+            return False
+        session.node.stale_reads.note(choice)
+        if choice.refusal:
+            batch.may_be_stale = True
+            return False
+        session.seen_timestamp = max(session.seen_timestamp, choice.timestamp)
+        session.block.read_at(choice.timestamp)
+        return True
 
 
 def choose_past(session: Session, batch: Batch, *, has_leader: bool) -> Choice | None:

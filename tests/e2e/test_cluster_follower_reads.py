@@ -22,9 +22,16 @@ BOUND_SECONDS = 2.0
 RUN_SECONDS = 3.0
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
-    with running_cluster(tmp_path_factory.mktemp("readers"), 3, "--fault-injection") as cluster:
+@pytest.fixture(scope="module", params=["1", "3"], ids=["one group", "three groups"])
+def cluster(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[ClusterProcess]:
+    flags = "--fault-injection", "--num-groups", request.param
+    with running_cluster(tmp_path_factory.mktemp("readers"), 3, *flags) as cluster:
+        text = "SELECT count(DISTINCT leader_id) FROM [SHOW RAFT GROUPS] WHERE group_id > 0"
+        wait_for(
+            lambda: query(cluster.nodes[0], text) == [(int(request.param),)], 20, "leader for each"
+        )
         yield cluster
 
 
@@ -60,7 +67,8 @@ def test_a_session_reads_what_it_has_written(cluster: ClusterProcess, level: str
         connection.execute("CREATE TABLE own (id int PRIMARY KEY, v int)")
         connection.execute("INSERT INTO own VALUES (1, 0)")
         for value in range(1, 60):
-            connection.execute("UPDATE own SET v = %s", [value])
+            # With several groups this node writes one row by itself.
+            connection.execute("UPDATE own SET v = %s" + " WHERE id = 1" * (value % 2), [value])
             assert connection.execute("SELECT v FROM own WHERE id = 1").fetchone() == (value,)
             assert connection.execute("SELECT max(v) FROM own").fetchone() == (value,)
         if level != "strong":

@@ -84,7 +84,6 @@ def test_the_newest_sample_below_a_timestamp_tells_its_age() -> None:
         samples.answer(samples.ask(float(second)), 100 * second + 100)
     assert samples.age(350, 10.0) == 8.0
     assert samples.age(500, 10.0) == 6.0
-    assert samples.newest == 500
 
 
 def test_answers_that_come_late_twice_or_for_nothing() -> None:
@@ -94,7 +93,7 @@ def test_answers_that_come_late_twice_or_for_nothing() -> None:
     samples.answer(first, 190)
     samples.answer(second, 900)
     samples.answer(77, 900)
-    assert samples.newest == 200
+    assert samples.age(200, 5.0) == samples.age(900, 5.0) == 3.0
     assert samples.age(195, 5.0) == math.inf
 
 
