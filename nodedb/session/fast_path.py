@@ -300,11 +300,12 @@ class _CommitStep(_ControlStep):
             or not block.is_plain
         ):
             return None
-        try:
-            block.validate()
-        except SerializationFailure:
-            session.rollback()
-            raise
+        if session.settings.is_serializable:
+            try:
+                block.validate()
+            except SerializationFailure:
+                session.rollback()
+                raise
         self._begin()
         return self._commit()
 

@@ -12,19 +12,19 @@ import psycopg
 import pytest
 
 from tests.e2e.cluster_process import query, running_cluster, wait_for
+from tests.e2e.node_process import NodeProcess
 from tests.fault.test_cluster_change import READY_SECONDS, begin, describe, go_on, is_ready
 from tests.fault.test_cluster_kill import check
+from tests.fault.transfers import check_transfers, kill_amid_transfers, open_accounts
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.e2e.node_process import NodeProcess
-
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 ROOT = Path(__file__).parents[2]
-LAST_COMMITS = {1: "803d249", 2: "6b0200c", 3: "57cc2a0", 4: "04c3864", 5: "b81d21e"}
+LAST_COMMITS = {1: "803d249", 2: "6b0200c", 3: "57cc2a0", 4: "04c3864", 5: "b81d21e", 6: "3268443"}
 """The last ones that spoke no newer wire version than this."""
-VERSION = 6
+VERSION = 7
 NEWER = (
     (4, "CREATE TABLE hosts (address inet)", "type inet needs"),
     (5, "ALTER CLUSTER SET election_timeout_min = '800ms'", "needs cluster version 5"),
@@ -50,7 +50,7 @@ def old_release(path: Path, version: int) -> Iterator[None]:
 
 @pytest.mark.parametrize(
     ("old_version", "group_count", "splitting_version"),
-    [(1, 3, 2), (2, 3, 2), (2, 1, 3), (3, 3, 2), (4, 1, 3), (5, 1, 3)],
+    [(1, 3, 2), (2, 3, 2), (2, 1, 3), (3, 3, 2), (4, 1, 3), (4, 3, 2), (5, 1, 3), (6, 3, 2)],
 )
 def test_a_rolling_upgrade(
     tmp_path: Path, old_version: int, group_count: int, splitting_version: int
@@ -95,6 +95,22 @@ def test_a_rolling_upgrade(
             load.stop()
         describe(load, began)
         check(cluster, load)
+
+
+@pytest.mark.parametrize("groups", ["", "3"], ids=["by itself", "three groups"])
+def test_a_store_that_was_left_amid_commits_comes_over(tmp_path: Path, groups: str) -> None:
+    node = NodeProcess(tmp_path / "store", groups=groups)
+    try:
+        with old_release(tmp_path / "old", 4):
+            node.environment = {"PYTHONPATH": str(tmp_path / "old")}
+            open_accounts(node.start())
+            acknowledged = kill_amid_transfers(node)
+        node.environment = {}
+        check_transfers(node.start(), acknowledged)
+        acknowledged |= kill_amid_transfers(node)
+        check_transfers(node.start(), acknowledged)
+    finally:
+        node.kill()
 
 
 def is_raised(node: NodeProcess) -> bool:

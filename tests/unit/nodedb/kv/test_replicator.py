@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from cluster.ids import FIRST_DATA_GROUP
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.command import TimestampWindow, encode_command
+from cluster.raft.message import VoteResponse
 from nodedb.errors import LogCorrupted
 from nodedb.kv.applier import COMMIT_INTERVAL_SECONDS
-from nodedb.kv.effects import RowWrites, encode_effects
+from nodedb.kv.effects import CollectGarbage, RowWrites, encode_effects
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, vshard_of
@@ -367,3 +369,21 @@ def test_a_clean_close_leaves_nothing_to_replay() -> None:
     assert node.group.newest(KEY) == b"pending"
     node.replicator.flush()
     node.replicator.commit()
+
+
+def test_entries_that_go_together_are_all_refused_if_one_group_is_lost() -> None:
+    node = SimulatedNode()
+    replicator, effects, window = node.replicator, CollectGarbage(1), TimestampWindow(1)
+    node.schedule.run()
+    before = replicator.applied_index(METADATA_GROUP)
+    waiters = replicator.propose_together(
+        [
+            (METADATA_GROUP, encode_command(window), window),
+            (FIRST_DATA_GROUP, encode_effects(effects), effects),
+        ]
+    )
+    later = replicator.term(FIRST_DATA_GROUP) + 1
+    replicator.receive([VoteResponse(FIRST_DATA_GROUP, 9, 1, later, is_granted=False)])
+    node.schedule.run()
+    assert [waiter.error.sqlstate for waiter in waiters] == ["40001", "40001"]
+    assert replicator.applied_index(METADATA_GROUP) == before
