@@ -374,7 +374,7 @@ def test_a_clean_close_leaves_nothing_to_replay() -> None:
 def test_entries_that_go_together_are_all_refused_if_one_group_is_lost() -> None:
     node = SimulatedNode()
     replicator, effects, window = node.replicator, CollectGarbage(1), TimestampWindow(1)
-    node.schedule.run()
+    replicator.flush()
     before = replicator.applied_index(METADATA_GROUP)
     waiters = replicator.propose_together(
         [
