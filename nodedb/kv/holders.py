@@ -46,10 +46,12 @@ class Holder:
         "deadlock_name",
         "held",
         "is_busy",
+        "is_declared",
         "is_expendable",
         "is_guest",
         "modes",
         "numbers",
+        "piece_count",
         "seen_at",
         "started",
         "tenure",
@@ -67,6 +69,10 @@ class Holder:
         """What it has locked, and in which strongest mode."""
         self.numbers: dict[bytes, int] = {}
         """The number of the last request for each key."""
+        self.is_declared = False
+        """Its plain locks are among them, which have no numbers: none is given back any more."""
+        self.piece_count = 0
+        """So many pieces of its writes were staged."""
         self.seen_at = now
         self.is_busy = False
         """A request of it is waiting."""
@@ -136,6 +142,8 @@ class Holders:
     def unlock(self, request: Unlock) -> None:
         """Free or weaken locks of a transaction that goes on; none asked for since (rule 75)."""
         holder = self._all[request.transaction_id]
+        if holder.is_declared:
+            return
 
         def is_meant(key: bytes) -> bool:
             return key in holder.modes and holder.numbers.get(key, 0) <= request.last_number

@@ -370,7 +370,8 @@ class Leaseholder(ServedReads):
         if holder.is_busy:
             raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
         count = self.group.pieces.counts.get(transaction_id, 0)
-        if count < request.number or self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
+        is_dropped = count < max(request.number, holder.piece_count)
+        if is_dropped or self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
             raise Refusal(r.TENURE_OVER)
         if count == request.number:
             piece = RowsPiece(transaction_id, count, (encode_slice(request.writes),))
@@ -381,6 +382,7 @@ class Leaseholder(ServedReads):
             finally:
                 holder.is_busy = False
                 holder.seen_at = self._now()
+        holder.piece_count = max(holder.piece_count, request.number + 1)
         return r.Locked(holder.tenure, [])
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
@@ -420,7 +422,6 @@ class Leaseholder(ServedReads):
     def _intent(self, request: r.Prepare, pending: Pending) -> Intent:
         """Return what outlives this leader: also the locks, but those that follow from writes."""
         if request.spans:
-            assert request.transaction_id in self.group.pieces.counts, "kept under its tenure"
             return LongIntent(
                 request.transaction_id,
                 pending.bound,

@@ -82,6 +82,7 @@ class LocalLeader(CoordinatedGroup):
         holders = self._holders
         holder = holders.get(transaction_id) or holders.add(transaction_id)
         holder.seen_at = self._now()
+        holder.is_declared = True
         return holder.tenure if all(holders.take(holder, *lock) for lock in locks) else 0
 
     def admits(

@@ -149,6 +149,8 @@ class TransactionRecords:
             self.is_used, self.used_since = True, last_timestamp
             self._meta.put(_USED, last_timestamp.to_bytes(8, "big"))
         match value:
+            case LongIntent() if not self._pieces.are_whole(value.transaction_id):
+                pass  # An entry that drops them has come between; its leader refuses the prepare.
             case Intent():
                 if value.transaction_id not in self.decisions:
                     payload = encode_effects(value)

@@ -54,6 +54,10 @@ class RowPieces:
         self.counts[piece.transaction_id] = count
         self._meta.put(_count_key(piece.transaction_id), count.to_bytes(4, "big"))
 
+    def are_whole(self, transaction_id: int) -> bool:
+        """Tell whether none of a transaction's pieces was dropped: the first goes with any."""
+        return self._meta.get(_slice_key(transaction_id, 0)) is not None
+
     def slices(self, transaction_id: int) -> Iterator[list[Write]]:
         """Read a transaction's rows, in the order in which they came."""
         for number in range(self.counts[transaction_id]):
