@@ -172,5 +172,5 @@ class CoordinatedGroup(Leaseholder):
             self._free(name)
 
 
-_TAKING: Final = (r.Lock, r.Commit, r.Stage, r.Prepare, r.Decide)
+_TAKING: Final = (r.Lock, r.Commit, r.Stage, r.Prepare, r.Decide, r.FenceVshards)
 _OF_GUESTS: Final = (r.Lock, r.Commit)

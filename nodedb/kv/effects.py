@@ -169,7 +169,20 @@ class LongIntent(Intent, frozen=True, gc=False, array_like=True, tag=13):
     spans: tuple[tuple[bytes, bytes], ...] = ()
 
 
-TransactionEffects = Union[Intent, LongIntent, OneGroupCommit, Outcome, ForgetOutcomes, Fenced]
+class VshardFence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
+    """Nobody writes these vshards but the transaction that moves them (PROTOCOL rule 76).
+
+    Without ``vshards`` its fence is lifted, unless it is prepared. From cluster version 7 on.
+    """
+
+    transaction_id: int
+    vshards: tuple[int, ...] = ()
+    is_leaving: bool = False
+
+
+TransactionEffects = Union[
+    Intent, LongIntent, OneGroupCommit, Outcome, ForgetOutcomes, Fenced, VshardFence
+]
 Effects = Union[
     RowWrites,
     ClearStorage,

@@ -25,7 +25,7 @@ from array import array
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from operator import itemgetter
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
@@ -47,6 +47,7 @@ from nodedb.kv.effects import (
     PreparedRows,
     RowsPiece,
     RowWrites,
+    VshardFence,
     Write,
     decode_effects,
     encode_effects,
@@ -64,6 +65,9 @@ from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
 from nodedb.storage.engine import Engine, Space
 from sql.errors import SnapshotTooOld
+
+if TYPE_CHECKING:
+    from nodedb.kv.vshard_fences import CopyNotes
 
 _STATE_KEY: Final = b"group-state"
 _PREPARED: Final = b"prepared/"
@@ -153,6 +157,8 @@ class DataGroup:
         self.vshard_keys = array("q", bytes(8 * VSHARD_COUNT))
         self.vshard_bytes = array("q", bytes(8 * VSHARD_COUNT))
         self.kept = KeptRows()
+        self.notes: CopyNotes | None = None
+        """Of vshards that are being copied; in the memory of who led when that began."""
         self._load()
 
     def _load(self) -> None:
@@ -180,6 +186,7 @@ class DataGroup:
         An entry that was being applied in slices is part of it, or comes again.
         """
         self.kept.clear()
+        self.notes = None
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
         self.clearing = []
@@ -248,7 +255,14 @@ class DataGroup:
                 return self._finish_prepared(value)
             case RowsPiece():
                 self.pieces.keep(value)
-            case Intent() | OneGroupCommit() | Outcome() | ForgetOutcomes() | Fenced():
+            case (
+                Intent()
+                | OneGroupCommit()
+                | Outcome()
+                | ForgetOutcomes()
+                | Fenced()
+                | VshardFence()
+            ):
                 return self.records.apply(value, self.last_timestamp)
             case Completing():
                 return self._complete(value.completion, self.apply(value.effects, 0))
@@ -366,6 +380,8 @@ class DataGroup:
             return self._apply_writes(timestamp, writes)
         if self.kept.ranges:
             self.kept.forget_written((writes[0][1],))
+        if self.notes is not None:
+            self.notes.add(writes)
         stamp = _TIMESTAMP.pack(timestamp)
         self.rows.put_many(
             [
@@ -387,6 +403,8 @@ class DataGroup:
     def _apply_writes(self, timestamp: int, writes: list[Write]) -> int:
         if self.kept.ranges:
             self.kept.forget_written([key for _, key, _ in writes])
+        if self.notes is not None:
+            self.notes.add(writes)
         rows, history = self.rows, self.history
         get, put = rows.get, rows.put
         keys, sizes = self.vshard_keys, self.vshard_bytes

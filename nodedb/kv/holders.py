@@ -53,6 +53,7 @@ class Holder:
         "numbers",
         "piece_count",
         "seen_at",
+        "staged_vshards",
         "started",
         "tenure",
         "waiting",
@@ -73,6 +74,7 @@ class Holder:
         """Its plain locks are among them, which have no numbers: none is given back any more."""
         self.piece_count = 0
         """So many pieces of its writes were staged."""
+        self.staged_vshards: frozenset[int] = frozenset()
         self.seen_at = now
         self.is_busy = False
         """A request of it is waiting."""

@@ -547,13 +547,15 @@ class Leaseholder(ServedReads):
         """
         core = self._replicator.replicas[self.group.group_id].core
         has_begun = core.term == self._term and self._began
-        records = self._records
         return (
             core.is_quiescent
             and (bool(has_begun) or not core.is_leader)
-            and not (records.intents or records.decisions or len(self.pending) or self._holders)
-            and not self.group.pieces.counts
+            and not (self._has_leftovers() or len(self.pending) or self._holders)
         )
+
+    def _has_leftovers(self) -> bool:
+        """Tell whether the log has something of transactions that a leader must see the end of."""
+        return bool(self._records.intents or self._records.decisions or self.group.pieces.counts)
 
     def tick(self) -> None:
         """Free what is silent, and finish what its coordinator has left; a few times a second."""
@@ -563,8 +565,7 @@ class Leaseholder(ServedReads):
         try:
             self._serve()
         except Refusal as refusal:
-            has_work = records.intents or records.decisions or self.group.pieces.counts
-            if has_work and not refusal.answer.leader_id:
+            if self._has_leftovers() and not refusal.answer.leader_id:
                 # Asleep with work to do, or electing: being asked is what renews a lease.
                 self._replicator.read_index(self.group.group_id)
             return
@@ -582,9 +583,9 @@ class Leaseholder(ServedReads):
                 if now - told_at > self.overdue_seconds:
                     self._repair(transaction_id)
         self._forget_marks()
-        self._drop_pieces()
+        self._drop_leftovers()
 
-    def _drop_pieces(self) -> None:
+    def _drop_leftovers(self) -> None:
         """Drop what was staged under a tenure that is over: it cannot be prepared any more."""
         group = self.group
         for transaction_id in sorted(group.pieces.counts.keys() - group.prepared):

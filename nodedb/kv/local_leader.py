@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.kv.coordinated_group import CoordinatedGroup
 from nodedb.kv.locks import ROW_SHARE_LOCK
+from nodedb.kv.moving_group import MovingGroup
 from nodedb.kv.pending import Pending
 from nodedb.kv.served_group import NewestTimestamp, Refusal
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nodedb.schedule import Schedule
 
 
-class LocalLeader(CoordinatedGroup):
+class LocalLeader(MovingGroup):
     """One group. ``is_locked(key, mode)`` looks into the lock table of the process."""
 
     def __init__(

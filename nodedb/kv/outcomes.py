@@ -27,9 +27,11 @@ from nodedb.kv.effects import (
     LongIntent,
     OneGroupCommit,
     Outcome,
+    VshardFence,
     decode_effects,
     encode_effects,
 )
+from nodedb.kv.vshard_fences import VshardFences
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -80,6 +82,7 @@ class TransactionRecords:
         self._apply_writes = apply_writes
         self.intents: dict[int, Intent] = {}
         self.decisions: dict[int, Decision] = {}
+        self.vshard_fences = VshardFences(meta)
         self.floor = 0
         self.fence = 0
         """Coordinators before this tenure have nothing to say any more."""
@@ -112,6 +115,7 @@ class TransactionRecords:
         saved = self._meta.get(_USED)
         self.is_used = saved is not None
         self.used_since = int.from_bytes(saved or b"", "big")
+        self.vshard_fences.load()
         self._recent = {}
         self._known_since = last_timestamp
 
@@ -167,10 +171,18 @@ class TransactionRecords:
                 return self._end(value)
             case ForgetOutcomes():
                 self._forget(value)
+            case VshardFence():
+                self._fence_vshards(value)
             case Fenced():
                 self.fence = max(self.fence, value.tenure)
                 self._meta.put(_FENCE, self.fence.to_bytes(8, "big"))
         return None
+
+    def _fence_vshards(self, fence: VshardFence) -> None:
+        if fence.vshards:
+            self.vshard_fences.put_up(fence)
+        elif fence.transaction_id not in self.intents:
+            self.vshard_fences.end(fence.transaction_id, is_moved=False)
 
     def _remember_after(self, slices: Iterator[int], value: OneGroupCommit) -> Iterator[int]:
         yield from slices
@@ -204,6 +216,7 @@ class TransactionRecords:
         was_prepared = self.intents.pop(transaction_id, None) is not None
         if was_prepared:
             self._meta.delete(_key(_INTENT, transaction_id))
+            self.vshard_fences.end(transaction_id, is_moved=outcome.commit_timestamp > 0)
             if transaction_id in self._pieces.counts:
                 self._pieces.forget(transaction_id)
         if outcome.is_decision:

@@ -232,6 +232,30 @@ class Bar(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=18):
     timestamp: int
 
 
+class NoteWrites(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=20):
+    """Note which keys of these vshards are written from now on; of none: the copy is over.
+
+    ``copy_id`` is a timestamp that names the copy. A later one takes the place of an earlier one.
+    The answer is ``Locked``, with the leader's term for a tenure.
+    """
+
+    copy_id: int
+    vshards: tuple[int, ...] = ()
+
+
+class FenceVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=21):
+    """Let only this transaction write vshards, which it moves; the answer is ``CaughtUp``.
+
+    ``copy_id`` is that of ``NoteWrites`` in the group which they leave, 0 where they arrive.
+    ``term`` is of its answer: a later leader that got it late has not noted everything.
+    """
+
+    transaction_id: int
+    vshards: tuple[int, ...]
+    copy_id: int = 0
+    term: int = 0
+
+
 Request = Union[
     Read,
     Look,
@@ -252,6 +276,8 @@ Request = Union[
     Clear,
     Fence,
     Bar,
+    NoteWrites,
+    FenceVshards,
 ]
 
 
@@ -287,6 +313,13 @@ class Locked(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
 
     tenure: int
     versions: list[tuple[int, bytes | None]]
+
+
+class CaughtUp(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
+    """What the keys hold that were written since the copy began, final while the tenure lasts."""
+
+    tenure: int
+    rows: list[Write]
 
 
 class Prepared(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
@@ -346,7 +379,7 @@ NOT_SIFTED: Final = "not sifted"
 TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 
-Answer = Union[Values, Items, Groups, Extracted, Locked, Prepared, Ended, Done, Refused]
+Answer = Union[Values, Items, Groups, Extracted, Locked, CaughtUp, Prepared, Ended, Done, Refused]
 _encode = msgspec.msgpack.Encoder().encode
 _request: msgspec.msgpack.Decoder[Request] = msgspec.msgpack.Decoder(Request)
 _answer: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)

@@ -57,7 +57,7 @@ TOUCH_TICKS: Final = 4
 FORGET_TICKS: Final = 40
 FENCE_SECONDS: Final = 10.0
 FINISH_SECONDS: Final = 60.0
-_FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare
+_FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare, r.FenceVshards
 _ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
 """(group, tenure of the coordinator or 0, request)."""
 

@@ -320,6 +320,14 @@ class Part(DistributedTransaction):
                 hint=f"Commit in smaller pieces, or ALTER CLUSTER SET version = {STAGING_VERSION}.",
             )
 
+    async def fence_vshards(self, group_id: int, request: r.FenceVshards) -> list[Write]:
+        """Have a group keep others from vshards; returns what they wrote since the copy began."""
+        self._asked.add(group_id)
+        (answer,) = await self._all([(group_id, request)])
+        assert isinstance(answer, r.CaughtUp)
+        self.tenures[group_id] = answer.tenure
+        return answer.rows
+
     async def prepare_for(self, primary: int) -> int:
         """Prepare everywhere for a decision in another log; returns a timestamp to commit at.
 

@@ -11,6 +11,10 @@ step moves a few vshards from one group to one other:
   writes them to the other. Its decision is the entry that changes the routing
   (``cluster.metadata.command.MoveVshards``).
 
+From cluster version 7 on the notes are those of the old group's leader, and both groups have the
+fence in their logs before the cut (``nodedb.kv.moving_group``): that also stops writers whom the
+coordinator does not know of. Below it the coordinator notes what its own transactions write.
+
 So whatever dies, and whenever, the rows are all here or all there. Timestamps below the cut are
 read where the rows were then (``nodedb.txn.routing``), for as long as their versions are kept.
 
@@ -29,15 +33,16 @@ from cluster.metadata.command import Batch, MoveVshards, WantVshards
 from nodedb.kv import request as r
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
-from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, refusal_error
+from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
 from nodedb.txn.part import Part
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
-from sql.errors import SerializationFailure
+from sql.errors import SerializationFailure, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping
 
+    from nodedb.kv.effects import Write
     from nodedb.kv.fault_points import OperationStep
     from nodedb.txn.decisions import Decisions
     from nodedb.txn.guests import Guests
@@ -55,6 +60,7 @@ CUT_VSHARDS_MAX: Final = 64
 """The fence waits for everybody who has locks in one of them."""
 VSHARD_BYTES_MAX: Final = 40 << 20
 """A vshard that is larger does not fit into one transaction of two groups."""
+LOGGED_FENCE_VERSION: Final = 7
 FENCE_SECONDS: Final = 0.3
 POLL_SECONDS: Final = 0.002
 COMMITS_SECONDS: Final = 30.0
@@ -105,6 +111,8 @@ class Relocation:
         """Vshards that are being copied."""
         self._changed: dict[bytes, int] = {}
         """Keys of theirs that were written since the copy began, and their vshards."""
+        self._notes: tuple[int, int] | None = None
+        """Where the old group's leader notes them instead: the copy's name, and its term."""
         self._dropped: tuple[bytes, ...] = ()
         """Prefixes of keys that no definition leads to any more, since the copy began."""
         self._closed: frozenset[int] = frozenset()
@@ -159,9 +167,9 @@ class Relocation:
     def note_writes(self, transaction: Transaction) -> None:
         """Note what a transaction that commits writes, if that is being copied."""
         tracked = self._tracked
-        if tracked:
+        if tracked and self._notes is None:
             for key, (_, _, vshard, _) in transaction.writes.items():
-                if vshard in tracked:
+                if vshard in tracked and key >= FIRST_TABLE_STORAGE_ID:
                     self._changed[key] = vshard
 
     def note_cleared(self, prefixes: Iterable[bytes]) -> None:
@@ -203,22 +211,43 @@ class Relocation:
         self._began = self._coordinator.now()
         try:
             self.phase = "copy"
-            # What they write would not be noted, and their locks would not be seen.
+            # Their locks would not be seen, and they would look for rows where those were.
             await self._guests.bar(self)
             self._changed, self._dropped = {}, ()
             self._tracked = frozenset(step.vshards)
             await self._end_of_commits()
+            if self._routing.cluster_version >= LOGGED_FENCE_VERSION:
+                await self._begin_notes(step)
             copy = await self._copy(step)
             self.pass_step("relocation/copied")
             for vshards in _in_cuts(step.vshards, sizes):
                 rows = {key: row for key, row in copy.items() if row[0] in vshards}
                 if not await self._cut(step._replace(vshards=tuple(sorted(vshards))), rows):
-                    return
+                    break
+            self._coordinator.later(self._end_notes(step.source))
         finally:
             self._tracked = frozenset()
             self._changed = {}
             self.step, self.phase = None, ""
             self._guests.readmit(self)
+            self._notes = None
+
+    async def _begin_notes(self, step: VshardMove) -> None:
+        self._check_tenure()
+        copy_id = self._decisions.fresh_timestamp()
+        answer = await self._ask(step.source, r.NoteWrites(copy_id, step.vshards))
+        assert isinstance(answer, r.Locked)
+        self._notes = copy_id, answer.tenure
+
+    async def _end_notes(self, source: int) -> None:
+        if self._notes is not None:
+            await self._ask(source, r.NoteWrites(self._notes[0]))
+
+    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+        answer, _ = await self._coordinator.until_served(group_id, request, REQUEST_SECONDS)
+        if isinstance(answer, r.Refused):
+            raise refusal_error(answer)
+        return answer
 
     async def _end_of_commits(self) -> None:
         """Wait for the commits that are on their way: what they write was not noted."""
@@ -235,10 +264,7 @@ class Relocation:
         copy: Rows = {}
         bound: bytes | None = start
         while bound is not None:
-            request = r.Extract(step.vshards, bound, end, timestamp)
-            answer, _ = await self._coordinator.until_served(step.source, request, REQUEST_SECONDS)
-            if isinstance(answer, r.Refused):
-                raise refusal_error(answer)
+            answer = await self._ask(step.source, r.Extract(step.vshards, bound, end, timestamp))
             assert isinstance(answer, r.Extracted)
             for vshard, key, payload in answer.rows:
                 copy[key] = vshard, payload
@@ -247,7 +273,7 @@ class Relocation:
 
     async def _cut(self, step: VshardMove, rows: Rows) -> bool:
         self._closed = frozenset(step.vshards)
-        is_moved = False
+        is_moved, part = False, None
         try:
             self.phase = "fence"
             if not await self._is_quiet():
@@ -262,15 +288,19 @@ class Relocation:
                 Level.REPEATABLE_READ,
                 self._local,
             )
-            await self._catch_up(part, step.source, rows)
+            await self._catch_up(part, step, rows)
             dropped = self._dropped
             rows = {key: row for key, row in rows.items() if not key.startswith(dropped)}
             await part.take_writes(_both_sides(step, rows), self._routing.cluster_version)
             await self._decisions.decide_with(
-                part if rows else None, self._decision(step, part, dropped)
+                part if rows or part.tenures else None, self._decision(step, part, dropped)
             )
             is_moved = True
             self.pass_step("relocation/decided")
+        except SqlError:
+            if part is not None:
+                await part.rollback()  # Frees nothing that is prepared.
+            raise
         finally:
             self._open(is_moved=is_moved)
         self.moved_count += len(step.vshards)
@@ -324,19 +354,32 @@ class Relocation:
             await coordinator.pause(POLL_SECONDS)
         return True
 
-    async def _catch_up(self, part: Part, source: int, rows: Rows) -> None:
+    async def _catch_up(self, part: Part, step: VshardMove, rows: Rows) -> None:
         """Bring a copy up to date."""
+        if self._notes is None:
+            written = await self._read_changed(part, step.source)
+        else:
+            leaving = r.FenceVshards(part.id, step.vshards, *self._notes)
+            arriving = r.FenceVshards(part.id, step.vshards)
+            fence = part.fence_vshards
+            written, _ = await gather([fence(step.source, leaving), fence(step.target, arriving)])
+        for vshard, key, payload in written:
+            if payload:
+                rows[key] = vshard, payload
+            else:
+                rows.pop(key, None)
+
+    async def _read_changed(self, part: Part, source: int) -> list[Write]:
         vshards = self._closed
         changed = {key: vshard for key, vshard in self._changed.items() if vshard in vshards}
         if not changed:
-            return
+            return []
         places = [(source, key) for key in changed]
         payloads = await part.read_at(places, part.snapshot, Interrupts())
-        for (key, vshard), payload in zip(changed.items(), payloads, strict=True):
-            if payload is None:
-                rows.pop(key, None)
-            else:
-                rows[key] = vshard, payload
+        return [
+            (vshard, key, payload or b"")
+            for (key, vshard), payload in zip(changed.items(), payloads, strict=True)
+        ]
 
     def _open(self, *, is_moved: bool) -> None:
         self._closed = frozenset()

@@ -22,6 +22,7 @@ from nodedb.kv.effects import (
     encode_effects,
 )
 from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.vshard_fences import written_vshards
 from nodedb.memory import STEP_BYTES
 from nodedb.txn import requests
 from nodedb.txn.distributed import outcome_unknown
@@ -148,9 +149,11 @@ def _admitted(
             return None
         keys = [key for _, key, _ in writes.get(group_id, ())]
         held, reads = part.tenures.get(group_id, 0), part.reads.get(group_id)
+        closed = leader.fences.closed
         if (
             part.terms.get(group_id, term) != term
             or (keys and len(writes) > 1 and not leader.votes_alone)
+            or (keys and closed and closed & written_vshards(writes[group_id]))
             or not leader.admits(part.id, held, keys, reads, part.snapshot)
         ):
             return None

@@ -1,0 +1,87 @@
+"""Which vshards a data group takes no writes for, as its log says (PROTOCOL rule 76).
+
+A fence belongs to the transaction that moves the vshards, in the old group and in the new one, and
+ends with it. If that commits they are *gone* from the old group, until a move brings them back.
+Both lie beside the group's small state: a snapshot carries them, and a new leader finds them.
+
+The system's own keys stay in the first group, whatever their vshards are.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.kv.effects import VshardFence
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.kv.effects import Write
+    from nodedb.storage.engine import Space
+
+_KEY: Final = b"vshard-fences"
+_DECODER: Final = msgspec.msgpack.Decoder(tuple[list[VshardFence], set[int]])
+
+
+def written_vshards(writes: Iterable[Write]) -> set[int]:
+    """Return the vshards of those writes that go where their vshards do."""
+    return {vshard for vshard, key, _ in writes if key >= FIRST_TABLE_STORAGE_ID}
+
+
+class VshardFences:
+    """One group's."""
+
+    def __init__(self, meta: Space) -> None:
+        self._meta = meta
+        self.standing: dict[int, VshardFence] = {}
+        """By the transactions that have no outcome yet."""
+        self.gone: set[int] = set()
+        self.closed: set[int] = set()
+        """The vshards of both."""
+
+    def load(self) -> None:
+        """Read what is durable."""
+        saved = self._meta.get(_KEY)
+        fences, self.gone = ([], set()) if saved is None else _DECODER.decode(saved)
+        self.standing = {fence.transaction_id: fence for fence in fences}
+        self.closed = self.gone.union(*(fence.vshards for fence in fences))
+
+    def put_up(self, fence: VshardFence) -> None:
+        """Apply an entry."""
+        self.standing[fence.transaction_id] = fence
+        self._save()
+
+    def end(self, transaction_id: int, *, is_moved: bool) -> None:
+        """Take down a transaction's fence, if it has one."""
+        fence = self.standing.pop(transaction_id, None)
+        if fence is None:
+            return
+        if is_moved and fence.is_leaving:
+            self.gone.update(fence.vshards)
+        elif is_moved:
+            self.gone.difference_update(fence.vshards)
+        self._save()
+
+    def _save(self) -> None:
+        fences = list(self.standing.values())
+        self._meta.put(_KEY, msgspec.msgpack.encode((fences, sorted(self.gone))))
+        self.closed = self.gone.union(*(fence.vshards for fence in fences))
+
+
+class CopyNotes:
+    """The keys of some vshards that a replica has applied writes to since their copy began."""
+
+    def __init__(self, copy_id: int, term: int, vshards: Iterable[int]) -> None:
+        self.copy_id = copy_id
+        self.term = term
+        self.keys: dict[int, set[bytes]] = {vshard: set() for vshard in vshards}
+
+    def add(self, writes: Iterable[Write]) -> None:
+        """Take note of writes."""
+        keys = self.keys
+        for vshard, key, _ in writes:
+            if vshard in keys and key >= FIRST_TABLE_STORAGE_ID:
+                keys[vshard].add(key)
