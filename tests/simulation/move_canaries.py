@@ -1,19 +1,30 @@
-"""Mistakes in moving vshards that ``MovingWorld`` has to notice."""
+"""Mistakes in moving vshards, and in plain calls, that ``MovingWorld`` has to notice.
+
+Those of the coordinator's own fence are made at the old cluster version: from version 7 on the
+groups' fences make up for them.
+"""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
+from unittest.mock import patch
 
 from nodedb.kv.keys import TIMESTAMP_MAX
+from nodedb.kv.local_leader import LocalLeader
+from nodedb.kv.moving_group import MovingGroup
+from nodedb.txn import part, relocation
 from nodedb.txn.guests import Guests
+from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.relocation import Relocation
+from nodedb.txn.router import Router
 from nodedb.txn.routing import Routing
-from tests.simulation.moves import MovingWorld
+from nodedb.txn.store import StatementStore
+from tests.simulation.moves import OLD_VERSION, MovingWorld
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-    from nodedb.txn.router import Router
+    from tests.simulation.world import World
 
 
 class Unfenced(Relocation):
@@ -81,7 +92,13 @@ class Hospitable(Guests):
         self._reasons.add(reason)
 
 
-class RelocatingWorld(MovingWorld):
+class OldWorld(MovingWorld):
+    """Stays at the version of release 04c3864."""
+
+    cluster_version = OLD_VERSION
+
+
+class RelocatingWorld(OldWorld):
     """Moves with a mistake."""
 
     relocation_type: type[Relocation]
@@ -101,11 +118,29 @@ def _with_guests(kind: type[Guests]) -> type[MovingWorld]:
     def prepare(_: MovingWorld, router: Router) -> None:
         router.guests.__class__ = kind
 
-    return type(f"{kind.__name__}World", (MovingWorld,), {"prepare": prepare})
+    return type(f"{kind.__name__}World", (OldWorld,), {"prepare": prepare})
 
 
 def _with(kind: type[Relocation]) -> type[MovingWorld]:
     return type(f"{kind.__name__}World", (RelocatingWorld,), {"relocation_type": kind})
+
+
+def _replacing(owner: Any, name: str, mistake: Any, kind: Any = MovingWorld) -> type[MovingWorld]:
+    """Return a world in whose run a name of the product means something else."""
+
+    class CanaryWorld(kind):
+        def run(self) -> World:
+            with patch.object(owner, name, mistake):
+                return super().run()
+
+    return CanaryWorld
+
+
+def _newest_past_marks(router: Router, key: bytes, vshard: int) -> bytes | None:
+    group = router.local.showing(router.routing.group_at(vshard), ())
+    if group is None:
+        raise NotAtHand
+    return group.newest(key)
 
 
 CANARIES: dict[str, type[MovingWorld]] = {
@@ -116,4 +151,15 @@ CANARIES: dict[str, type[MovingWorld]] = {
     "reads below the cut ask the new group": ForgetfulWorld,
     "guests write what is being moved": _with_guests(Unbarred),
     "guests are not awaited": _with_guests(Hospitable),
+    "a guest ignores a plain lock": _replacing(LocalLeader, "_is_locked_plainly", lambda *_: False),
+    "one-step commit without marks": _replacing(LocalLeader, "mark", lambda *_: None),
+    "newest read ignores marks": _replacing(Router, "newest", _newest_past_marks),
+    "the leader's notes are not used": _replacing(MovingGroup, "_noted", lambda *_: []),
+    "children looked for before the lock": _replacing(
+        StatementStore, "_fresh_timestamp", lambda store: store.timestamp
+    ),
+    "staged at the old version": _replacing(part, "STAGING_VERSION", OLD_VERSION, OldWorld),
+    "fence logged at the old version": _replacing(
+        relocation, "LOGGED_FENCE_VERSION", OLD_VERSION, OldWorld
+    ),
 }

@@ -8,31 +8,45 @@ coordinate, which read, and append to a list, as guests (``nodedb.txn.guests``).
 
 Watched beside what ``PlacementWorld`` and ``TransactionWorld`` watch: at the end every vshard is
 where it is wanted, and each row is in its vshard's group and in no other; a transaction's name in the
-groups is a timestamp that its node was given.
+groups is a timestamp that its node was given. In every fifth run the cluster stays at version 4, and
+nothing may be asked or logged that release 04c3864 does not know; in every fourth all transactions
+of several keys are long.
 """
 
 from __future__ import annotations
 
+import contextlib
 import logging
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import WantVshards
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
+from cluster.raft.message import Configuration
 from cluster.transport.api import PeerUnavailable
 from nodedb.collecting import Collection, LeaderVersions
 from nodedb.kv import request as r
+from nodedb.kv.effects import RowsPiece, RowWrites
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks import ROW_UPDATE
 from nodedb.member.data_groups import DataGroups
 from nodedb.member.leadership import DataLeadership
 from nodedb.txn.distributed import Level
+from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts
 from sql.errors import SerializationFailure
 from tests.lib.raft_checks import Violation
 from tests.serializability.list_append import KEYS
+from tests.simulation.keyed_workloads import (
+    ChildInsert,
+    NewestRead,
+    ParentDelete,
+    Relocking,
+    UnknownWriter,
+    place_of,
+)
 from tests.simulation.placement import ClusterMachine, PlacementMember, PlacementWorld
 from tests.simulation.transactions import DATA_GROUPS, TransactionWorld
 from tests.simulation.workloads import (
@@ -58,6 +72,9 @@ SKEW_SECONDS = 0.2
 KEPT_SECONDS = 10
 """So old are the versions that are collected."""
 MOVES = 12
+OLD_VERSION = 4
+OLD_REQUEST_TAGS, OLD_ENTRY_TAGS = range(1, 19), range(1, 13)
+"""What release 04c3864 can decode."""
 
 
 class MovingMember(PlacementMember):
@@ -107,6 +124,8 @@ class MovingMember(PlacementMember):
             lambda _: 0,
         )
         self.router = self.groups.router
+        if self.world.is_staging:
+            self.router.coordinator.long_keys, self.router.coordinator.piece_keys = 1, 2
         self.world.prepare(self.router)
         self._allocate = self.manager.allocate_timestamp
         self.manager.allocate_timestamp = self._allocate_noted  # type: ignore[method-assign]
@@ -126,6 +145,8 @@ class MovingMember(PlacementMember):
             name = request.transaction_id
             if self.world.given.get(name) != self.node_id:
                 raise Violation(f"node {self.node_id} was not given the name {name}, and uses it")
+        self.world.check_request(request)
+        await self.world.hold_up(self, request)
         return await self.groups.ask(group_id, request)
 
     def _open_group(self, group_id: int) -> Any:
@@ -258,17 +279,30 @@ class KeyedTransaction:
             self._store = self._manager.statement_store(self._transaction)
 
     async def read(self, places: Sequence[Place]) -> list[bytes | None]:
+        transaction, key = self._transaction, places[0][1]
+        is_point = (
+            len(places) == 1 and key > FIRST_TABLE_STORAGE_ID and key not in transaction.writes
+        )
+        if is_point and not self._is_placed:
+            with contextlib.suppress(NotAtHand):
+                if transaction.is_snapshot:
+                    return [self._store._routed.read_now(key, place_of(key))]
+                payload = self._node.router.newest(key, place_of(key))
+                self._node.world.paths["read without a timestamp"] += 1
+                return [payload]
         return await self._store._routed.read_keys(_placed(places))
 
     async def scan(
-        self, _group_id: int, start: bytes, end: bytes, limit: int
+        self, _group_id: int, start: bytes, end: bytes, limit: int, *, is_current: bool = False
     ) -> list[tuple[bytes, bytes]]:
-        scan = self._store.scan_keys([(start, end)], reverse=False, limit=limit)
+        store = self._store.current() if is_current else self._store
+        scan = store.scan_keys([(start, end)], reverse=False, limit=limit)
         if start.startswith(LISTS):
             scan.vshards = frozenset((place_of(start),))
         found: list[tuple[bytes, bytes]] = []
         while batch := await scan.next_batch():
             found += batch
+        self._node.world.paths["children found"] += is_current and bool(found)
         return found
 
     async def lock(
@@ -277,11 +311,18 @@ class KeyedTransaction:
         placed = _placed(places)
         while left := await self._store._routed.lock_keys(placed, mode):
             await self._manager.wait_for_lock(self._transaction, left[0][0], mode)
-        known = self._node.router.part_of(self._transaction).known
-        versions = [known[key] for key, _ in placed]
+        part = self._node.router.part_of(self._transaction)
+        self._node.world.paths["plain lock"] += bool(part.terms)
+        versions = [part.known[key] for key, _ in placed]
         if self._transaction.is_snapshot and max(versions)[0] > self.snapshot:
             raise SerializationFailure("could not serialize access due to concurrent update")
         return versions
+
+    async def lock_and_give_back(self, place: Place) -> None:
+        """Lock a key behind a savepoint, and roll back to that."""
+        mark = self._transaction.mark()
+        await self.lock([place])
+        self._manager.rollback_to(self._transaction, mark, release_locks=True)
 
     def put(self, place: Place, payload: bytes, _vshard: int) -> None:
         group_id, key = place
@@ -301,11 +342,6 @@ class KeyedTransaction:
 
 def _placed(places: Sequence[Place]) -> list[tuple[bytes, int]]:
     return [(key, place_of(key)) for _, key in places]
-
-
-def place_of(key: bytes) -> int:
-    """Return a key's vshard: lists are distributed by their names, whatever follows in the key."""
-    return vshard_of(key[6:10] if key.startswith(LISTS) else key[6:])
 
 
 class LockedEverywhere(Everywhere):
@@ -340,6 +376,8 @@ class MovingClients(Clients):
     def __init__(self, world: TransactionWorld, chance: Any) -> None:
         super().__init__(world, chance)
         self.kinds = [LockedEverywhere if kind is Everywhere else kind for kind in self.kinds]
+        self.kinds += [NewestRead, Relocking, ChildInsert, ParentDelete]
+        self.count += 2
 
     def servers(self) -> list[Any]:
         nodes: list[Any] = super().servers()
@@ -351,6 +389,15 @@ class MovingClients(Clients):
             super()._go_on(client)
             return
         self._begin(self.chance.choice(self.guest_kinds)(self, client, self.chance.choice(others)))
+
+    def check(self) -> None:
+        super().check()
+        for attempt in self.done:
+            if isinstance(attempt, UnknownWriter) and attempt.outcome == "ok":
+                self.world.paths["unknown writer"] += 1
+                groups = [n.machines[g] for g in DATA_GROUPS for n in self.world._members(g)]
+                if not any(group.newest(attempt.key) for group in groups):
+                    raise Violation(f"{attempt} has committed, and its row is nowhere")
 
     def written_groups(self, attempt: Any) -> tuple[int, ...]:
         """Return none: they are those of the moment, and ``KeyedTransaction`` has looked."""
@@ -384,6 +431,11 @@ class MovingWorld(PlacementWorld, TransactionWorld):
         self.given: dict[int, int] = {}
         """Which node's oracle gave a timestamp."""
         self.errors = Errors()
+        self.clients.long_share = 0.0  # The product says which are long.
+        if seed % 5 == 0:
+            self.cluster_version = OLD_VERSION
+        if self.cluster_version > OLD_VERSION:
+            self.clients.kinds.append(UnknownWriter)
 
     def run(self) -> World:
         logger = logging.getLogger("nodedb")
@@ -399,6 +451,26 @@ class MovingWorld(PlacementWorld, TransactionWorld):
         super()._check()
         if self.errors.texts:
             raise Violation(self.errors.texts[0])
+
+    def check_entry(self, value: Any) -> None:
+        """Rule 83; with several groups that release does not know what pieces belong to."""
+        super().check_entry(value)
+        self.paths["one-step commit"] += isinstance(value, RowWrites) and value.transaction_id > 0
+        is_new = value.__struct_config__.tag not in OLD_ENTRY_TAGS or isinstance(value, RowsPiece)
+        if is_new and self.cluster_version == OLD_VERSION:
+            raise Violation(f"an older node cannot take over {type(value).__name__}")
+
+    def check_request(self, request: r.Request) -> None:
+        """Rule 83."""
+        is_new = request.__struct_config__.tag not in OLD_REQUEST_TAGS
+        if is_new and self.cluster_version == OLD_VERSION:
+            self.errors.texts.append(f"an older node cannot answer {type(request).__name__}")
+
+    async def hold_up(self, node: MovingMember, request: r.Request) -> None:
+        """Let later requests for locks overtake one that gives some back."""
+        if isinstance(request, r.Unlock):
+            self.paths["late unlock"] += 1
+            await node.coordinator.pause(self.random.uniform(0, 0.2))
 
     def prepare(self, router: Router) -> None:
         """Let canaries replace a part of a node that starts."""
@@ -439,6 +511,9 @@ class MovingWorld(PlacementWorld, TransactionWorld):
             leader = self.newest_leader(group_id)
             if leader is None:
                 return f"group {group_id} has no leader"
+            gone = leader.machines[group_id].records.vshard_fences.gone
+            if any(groups[vshard] == group_id for vshard in gone):
+                return f"group {group_id} takes no writes for a vshard that it has"
             bound: bytes | None = FIRST_TABLE_STORAGE_ID
             while bound is not None:
                 items, bound = leader.machines[group_id].scan(
@@ -448,3 +523,28 @@ class MovingWorld(PlacementWorld, TransactionWorld):
                     if groups[place_of(key)] != group_id:
                         return f"group {group_id} has {key!r}, which is of another one"
         return ""
+
+
+class LoneWorld(MovingWorld):
+    """One node has all groups to itself, so one batch of its log commits in several of them."""
+
+    name = " WORLD=lone"
+    node_count = 0
+
+    def __init__(self, seed: int, size: int = 0) -> None:
+        super().__init__(seed, size)
+        self.founders = (1,)
+        self.founding = Configuration(self.founders, ())
+        self.clients.guest_share = 0.0
+        self._first_keys: dict[int, bytes] = {}
+
+    def change_members(self) -> None:
+        """Have the power fail instead."""
+        self.crash(self.nodes[1], power_loss=True, down_seconds=0.01)
+
+    def check_entry(self, value: Any) -> None:
+        super().check_entry(value)
+        if isinstance(value, RowWrites) and value.transaction_id:
+            key = value.writes[0][1]
+            is_second = self._first_keys.setdefault(value.transaction_id, key) != key
+            self.paths["one step in several groups"] += is_second

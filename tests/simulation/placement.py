@@ -109,6 +109,7 @@ class PlacementWorld(World):
     name = " WORLD=placement"
     placing_type: type[Placing] = Placing
     node_count = NODES
+    cluster_version = WIRE_VERSION
     change_count = CHANGES
     nodes: dict[int, PlacementMember]  # type: ignore[assignment]
 
@@ -135,7 +136,7 @@ class PlacementWorld(World):
         joins = [_join(node_id) for node_id in self.founders]
         promotions = [PromoteToActive(node_id) for node_id in self.founders]
         groups = tuple(GroupReplicas(group_id, self.founders) for group_id in self.groups)
-        version = ClusterVersionBump(1, WIRE_VERSION)
+        version = ClusterVersionBump(1, self.cluster_version)
         if not self._order(Batch((*joins, *promotions, version, SetGroups(groups)))):
             self.time.later(0.1, self._found)
 

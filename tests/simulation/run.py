@@ -1,7 +1,8 @@
 """Run many seeds: ``python -m tests.simulation.run --runs 1000 --from 1 --jobs 2``.
 
 ``--world transactions`` runs transactions over several groups instead, ``--world placement`` nodes
-that join and leave, ``--world moves`` both, and vshards that move between the groups.
+that join and leave, ``--world moves`` both, and vshards that move between the groups;
+``--world lone`` the same on a single node.
 
 A failure is printed with its log and the command that repeats it, and ends with exit status 1. With
 ``--ledger DATE`` a line is added to the table in ``docs/testing.md``. Interrupted (Control-C) it
@@ -22,7 +23,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from tests.simulation import ledger
-from tests.simulation.moves import MovingWorld
+from tests.simulation.moves import LoneWorld, MovingWorld
 from tests.simulation.placement import PlacementWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
 from tests.simulation.world import World
@@ -34,6 +35,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "hasty": HastyWorld,
     "placement": PlacementWorld,
     "moves": MovingWorld,
+    "lone": LoneWorld,
 }
 
 

@@ -12,12 +12,11 @@ from nodedb.txn.distributed import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.move_canaries import CANARIES, Careless
-from tests.simulation.moves import KeyedTransaction, MovingMember, MovingWorld
+from tests.simulation.moves import OLD_VERSION, KeyedTransaction, LoneWorld, MovingWorld
+from tests.simulation.scene import serving_node, wait_for
 from tests.simulation.workloads import LISTS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from nodedb.txn.router import Router
 
 SEEDS = {
@@ -33,12 +32,25 @@ SEEDS = {
 TRIES = 60
 
 
-@pytest.mark.parametrize("seed", [*range(1, 9), 1139, 2077])
+@pytest.mark.parametrize("seed", [*range(1, 9), 20, 1139, 2077])
 def test_no_checker_fires(seed: int) -> None:
     """Seed 1139 has found an answer of a core that could not be sent, 2077 two of one name."""
     world = MovingWorld(seed)
     world.run()
     assert world.answers["ok"] > 50
+    taken = {"plain lock", "one-step commit", "read without a timestamp"}
+    if world.cluster_version > OLD_VERSION:
+        taken |= {"VshardFence", "unknown writer"}
+        taken |= {"RowsPiece", "LongIntent"} if world.is_staging else set()
+    if seed == 1:
+        taken |= {"late unlock", "children found"}
+    assert taken <= (+world.paths).keys()
+
+
+def test_a_lone_node_commits_in_several_groups_by_one_step() -> None:
+    world = LoneWorld(1)
+    world.run()
+    assert world.paths["one step in several groups"] > 10
 
 
 def test_vshards_do_move() -> None:
@@ -73,24 +85,6 @@ def test_guests_write_while_nothing_moves_and_read_but_amid_a_cut() -> None:
         "relocation/decided": (True, False),
         "after": (True, True),
     }
-
-
-def wait_for(world: MovingWorld, condition: Callable[[], bool]) -> None:
-    deadline = world.time.now + 30
-    while not condition():
-        assert world.time.now < deadline
-        world.time.run_until(world.time.now + 0.01, world._check)
-
-
-def serving_node(world: MovingWorld) -> MovingMember:
-    """Start all nodes; nothing strikes them."""
-    for node in world.nodes.values():
-        node.start()
-    wait_for(world, lambda: bool(world.clients.servers()))
-    world._found()
-    (server,) = world.clients.servers()
-    wait_for(world, lambda: bool(server.metadata.cluster.groups))
-    return server  # type: ignore[no-any-return]
 
 
 class CarelessWorld(MovingWorld):

@@ -15,7 +15,7 @@ SEEDS = {
     "hold volatile": 13,
     "locks of prepared volatile": 2,
     "one-group reads not held": 6,
-    "timestamp taken unseen": 9,
+    "timestamp from before the marks": 9,
     "marks freed with the timestamp": 3,
     "proposal in a later term": 11,
     "weaker level ignores hold": 6,

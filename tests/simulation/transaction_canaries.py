@@ -350,7 +350,7 @@ CANARIES: Final[dict[str, type[TransactionWorld]]] = {
     "hold volatile": _with_leader(HoldVolatile),
     "locks of prepared volatile": _with_leader(LocksVolatile),
     "one-group reads not held": _with_leader(OneGroupReadsNotHeld),
-    "timestamp taken unseen": _with_leader(TimestampTaken),
+    "timestamp from before the marks": _with_leader(TimestampTaken),
     "marks freed with the timestamp": _with_leader(MarksFreedEarly),
     "proposal in a later term": _with_leader(LaterTerm),
     "weaker level ignores hold": _with_leader(WeakIgnoresHold),

@@ -13,6 +13,7 @@ the replicas are equal, what clients were told is what has happened, and no hist
 from __future__ import annotations
 
 import contextlib
+from collections import Counter
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -87,6 +88,7 @@ class WatchedGroup(DataGroup):
         self.slice_rows = world.slice_rows
 
     def apply(self, value: Any, index: int) -> Iterator[int] | None:
+        self._world.check_entry(value)
         if not isinstance(value, (RowWrites, OneGroupCommit, Outcome)) or not value.transaction_id:
             return super().apply(value, index)
         transaction_id, timestamp = value.transaction_id, value.commit_timestamp
@@ -190,7 +192,6 @@ class TransactionMember(SimulatedMember):
 
     async def ask(self, group_id: int, request: r.Request) -> r.Answer:
         payload = msgspec.msgpack.encode((group_id, r.encode(request)))
-        await self.world.hold_up(self, request)
         answer = r.decode_answer(await self._call("ask", group_id, payload))
         if isinstance(answer, r.Refused) and answer.reason == r.NOT_SERVED:
             self._leaders[group_id] = answer.leader_id
@@ -237,6 +238,10 @@ class TransactionWorld(World):
         self.slice_rows = chance.choice((1, 2048))
         self.overdue_seconds = chance.choice((0.2, OVERDUE_SECONDS))
         self.clients = self.clients_type(self, chance)
+        self.is_staging = seed % 4 == 0
+        self.clients.long_share = 0.3 if self.is_staging else 0.0
+        self.paths: Counter[str] = Counter()
+        """How often entries of each kind were applied, and other ways were taken."""
         self._newest_number = 0
         self._locks: dict[tuple[int, int], dict[bytes, int]] = {}
         self.prepared_locks: dict[tuple[int, int], dict[bytes, int]] = {}
@@ -276,11 +281,10 @@ class TransactionWorld(World):
         """Ask the oracle for a leader that has validated something."""
         return await node.allocate()
 
-    async def hold_up(self, node: TransactionMember, request: r.Request) -> None:
-        """Keep a request for a while that is on its way."""
-
     def make_coordinator(self, node: TransactionMember) -> Coordinator:
-        return self.coordinator_type(node.ask, node.allocate, node.newest, node, node.now)
+        coordinator = self.coordinator_type(node.ask, node.allocate, node.newest, node, node.now)
+        coordinator.piece_keys = 1
+        return coordinator
 
     # Run
 
@@ -297,6 +301,10 @@ class TransactionWorld(World):
         self.clients.on_crash(node)
 
     # Watching
+
+    def check_entry(self, value: Any) -> None:
+        """Look at what a replica of a data group applies."""
+        self.paths[type(value).__name__] += 1
 
     def check_number(self, node: TransactionMember, timestamp: int) -> None:
         """Invariant 2: timestamps grow, and lie inside the window that is replicated."""
@@ -382,6 +390,10 @@ class TransactionWorld(World):
                 open_decisions = [t for t, d in records.decisions.items() if d.commit_timestamp]
                 if found := list(records.intents) or open_decisions:
                     return f"group {group_id}, node {node.node_id}: {found}"
+                if found := list(node.machines[group_id].pieces.counts):
+                    return f"group {group_id}, node {node.node_id}: pieces of {found}"
+                if found := list(records.vshard_fences.standing):
+                    return f"group {group_id}, node {node.node_id}: fences of {found}"
         return ""
 
     def _compare(self) -> None:
@@ -452,11 +464,6 @@ class HastyWorld(TransactionWorld):
         if self.random.random() < 0.2:
             await node.coordinator.pause(self.random.uniform(0, 0.6))
         return number
-
-    async def hold_up(self, node: TransactionMember, request: r.Request) -> None:
-        """Have others read meanwhile, at newer timestamps than that which a commit brings along."""
-        if isinstance(request, r.Commit) and request.timestamp and self.random.random() < 0.3:
-            await node.coordinator.pause(self.random.uniform(0, 0.6))
 
     def freeze(self, group_id: int) -> None:
         """Let a leader do nothing until another one is elected, and then go on."""

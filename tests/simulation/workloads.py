@@ -77,6 +77,8 @@ class Clients:
         self.kinds = [Lists, Lists, Lists, Numbered, Watcher, Everywhere, Snapshot]
         self.count = CLIENTS
         self.pauses_per_second = PAUSES_PER_SECOND
+        self.long_share = 0.0
+        """So many transactions are staged, as if they were long."""
         self.is_over = False
         self.running: dict[Attempt, None] = {}
         """Those that work, with a client or without."""
@@ -241,8 +243,11 @@ class Attempt:
     def start(self) -> None:
         Runner(self._run(), self._ended).step()
 
+    async def begin(self) -> DistributedTransaction:
+        return await self.node.coordinator.begin(self.level)
+
     async def _run(self) -> None:
-        transaction = await self.node.coordinator.begin(self.level)
+        transaction = await self.begin()
         self.transaction = transaction
         try:
             await self.work(transaction)
@@ -253,6 +258,8 @@ class Attempt:
             await transaction.rollback()
             return
         self.is_committing = True
+        if self.clients.long_share:
+            transaction.is_long = self.chance.random() < self.clients.long_share
         self.commit_timestamp = await transaction.commit()
 
     def lose(self) -> None:
