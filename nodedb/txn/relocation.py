@@ -121,6 +121,8 @@ class Relocation:
         self._commits: set[Transaction] = set()
         """Serializable transactions that commit."""
         self.step: VshardMove | None = None
+        self.part: Part | None = None
+        """The transaction of the cut: its fences and pieces last only while it is heard of."""
         self.phase = ""
         """Of the step that is being taken: copy, fence, cut."""
         self.refusal = ""
@@ -273,7 +275,7 @@ class Relocation:
 
     async def _cut(self, step: VshardMove, rows: Rows) -> bool:
         self._closed = frozenset(step.vshards)
-        is_moved, part = False, None
+        is_moved = False
         try:
             self.phase = "fence"
             if not await self._is_quiet():
@@ -282,7 +284,7 @@ class Relocation:
             self.pass_step("relocation/fenced")
             self.phase = "cut"
             self._check_tenure()  # Its name is unique only where timestamps are given.
-            part = Part(
+            part = self.part = Part(
                 self._coordinator,
                 self._decisions.fresh_timestamp(),
                 Level.REPEATABLE_READ,
@@ -298,10 +300,11 @@ class Relocation:
             is_moved = True
             self.pass_step("relocation/decided")
         except SqlError:
-            if part is not None:
-                await part.rollback()  # Frees nothing that is prepared.
+            if self.part is not None:
+                await self.part.rollback()  # Frees nothing that is prepared.
             raise
         finally:
+            self.part = None
             self._open(is_moved=is_moved)
         self.moved_count += len(step.vshards)
         _LOGGER.info(

@@ -128,10 +128,10 @@ class Router:
     def names_by_group(self) -> dict[int, tuple[int, ...]]:
         """Return the running transactions' names by the groups in which they have locks."""
         found: dict[int, list[int]] = {}
-        for transaction in self.running.running():
-            if transaction.part is not None:
-                for group_id in transaction.part.locked_groups:
-                    found.setdefault(group_id, []).append(transaction.part.id)
+        for part in (self.relocation.part, *(each.part for each in self.running.running())):
+            if part is not None:
+                for group_id in part.locked_groups:
+                    found.setdefault(group_id, []).append(part.id)
         return {group_id: tuple(names) for group_id, names in found.items()}
 
     def oldest_long_snapshot(self) -> int:

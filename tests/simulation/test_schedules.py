@@ -10,7 +10,7 @@ import pytest
 
 from nodedb.kv import request as r
 from nodedb.kv.effects import FinishPrepared, encode_effects
-from nodedb.kv.holders import Holders
+from nodedb.kv.holders import SILENCE_SECONDS, Holders
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix
 from nodedb.kv.leaseholder import Leaseholder
 from nodedb.kv.local_leader import LocalLeader
@@ -284,6 +284,13 @@ def test_a_move_that_is_called_off_leaves_no_fence_and_no_notes() -> None:
     move_is_given_up(scene, is_lost=False)
     scene.pass_time(1.1 * NOTES_SECONDS)
     assert not any(n.machines[g].notes for n in scene.nodes.values() for g in (1, 2, 3))
+
+
+def test_a_slow_cut_keeps_its_fence() -> None:
+    scene = Scene()
+    scene.hold(r.Prepare, lambda: scene.want(X, 3))
+    scene.pass_time(SILENCE_SECONDS + 2)
+    assert scene.other.machines[2].records.vshard_fences.closed == {place_of(X)}
 
 
 def test_vshards_move_back() -> None:
