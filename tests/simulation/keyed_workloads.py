@@ -72,11 +72,16 @@ class ParentDelete(Attempt):
         if parent is None and (orphans := await transaction.scan(0, *span, 100)):
             raise Violation(f"{self}: children without their parent: {orphans}")
         await self.think()
-        await transaction.lock([PARENT])
-        put(transaction, PARENT, b"")
+        await _delete(transaction, PARENT)
         for key, _ in await transaction.scan(0, *span, 100, is_current=True):
-            await transaction.lock([(0, key)])
-            put(transaction, (0, key), b"")
+            await _delete(transaction, (0, key))
+
+
+async def _delete(transaction: Any, place: tuple[int, bytes]) -> None:
+    """Delete only what is there, as statements do: replicas' digests rely on it."""
+    ((_, payload),) = await transaction.lock([place])
+    if payload is not None:
+        put(transaction, place, b"")
 
 
 class UnknownWriter(Attempt):

@@ -20,13 +20,20 @@ if TYPE_CHECKING:
     from nodedb.txn.router import Router
 
 SEEDS = {
-    "cut over without fence": 3,
+    "cut over without fence": 4,
     "no catch-up before the cut": 2,
-    "commits on their way are not awaited": 4,
-    "moved by a deposed coordinator": 4,
+    "commits on their way are not awaited": 16,
+    "moved by a deposed coordinator": 21,
     "reads below the cut ask the new group": 2,
-    "guests write what is being moved": 6,
+    "guests write what is being moved": 11,
     "guests are not awaited": 11,
+    "a guest ignores a plain lock": 2,
+    "one-step commit without marks": 5,
+    "newest read ignores marks": 5,
+    "the leader's notes are not used": 2,
+    "children looked for before the lock": 1,
+    "staged at the old version": 4,
+    "fence logged at the old version": 1,
 }
 """The seed that caught it last. Every change of the protocol shifts what a seed does."""
 TRIES = 60
