@@ -94,7 +94,10 @@ class UnknownWriter(Attempt):
         self.key = STRANGERS + self.chance.randrange(8).to_bytes(4, "big")
 
     async def begin(self) -> Any:
-        return await self.node.router.coordinator.begin(self.level)
+        transaction = await self.node.router.coordinator.begin(self.level)
+        # Another node's oracle gives the name if this one has ceased to coordinate.
+        self.node.world.given[transaction.id] = self.node.node_id
+        return transaction
 
     async def work(self, transaction: Any) -> None:
         self.key += transaction.id.to_bytes(8, "big")

@@ -8,7 +8,7 @@ coordinate, which read, and append to a list, as guests (``nodedb.txn.guests``).
 
 Watched beside what ``PlacementWorld`` and ``TransactionWorld`` watch: at the end every vshard is
 where it is wanted, and each row is in its vshard's group and in no other; a transaction's name in the
-groups is a timestamp that its node was given. In every fifth run the cluster stays at version 4, and
+groups is a timestamp that its node was given. In every fifth run the cluster stays at version 4:
 nothing may be asked or logged that release 04c3864 does not know; in every fourth all transactions
 of several keys are long.
 """

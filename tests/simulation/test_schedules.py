@@ -1,4 +1,4 @@
-"""Schedules that seeds rarely reach: each is clean as the product is, and shows a planted mistake."""
+"""Schedules that seeds rarely reach: each is clean, until a mistake is planted."""
 
 from __future__ import annotations
 
