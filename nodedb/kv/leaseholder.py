@@ -370,7 +370,8 @@ class Leaseholder(ServedReads):
         if holder.is_busy:
             raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
         count = self.group.pieces.counts.get(transaction_id, 0)
-        if count < request.number or self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
+        is_dropped = count < max(request.number, holder.piece_count)
+        if is_dropped or self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
             raise Refusal(r.TENURE_OVER)
         if count == request.number:
             piece = RowsPiece(transaction_id, count, (encode_slice(request.writes),))
@@ -381,6 +382,7 @@ class Leaseholder(ServedReads):
             finally:
                 holder.is_busy = False
                 holder.seen_at = self._now()
+        holder.piece_count = max(holder.piece_count, request.number + 1)
         return r.Locked(holder.tenure, [])
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
@@ -420,7 +422,6 @@ class Leaseholder(ServedReads):
     def _intent(self, request: r.Prepare, pending: Pending) -> Intent:
         """Return what outlives this leader: also the locks, but those that follow from writes."""
         if request.spans:
-            assert request.transaction_id in self.group.pieces.counts, "kept under its tenure"
             return LongIntent(
                 request.transaction_id,
                 pending.bound,
@@ -546,13 +547,15 @@ class Leaseholder(ServedReads):
         """
         core = self._replicator.replicas[self.group.group_id].core
         has_begun = core.term == self._term and self._began
-        records = self._records
         return (
             core.is_quiescent
             and (bool(has_begun) or not core.is_leader)
-            and not (records.intents or records.decisions or len(self.pending) or self._holders)
-            and not self.group.pieces.counts
+            and not (self._has_leftovers() or len(self.pending) or self._holders)
         )
+
+    def _has_leftovers(self) -> bool:
+        """Tell whether the log has something of transactions that a leader must see the end of."""
+        return bool(self._records.intents or self._records.decisions or self.group.pieces.counts)
 
     def tick(self) -> None:
         """Free what is silent, and finish what its coordinator has left; a few times a second."""
@@ -562,8 +565,7 @@ class Leaseholder(ServedReads):
         try:
             self._serve()
         except Refusal as refusal:
-            has_work = records.intents or records.decisions or self.group.pieces.counts
-            if has_work and not refusal.answer.leader_id:
+            if self._has_leftovers() and not refusal.answer.leader_id:
                 # Asleep with work to do, or electing: being asked is what renews a lease.
                 self._replicator.read_index(self.group.group_id)
             return
@@ -581,9 +583,9 @@ class Leaseholder(ServedReads):
                 if now - told_at > self.overdue_seconds:
                     self._repair(transaction_id)
         self._forget_marks()
-        self._drop_pieces()
+        self._drop_leftovers()
 
-    def _drop_pieces(self) -> None:
+    def _drop_leftovers(self) -> None:
         """Drop what was staged under a tenure that is over: it cannot be prepared any more."""
         group = self.group
         for transaction_id in sorted(group.pieces.counts.keys() - group.prepared):
