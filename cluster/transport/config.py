@@ -24,7 +24,8 @@ WIRE_VERSION: Final = 7
 4: the catalog has enum types, materialized views, and columns of more built-in types.
 5: voters tell their leader for how long they follow it, so the election window may change.
 6: tables have statistics of several columns together (CREATE STATISTICS).
-7: with several data groups, long transactions come in pieces and timestamps are closed.
+7: with several data groups, long transactions come in pieces, timestamps are closed, and
+vshards that move are fenced in their old group's log.
 
 What a version has brought is used once all members speak it and the cluster's version says so
 (``cluster.metadata.command.ClusterVersionBump``).

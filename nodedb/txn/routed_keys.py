@@ -161,6 +161,10 @@ class RoutedKeys:
                 and modes[key] > ROW_KEY_SHARE  # Under which others may change the row.
             ):
                 found[key] = version[1]
+                if (
+                    reads := self.part.reads_in(self.part.places[key])
+                ) is not None and self.timestamp == self.part.snapshot:
+                    reads.add_key(key)  # The lock may go with a savepoint.
             else:
                 missing.append(place)
         if missing:

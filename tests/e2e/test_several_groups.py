@@ -302,6 +302,20 @@ def test_rows_of_a_tenant_are_found_by_upserts_and_the_fast_path(cluster: Cluste
     assert found == [(tenant, 2, 6) for tenant in range(20)]
 
 
+def test_what_was_read_under_a_savepoints_lock_is_validated(cluster: ClusterProcess) -> None:
+    node = cluster.leader(1)
+    query(node, "CREATE TABLE rota (id int PRIMARY KEY, n int); INSERT INTO rota VALUES (1, 0)")
+    with psycopg.connect(node.dsn(), autocommit=True) as client:
+        client.execute("BEGIN ISOLATION LEVEL SERIALIZABLE; SAVEPOINT s")
+        upsert = "INSERT INTO rota VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = 1 WHERE false"
+        client.execute(upsert)
+        client.execute("SELECT n FROM (VALUES (1)) t (id) JOIN rota USING (id)")
+        client.execute("ROLLBACK TO s")
+        query(node, "UPDATE rota SET n = 2")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            client.execute("INSERT INTO rota VALUES (2, 0); COMMIT")
+
+
 def test_a_lost_leader_loses_no_transfer(cluster: ClusterProcess) -> None:
     """Money moves between groups while the leader of one is killed; the sum stays, all of it there."""
     query(cluster.nodes[0], "CREATE TABLE purse (id int PRIMARY KEY, coins int CHECK (coins >= 0))")
