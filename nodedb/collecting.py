@@ -40,7 +40,7 @@ class Versions(Protocol):
     is_replicated: bool
 
     @property
-    def tenure(self) -> int:
+    def leader_term(self) -> int:
         """The leader's term, 0 where this node does not lead the group."""
 
     def raise_watermark(self, watermark: int) -> Waiter[int]:
@@ -63,7 +63,7 @@ class LeaderVersions:
         self._readable_from = readable_from
 
     @property
-    def tenure(self) -> int:
+    def leader_term(self) -> int:
         """The leader's term, 0 where this node does not lead the group."""
         core = self._replicator.replicas[self.group.group_id].core
         return core.term if core.is_leader else 0
@@ -152,7 +152,7 @@ class Collection:
         manager = self._transactions
         kept_from_ms = self._line_at(self._clock.wall_us() // 1000 - self._ttl * 1000)
         watermark = min(pack_timestamp(max(kept_from_ms, 1)), manager.group.last_timestamp)
-        if not manager.tenure or watermark <= manager.group.watermark:
+        if not manager.leader_term or watermark <= manager.group.watermark:
             return None
         return manager.raise_watermark(watermark)
 

@@ -657,7 +657,7 @@ class Node:
         self.sessions.auto_analyze.stop()
         if self._fatal is None:
             self.sessions.schema_changes.stop()
-            if self.transactions.tenure:
+            if self.transactions.leader_term:
                 self.sessions.sequences.write_back()
         await self.sql.close()
 

@@ -28,6 +28,8 @@ _LIMIT_DEFAULT: Final = 100
 _READ_BYTES: Final = 16 * 1024 * 1024
 _WHAT_CHARACTERS_MAX: Final = 200
 _TEXT_CHARACTERS_MAX: Final = 60
+_PRINTED_AS: Final = {"leader_term": "tenure"}
+"""Names in the source that reports spell otherwise: they read the same in every release."""
 _DEPTH_MAX: Final = 3
 _CONF_CHANGE_BYTE: Final = 0xFF
 _METADATA_GROUP: Final = 0
@@ -230,7 +232,7 @@ def summary(value: Any, depth: int = 0) -> str:
         if depth > _DEPTH_MAX:
             return name
         fields = [
-            f"{field}={summary(getattr(value, field), depth + 1)}"
+            f"{_PRINTED_AS.get(field, field)}={summary(getattr(value, field), depth + 1)}"
             for field in value.__struct_fields__
         ]
         return f"{name}({', '.join(fields)})"

@@ -185,8 +185,8 @@ class TransactionBlock:
             self.has_snapshot = False
             if self.state == "idle":
                 self.state = "implicit"
-        elif transaction.tenure != self._manager.tenure:
-            self._follow_tenure(transaction)
+        elif transaction.leader_term != self._manager.leader_term:
+            self._follow_leader_term(transaction)
         transaction.lock_timeout_ms = settings.lock_timeout_ms
         transaction.log_waits_ms = settings.log_waits_ms
         if transaction.bytes_max != settings.transaction_bytes_max:
@@ -241,14 +241,14 @@ class TransactionBlock:
         """Tell whether the transaction has a timestamp that another node has given."""
         return self.read_timestamp > 0 or self.guest_timestamp > 0
 
-    def _follow_tenure(self, transaction: Transaction) -> None:
-        """Let a transaction that has done nothing go on in another tenure; 40001 for others.
+    def _follow_leader_term(self, transaction: Transaction) -> None:
+        """Let a transaction that has done nothing go on in another term; 40001 for others.
 
         What reads in the past needs no leader.
         """
         if self.is_touched and not self.read_timestamp:
-            self._manager.check_tenure(transaction)
-        transaction.tenure = self._manager.tenure
+            self._manager.check_leader_term(transaction)
+        transaction.leader_term = self._manager.leader_term
         self.point_store = None
 
     @property
@@ -262,7 +262,7 @@ class TransactionBlock:
     def is_touched(self) -> bool:
         """Tell whether the transaction has done more than set variables and compute expressions.
 
-        Then it belongs to this node, and to the tenure in which it began.
+        Then it belongs to this node, and to the leader's term in which it began.
         """
         transaction = self.transaction
         return transaction is not None and bool(
@@ -376,8 +376,8 @@ class TransactionBlock:
                 is_numbered_here = (has_rows or change is not None) and not transaction.is_guest
                 if is_numbered_here and self._manager.timestamps.is_ahead:
                     await self._manager.timestamps.ready(self._interrupts)
-                if transaction.tenure != self._manager.tenure:
-                    self._follow_tenure(transaction)
+                if transaction.leader_term != self._manager.leader_term:
+                    self._follow_leader_term(transaction)
                 if self.completes is not None:
                     transaction.completion = self.completes()
                 index = await self._manager.commit(transaction, change)

@@ -70,11 +70,13 @@ async def wait_until_served(session: SessionContext) -> None:
     forwarding = session.forwarding
     while not session.leadership.may_serve:
         transaction, manager = session.block.transaction, session.node.transactions
-        if not manager.tenure or (transaction and transaction.tenure != manager.tenure):
+        if not manager.leader_term or (
+            transaction and transaction.leader_term != manager.leader_term
+        ):
             raise LeaderChanged
         if forwarding is None:
             # For another node's client: the leases ran out while the groups slept, or a change
-            # of definitions is about to show. If the lead is lost, the tenure ends with it.
+            # of definitions is about to show. If the lead is lost, the leader's term ends with it.
             await session.interrupts.wait(session.leadership.changed())
             continue
         await forwarding.retry.until_served(

@@ -65,7 +65,7 @@ def wanted(session: SessionContext, statement: Statement | None) -> AsOf | Bound
     cluster = session.node.metadata.cluster
     line = time_line_of(cluster)
     ahead_ms = physical_ms(cluster.timestamp_window) - line.at(now_us // 1000)
-    if ahead_ms > CLOCKS_AGREE_MS and not session.leadership.tenure:
+    if ahead_ms > CLOCKS_AGREE_MS and not session.leadership.leader_term:
         return AsOf(FOR_THE_LEADER)  # By its clock, not by this node's, which differs.
     return AsOf(line.timestamp(past.timestamp))
 

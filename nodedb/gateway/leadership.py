@@ -26,10 +26,10 @@ class Leadership(Protocol):
         """Tell the same without asking for a lease that has run out: nobody is woken by it."""
 
     @property
-    def tenure(self) -> int:
+    def leader_term(self) -> int:
         """The term this node leads in, 0 when it does not.
 
-        What was read, locked or validated in one tenure is never committed in another (rule 3).
+        What was read, locked or validated in one term is never committed in another (rule 3).
         """
 
     @property
@@ -52,7 +52,7 @@ class AlwaysLeader:
 
     may_serve: Final = True
     has_lease: Final = True
-    tenure: Final = 1
+    leader_term: Final = 1
     leader_address: Final = None
     may_serve_stale: Final = True
 
@@ -79,9 +79,9 @@ class WithReplica:
         return self._leadership.has_lease
 
     @property
-    def tenure(self) -> int:
+    def leader_term(self) -> int:
         """The term this node leads in, 0 when it does not."""
-        return self._leadership.tenure
+        return self._leadership.leader_term
 
     @property
     def leader_address(self) -> str | None:

@@ -28,7 +28,7 @@ class ForwardingLeadership:
 
     may_serve: Final = False
     has_lease: Final = False
-    tenure: Final = 0
+    leader_term: Final = 0
     may_serve_stale: Final = True
     leader_address: Final = ADDRESS
 

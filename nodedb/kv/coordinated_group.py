@@ -49,22 +49,22 @@ class CoordinatedGroup(Leaseholder):
     ) -> None:
         super().__init__(group, replicator, schedule, newest, allocate, ask)
         self._handlers |= {r.Fence: self._fence, r.Bar: self._bar}
-        self._fence_tenure = 0
+        self._fence_term = 0
         self._running: dict[int, int] = {}
-        """Requests being carried out that take something, by their coordinators' tenures."""
+        """Requests being carried out that take something, by their coordinators' terms."""
         self._barred_until = 0
         self._guests: dict[int, int] = {}
         """The same of guests, by their transactions."""
 
-    async def answer_coordinator(self, request: r.Request, tenure: int) -> r.Answer:
+    async def answer_coordinator(self, request: r.Request, leader_term: int) -> r.Answer:
         """Carry out a request of a cluster's one coordinator, unless there is a later one."""
         if not isinstance(request, _TAKING):
             return await self.answer(request)
         if isinstance(request, _OF_GUESTS) and request.is_guest:
             return await self._answer_guest(request)
-        if tenure < max(self._fence_tenure, self._records.fence):
+        if leader_term < max(self._fence_term, self._records.fence):
             return await self._answer_deposed(request)
-        return await self._count(request, self._running, tenure)
+        return await self._count(request, self._running, leader_term)
 
     async def _count(self, request: r.Request, running: dict[int, int], key: int) -> r.Answer:
         running[key] = running.get(key, 0) + 1
@@ -106,17 +106,17 @@ class CoordinatedGroup(Leaseholder):
         Their locks are free then; what they have prepared is brought to its end, and what this
         group decides is decided.
         """
-        tenure = request.tenure
+        leader_term = request.leader_term
         term = await self._enter()
-        if tenure <= self._records.fence:
+        if leader_term <= self._records.fence:
             return r.Done()
-        self._fence_tenure = max(self._fence_tenure, tenure)
+        self._fence_term = max(self._fence_term, leader_term)
         for transaction_id in self._holders.everybody():
             self._free(transaction_id)
-        while any(earlier < tenure for earlier in self._running):
+        while any(earlier < leader_term for earlier in self._running):
             await self._pause(FENCE_SECONDS)
             self._serve()
-        if not await self._propose(Fenced(tenure), term):
+        if not await self._propose(Fenced(leader_term), term):
             return r.Refused(r.NOT_SERVED, detail="the leader has changed")
         prepared = [pending for pending in self.pending if pending.is_prepared]
         for pending in prepared:

@@ -143,9 +143,9 @@ class ForgetOutcomes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 
 
 class Fenced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=11):
-    """Requests of coordinators before this ``tenure`` are refused from now on."""
+    """Requests of coordinators before this ``leader_term`` are refused from now on."""
 
-    tenure: int
+    leader_term: int
 
 
 class RowsPiece(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):

@@ -1,7 +1,7 @@
 """Who holds locks in a data group, for transactions whose coordinators may be on other nodes.
 
-Memory of one term of the group's leader. What a transaction holds has a *tenure*: a number that no
-other grant was or will be given, ``term:32 | count:32``. It ends with the transaction, with the
+Memory of one term of the group's leader. What a transaction holds has a *lock lease*: a number that
+no other grant was or will be given, ``term:32 | count:32``. It ends with the transaction, with the
 term, or when the transaction is silent for too long; whoever shows it later has lost his locks,
 even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33).
 """
@@ -27,7 +27,7 @@ SILENCE_SECONDS: Final = 5.0
 _COUNT_BITS: Final = 32
 
 
-class TenureOver(Exception):
+class LockLeaseOver(Exception):
     """The locks were lost while the transaction waited for one more."""
 
 
@@ -49,23 +49,23 @@ class Holder:
         "is_declared",
         "is_expendable",
         "is_guest",
+        "lock_lease",
         "modes",
         "numbers",
         "piece_count",
         "seen_at",
         "staged_vshards",
         "started",
-        "tenure",
         "waiting",
     )
 
-    def __init__(self, transaction_id: int, tenure: int, now: float) -> None:
+    def __init__(self, transaction_id: int, lock_lease: int, now: float) -> None:
         self.started = transaction_id
         self.deadlock_name = str(transaction_id)
         self.is_expendable = False
         self.held: list[Hashable] = []
         self.waiting: LockRequest | None = None
-        self.tenure = tenure
+        self.lock_lease = lock_lease
         self.modes: dict[bytes, int] = {}
         """What it has locked, and in which strongest mode."""
         self.numbers: dict[bytes, int] = {}
@@ -90,26 +90,26 @@ class Holders:
         self._all: dict[int, Holder] = {}
         self._schedule = schedule
         self._now = now
-        self._next_tenure = term << _COUNT_BITS | 1
+        self._next_lock_lease = term << _COUNT_BITS | 1
 
     def __len__(self) -> int:
         """Return how many there are."""
         return len(self._all)
 
     def get(self, transaction_id: int) -> Holder | None:
-        """Return what a transaction holds, whatever its tenure."""
+        """Return what a transaction holds, whatever its lock lease."""
         return self._all.get(transaction_id)
 
-    def has_tenure(self, transaction_id: int, tenure: int) -> bool:
-        """Tell whether all that was locked in a tenure is locked still."""
+    def has_lock_lease(self, transaction_id: int, lock_lease: int) -> bool:
+        """Tell whether all that was locked under a lock lease is locked still."""
         holder = self._all.get(transaction_id)
-        return holder is not None and holder.tenure == tenure
+        return holder is not None and holder.lock_lease == lock_lease
 
     def add(self, transaction_id: int) -> Holder:
-        """Begin a tenure."""
+        """Begin a lock lease."""
         assert transaction_id not in self._all
-        holder = Holder(transaction_id, self._next_tenure, self._now())
-        self._next_tenure += 1
+        holder = Holder(transaction_id, self._next_lock_lease, self._now())
+        self._next_lock_lease += 1
         self._all[transaction_id] = holder
         return holder
 
@@ -123,7 +123,7 @@ class Holders:
     async def wait(self, holder: Holder, key: bytes, mode: int, seconds: float) -> None:
         """Queue for a key's lock.
 
-        Raises DeadlockDetected (40P01), Blocked after ``seconds``, TenureOver.
+        Raises DeadlockDetected (40P01), Blocked after ``seconds``, LockLeaseOver.
         """
         locks = self.locks
         try:
@@ -138,7 +138,7 @@ class Holders:
             locks.forget(holder)
             raise Blocked(tuple(other.started for other in others)) from error
         if self._all.get(holder.started) is not holder:
-            raise TenureOver
+            raise LockLeaseOver
         holder.modes[key] = max(mode, holder.modes.get(key, 0))
 
     def unlock(self, request: Unlock) -> None:
@@ -164,14 +164,14 @@ class Holders:
                         self.locks.release(holder, key, mode)
 
     def free(self, transaction_id: int) -> None:
-        """End a transaction's tenure."""
+        """End a transaction's lock lease."""
         holder = self._all.pop(transaction_id, None)
         if holder is not None:
             request = holder.waiting
             self.locks.forget(holder)
             self.locks.release_all(holder)
             if request is not None:
-                request.waiter.set_error(TenureOver())
+                request.waiter.set_error(LockLeaseOver())
 
     def everybody(self) -> list[int]:
         """Return all transactions that have locks."""
@@ -187,10 +187,10 @@ class Holders:
         return [t for t, h in self._all.items() if not h.is_busy and h.seen_at < heard_at]
 
     def end(self) -> None:
-        """End every tenure: the term is over."""
+        """End every lock lease: the term is over."""
         self._all = {}
         for request in self.locks.waiting():
-            request.waiter.set_error(TenureOver())
+            request.waiter.set_error(LockLeaseOver())
 
 
 def _expire(waiter: Waiter[None]) -> None:

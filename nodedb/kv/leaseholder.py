@@ -39,7 +39,7 @@ from nodedb.kv.effects import (
     encode_effects,
     encode_slice,
 )
-from nodedb.kv.holders import Blocked, TenureOver
+from nodedb.kv.holders import Blocked, LockLeaseOver
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.pending import Pending
@@ -135,7 +135,7 @@ class Leaseholder(ServedReads):
 
     async def _lock(self, request: r.Lock) -> r.Locked:
         await self._enter()
-        holder = self._holder(request.transaction_id, request.tenure)
+        holder = self._holder(request.transaction_id, request.lock_lease)
         if holder.is_busy:
             raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
         holders = self._holders
@@ -150,9 +150,9 @@ class Leaseholder(ServedReads):
                     await holders.wait(holder, key, mode, deadline - self._now())
                     self._serve()
                     if self._holders is not holders:
-                        raise TenureOver
-        except TenureOver as error:
-            raise Refusal(r.TENURE_OVER) from error
+                        raise LockLeaseOver
+        except LockLeaseOver as error:
+            raise Refusal(r.LOCK_LEASE_OVER) from error
         except DeadlockDetected as error:
             raise Refusal(r.DEADLOCK, detail=error.detail or "") from error
         except Blocked as error:
@@ -166,40 +166,41 @@ class Leaseholder(ServedReads):
         while (writer := self.pending.writer_of(keys)) is not None:
             await self._wait_for(writer, outcomes_by)
         if self._holders is not holders:
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
         newest = self.group.newest_version
-        return r.Locked(holder.tenure, [newest(key) for key in keys])
+        return r.Locked(holder.lock_lease, [newest(key) for key in keys])
 
     def _is_locked_plainly(self, key: bytes, mode: int) -> bool:
         """Tell whether a transaction of this process is in the way (``nodedb.kv.local_leader``)."""
         del key, mode
         return False
 
-    def _holder(self, transaction_id: int, tenure: int) -> Holder:
+    def _holder(self, transaction_id: int, lock_lease: int) -> Holder:
         """Return a transaction's locks; a first request makes them."""
         holder = self._holders.get(transaction_id)
         if holder is None:
-            if tenure or self._records.outcome(transaction_id) is not None:
-                raise Refusal(r.TENURE_OVER)  # They were freed, because nothing was heard of it.
+            if lock_lease or self._records.outcome(transaction_id) is not None:
+                # They were freed, because nothing was heard of it.
+                raise Refusal(r.LOCK_LEASE_OVER)
             return self._holders.add(transaction_id)
-        if tenure not in (0, holder.tenure):
-            raise Refusal(r.TENURE_OVER)  # These are of a request that came late.
+        if lock_lease not in (0, holder.lock_lease):
+            raise Refusal(r.LOCK_LEASE_OVER)  # These are of a request that came late.
         return holder
 
     async def _release(self, request: r.Release) -> r.Done:
         await self._enter()
-        transaction_id, tenure = request.transaction_id, request.tenure
-        is_lost = not self._holders.has_tenure(transaction_id, tenure)
+        transaction_id, lock_lease = request.transaction_id, request.lock_lease
+        is_lost = not self._holders.has_lock_lease(transaction_id, lock_lease)
         if self.pending.get(transaction_id) is None:
             self._records.note_refused(transaction_id)
             self._free(transaction_id)
-        if tenure and is_lost:
-            raise Refusal(r.TENURE_OVER)
+        if lock_lease and is_lost:
+            raise Refusal(r.LOCK_LEASE_OVER)
         return r.Done()
 
     async def _unlock(self, request: r.Unlock) -> r.Done:
         await self._enter()
-        if self._holders.has_tenure(request.transaction_id, request.tenure):
+        if self._holders.has_lock_lease(request.transaction_id, request.lock_lease):
             self._holders.unlock(request)
         return r.Done()
 
@@ -223,7 +224,7 @@ class Leaseholder(ServedReads):
         if request.issued <= self._records.floor:
             raise Refusal(r.ABORTED, detail="the request is too old")
         keys = [key for _, key, _ in request.writes]
-        self._check_tenure(request, keys)
+        self._check_lock_lease(request, keys)
         self._check_reads(request.reads, request.ranges, request.snapshot)
         if self._relying_on(request, keys) is not None:
             raise Refusal(r.CONFLICT)
@@ -237,23 +238,23 @@ class Leaseholder(ServedReads):
         self.pending.add(marked)
         return marked
 
-    def _check_tenure(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
+    def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
         """Refuse unless all it has locked is locked still, written or not (rules 27, 28).
 
         Without locks here its commit must have begun under this leader: another one may have
         refused it for good, and nobody would know.
         """
-        if request.tenure:
-            if not self._holders.has_tenure(request.transaction_id, request.tenure):
-                raise Refusal(r.TENURE_OVER)
+        if request.lock_lease:
+            if not self._holders.has_lock_lease(request.transaction_id, request.lock_lease):
+                raise Refusal(r.LOCK_LEASE_OVER)
         elif not self._began:
             raise Refusal(r.NOT_SERVED, detail="its leader has just begun")
         elif request.issued < self._began:  # Who knows that very timestamp has asked later.
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
         holder = self._holders.get(request.transaction_id)
         # Entries of indexes that are not unique have no lock, but that of their row.
         if self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
 
     def _relying_on(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> Pending | None:
         """Return who relies on what it is to write, whatever its own level (rule 9)."""
@@ -307,7 +308,7 @@ class Leaseholder(ServedReads):
             await self._wait_for(other, deadline)
         term = self._serve()
         if not (
-            self._holders.has_tenure(transaction_id, request.tenure)
+            self._holders.has_lock_lease(transaction_id, request.lock_lease)
             or request.issued >= self._began > 0
             or self._records.covers(transaction_id)
         ):
@@ -346,7 +347,7 @@ class Leaseholder(ServedReads):
     def _check_term(self, term: int) -> None:
         """Refuse to propose what was validated in another term (rule 3)."""
         if self._replicator.term(self.group.group_id) != term or self._term != term:
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
 
     def _check_timestamp(self, timestamp: int, keys: Sequence[bytes]) -> None:
         """Invariant 1: a version is newer than the one it replaces; of many keys some are tried."""
@@ -366,24 +367,24 @@ class Leaseholder(ServedReads):
         deadline = self._now() + WAIT_SECONDS_MAX
         while (writer := self.pending.writer_of(keys)) is not None:
             await self._wait_for(writer, deadline)
-        holder = self._holder(transaction_id, request.tenure)
+        holder = self._holder(transaction_id, request.lock_lease)
         if holder.is_busy:
             raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
         count = self.group.pieces.counts.get(transaction_id, 0)
         is_dropped = count < max(request.number, holder.piece_count)
         if is_dropped or self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
         if count == request.number:
             piece = RowsPiece(transaction_id, count, (encode_slice(request.writes),))
             holder.is_busy = True
             try:
                 if not await self._propose(piece, self._term, transaction_id):
-                    raise Refusal(r.TENURE_OVER)
+                    raise Refusal(r.LOCK_LEASE_OVER)
             finally:
                 holder.is_busy = False
                 holder.seen_at = self._now()
         holder.piece_count = max(holder.piece_count, request.number + 1)
-        return r.Locked(holder.tenure, [])
+        return r.Locked(holder.lock_lease, [])
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
         transaction_id = request.transaction_id
@@ -586,7 +587,7 @@ class Leaseholder(ServedReads):
         self._drop_leftovers()
 
     def _drop_leftovers(self) -> None:
-        """Drop what was staged under a tenure that is over: it cannot be prepared any more."""
+        """Drop what was staged under a lock lease that is over: it cannot be prepared any more."""
         group = self.group
         for transaction_id in sorted(group.pieces.counts.keys() - group.prepared):
             if self._holders.get(transaction_id) is None:

@@ -5,7 +5,7 @@ declines and has done nothing; the caller then sends the request.
 
 A row that is locked by a plain call stands in the process's own lock table only. Others who ask
 for it are refused by a look there, and a later coordinator has fenced the group first. Such a lock
-holds for as long as the term and the coordinator's tenure do (PROTOCOL rule 27).
+holds for as long as the group's term and the coordinator's do (PROTOCOL rule 27).
 """
 
 from __future__ import annotations
@@ -52,12 +52,12 @@ class LocalLeader(MovingGroup):
         core = self._core
         return core.term == self._term and core.may_serve(self._now())
 
-    def term_for(self, tenure: int) -> int:
-        """Return the term in which the coordinator of a tenure is served in this step, or 0."""
-        return self._term if self._is_fenced_by(tenure) and self.is_serving() else 0
+    def term_for(self, leader_term: int) -> int:
+        """Return the group's term if it serves that coordinator in this step, else 0."""
+        return self._term if self._is_fenced_by(leader_term) and self.is_serving() else 0
 
-    def _is_fenced_by(self, tenure: int) -> bool:
-        return 0 < tenure == self._records.fence >= self._fence_tenure
+    def _is_fenced_by(self, leader_term: int) -> bool:
+        return 0 < leader_term == self._records.fence >= self._fence_term
 
     @property
     def votes_alone(self) -> bool:
@@ -74,16 +74,16 @@ class LocalLeader(MovingGroup):
         return self._holders.locks.is_free(key, mode) and self.pending.writer_of((key,)) is None
 
     def adopt(
-        self, transaction_id: int, term: int, tenure: int, locks: Iterable[tuple[bytes, int]]
+        self, transaction_id: int, term: int, leader_term: int, locks: Iterable[tuple[bytes, int]]
     ) -> int:
-        """Make plain locks of a term such as requests rely on; returns their tenure, 0: lost."""
-        if not (self._core.term == self._term == term and self._is_fenced_by(tenure)):
+        """Make a term's plain locks such as requests rely on; returns the lock lease, 0: lost."""
+        if not (self._core.term == self._term == term and self._is_fenced_by(leader_term)):
             return 0
         holders = self._holders
         holder = holders.get(transaction_id) or holders.add(transaction_id)
         holder.seen_at = self._now()
         holder.is_declared = True
-        return holder.tenure if all(holders.take(holder, *lock) for lock in locks) else 0
+        return holder.lock_lease if all(holders.take(holder, *lock) for lock in locks) else 0
 
     def admits(
         self,
@@ -95,10 +95,10 @@ class LocalLeader(MovingGroup):
     ) -> bool:
         """Validate a commit that takes its timestamp, and is proposed, in this very step.
 
-        ``held`` is the tenure of what it has locked by request, 0 for nothing.
+        ``held`` is the lock lease of what it has locked by request, 0 for nothing.
         """
         holders, pending = self._holders, self.pending
-        if held and not holders.has_tenure(transaction_id, held):
+        if held and not holders.has_lock_lease(transaction_id, held):
             return False
         if reads is not None:
             try:

@@ -6,7 +6,7 @@ is refused.
 
 Notes are in memory: with another leader the copy begins again. A fence is in the log
 (``nodedb.kv.vshard_fences``). Until its transaction is prepared it lasts as long as that one's
-tenure does, and from then on until its outcome; so a lost coordinator leaves none behind.
+lock lease does, and from then on until its outcome; so a lost coordinator leaves none behind.
 """
 
 from __future__ import annotations
@@ -72,13 +72,13 @@ class MovingGroup(CoordinatedGroup):
         term = await self._enter()
         transaction_id = request.transaction_id
         self._copied_at = self._now()
-        tenure = self._holder(transaction_id, 0).tenure
+        lock_lease = self._holder(transaction_id, 0).lock_lease
         fence = VshardFence(transaction_id, request.vshards, request.copy_id > 0)
         if not await self._propose(fence, term):
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
         await self._end_of_writers(fence)
-        self._holder(transaction_id, tenure).seen_at = self._now()
-        return r.CaughtUp(tenure, self._noted(request) if fence.is_leaving else [])
+        self._holder(transaction_id, lock_lease).seen_at = self._now()
+        return r.CaughtUp(lock_lease, self._noted(request) if fence.is_leaving else [])
 
     async def _end_of_writers(self, fence: VshardFence) -> None:
         """Wait for those that were validated before a fence stood; briefly, for clients wait."""
@@ -104,7 +104,7 @@ class MovingGroup(CoordinatedGroup):
     def _noted(self, request: r.FenceVshards) -> list[Write]:
         notes, newest = self.group.notes, self.group.newest
         if notes is None or (notes.copy_id, notes.term) != (request.copy_id, request.term):
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
         return [
             (vshard, key, newest(key) or TOMBSTONE)
             for vshard in request.vshards
@@ -115,7 +115,7 @@ class MovingGroup(CoordinatedGroup):
 
     async def _stage(self, request: r.Stage) -> r.Locked:
         answer = await super()._stage(request)
-        holder = self._holder(request.transaction_id, answer.tenure)
+        holder = self._holder(request.transaction_id, answer.lock_lease)
         holder.staged_vshards |= written_vshards(request.writes)
         return answer
 
@@ -132,7 +132,7 @@ class MovingGroup(CoordinatedGroup):
         if any(written.intersection(fence.vshards) for fence in self.fences.standing.values()):
             raise Refusal(r.NOT_SERVED, detail="its vshards are being moved")
         if not written.isdisjoint(self.fences.gone):
-            raise Refusal(r.TENURE_OVER)
+            raise Refusal(r.LOCK_LEASE_OVER)
 
     # What happens when nobody asks
 

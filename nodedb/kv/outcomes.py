@@ -85,7 +85,7 @@ class TransactionRecords:
         self.vshard_fences = VshardFences(meta)
         self.floor = 0
         self.fence = 0
-        """Coordinators before this tenure have nothing to say any more."""
+        """Coordinators before this term have nothing to say any more."""
         self.is_used = False
         """Transactions over several groups are about: timestamps need not grow along the log."""
         self.used_since = 0
@@ -174,7 +174,7 @@ class TransactionRecords:
             case VshardFence():
                 self._fence_vshards(value)
             case Fenced():
-                self.fence = max(self.fence, value.tenure)
+                self.fence = max(self.fence, value.leader_term)
                 self._meta.put(_FENCE, self.fence.to_bytes(8, "big"))
         return None
 

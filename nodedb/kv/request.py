@@ -1,10 +1,10 @@
 """What a coordinator asks of the leader of a data group, and what it answers.
 
 Every request but ``Read``, ``Scan`` and ``Status`` is made so that it may be sent again: the second
-one is answered as the first was, and does nothing more (PROTOCOL rule 17). ``tenure`` names what
-the transaction holds there, 0 before its first lock: locks that were lost, with their leader or by
-silence, are not those that a late request took again (rules 3, 27, 33). ``transaction_id`` is the
-timestamp at which it began, which nobody else was given. ``issued`` is the newest timestamp its
+one is answered as the first was, and does nothing more (PROTOCOL rule 17). ``lock_lease`` names
+what the transaction holds there, 0 before its first lock: locks that were lost, with their leader
+or by silence, are not those that a late request took again (rules 3, 27, 33). ``transaction_id`` is
+the timestamp at which it began, which nobody else was given. ``issued`` is the newest timestamp its
 coordinator knew when the commit began, and a fresh one.
 
 Form between nodes: MessagePack of the tagged struct.
@@ -79,7 +79,7 @@ class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     """
 
     transaction_id: int
-    tenure: int
+    lock_lease: int
     keys: tuple[tuple[bytes, int], ...]
     wait_ms: int
     is_guest: bool = False
@@ -91,12 +91,12 @@ class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
 class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
     """A transaction that has not prepared here is over: its locks are free.
 
-    With a ``tenure`` it is refused if they were lost before: nothing was written, but what was read
-    under them may have changed (rule 27).
+    With a ``lock_lease`` it is refused if they were lost before: nothing was written, but what was
+    read under them may have changed (rule 27).
     """
 
     transaction_id: int
-    tenure: int = 0
+    lock_lease: int = 0
 
 
 class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
@@ -107,7 +107,7 @@ class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
     """
 
     transaction_id: int
-    tenure: int
+    lock_lease: int
     keys: tuple[bytes, ...]
     weakened: tuple[tuple[bytes, int], ...] = ()
     last_number: int = 0
@@ -132,7 +132,7 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """
 
     transaction_id: int
-    tenure: int
+    lock_lease: int
     issued: int
     snapshot: int
     """What it has read was read at this timestamp."""
@@ -147,7 +147,7 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     """Validate a transaction's part in this group, and keep it; the answer is ``Prepared``."""
 
     transaction_id: int
-    tenure: int
+    lock_lease: int
     issued: int
     snapshot: int
     primary: int
@@ -161,11 +161,11 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
 class Stage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=19):
     """Keep some of a long transaction's writes aside, for its ``Prepare``; answer ``Locked``.
 
-    Pieces come one after the other, numbered from 0. They last as long as the tenure does.
+    Pieces come one after the other, numbered from 0. They last as long as the lock lease does.
     """
 
     transaction_id: int
-    tenure: int
+    lock_lease: int
     number: int
     writes: list[Write]
 
@@ -214,13 +214,13 @@ class Clear(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
 
 
 class Fence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=13):
-    """The coordinator of this tenure is the only one from now on.
+    """The coordinator of this term is the only one from now on.
 
     When it is answered, nothing that earlier ones have asked for comes any more, but what they had
     prepared may be decided yet.
     """
 
-    tenure: int
+    leader_term: int
 
 
 class Bar(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=18):
@@ -236,7 +236,7 @@ class NoteWrites(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=20)
     """Note which keys of these vshards are written from now on; of none: the copy is over.
 
     ``copy_id`` is a timestamp that names the copy. A later one takes the place of an earlier one.
-    The answer is ``Locked``, with the leader's term for a tenure.
+    The answer is ``Locked``, with the group's term in place of a lock lease.
     """
 
     copy_id: int
@@ -311,14 +311,14 @@ class Extracted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
 class Locked(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     """The newest (commit timestamp, payload) of each key, final while the lock is held."""
 
-    tenure: int
+    lock_lease: int
     versions: list[tuple[int, bytes | None]]
 
 
 class CaughtUp(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
-    """What the keys hold that were written since the copy began, final while the tenure lasts."""
+    """What the keys hold that were written since the copy began, final under the lock lease."""
 
-    tenure: int
+    lock_lease: int
     rows: list[Write]
 
 
@@ -360,7 +360,7 @@ FORGOTTEN: Final = -3
 
 NOT_SERVED: Final = "not served"
 """This node does not lead the group, or not yet, or not for sure."""
-TENURE_OVER: Final = "tenure over"
+LOCK_LEASE_OVER: Final = "tenure over"
 """The locks were lost with an earlier leader, or by silence."""
 FENCED: Final = "fenced"
 """Another node coordinates the transactions by now. Nothing was looked at: what an earlier try of

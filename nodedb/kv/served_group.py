@@ -221,7 +221,7 @@ class ServedGroup:
 
 
 _REASONS: Final[dict[type, str]] = {
-    LeaderChanged: r.TENURE_OVER,
+    LeaderChanged: r.LOCK_LEASE_OVER,
     DiskFull: r.DISK_FULL,
     ConfigurationLimitExceeded: r.TOO_LONG,
 }

@@ -5,9 +5,9 @@ this node, else by a call. The node that leads the metadata group and the first 
 timestamps (PROTOCOL rule 39), and after taking over finishes what its predecessor had decided (rule
 20). Each node keeps its transactions alive at the leaders.
 
-None of this is needed while there is one group. The entry that founds a second one ends the tenure,
-and nobody leads who has not applied it: so to clients it is a change of leader, and transactions
-that take all keys for the first group's never meet those that route them.
+None of this is needed while there is one group. The entry that founds a second one ends the
+leader's term, and nobody leads who has not applied it: so to clients it is a change of leader, and
+transactions that take all keys for the first group's never meet those that route them.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ FENCE_SECONDS: Final = 10.0
 FINISH_SECONDS: Final = 60.0
 _FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare, r.FenceVshards
 _ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
-"""(group, tenure of the coordinator or 0, request)."""
+"""(group, term of the coordinator or 0, request)."""
 
 
 class DataGroups:
@@ -113,7 +113,7 @@ class DataGroups:
         self._move_at = 0.0
         """When vshards are moved next."""
         self._fenced: dict[int, int] = {}
-        """In which tenure of this node a group has refused its predecessors."""
+        """In which of this node's terms as coordinator a group has refused its predecessors."""
 
     def start(self) -> None:
         """Begin to look after the groups."""
@@ -122,10 +122,10 @@ class DataGroups:
             self._begin_routing()
 
     def _await_second_group(self) -> None:
-        """Begin to route once there is one, and nothing of the last tenure is on its way."""
+        """Begin to route once there is one, and nothing of the last term is on its way."""
         manager = self._transactions
         if self._metadata.cluster.has_several_groups and not (
-            manager.tenure or manager.is_committing
+            manager.leader_term or manager.is_committing
         ):
             self._pass_step("second_group/begin")
             self._begin_routing()
@@ -164,36 +164,38 @@ class DataGroups:
 
     # One coordinator at a time
 
-    async def _fence_first(self, tenure: int) -> None:
+    async def _fence_first(self, leader_term: int) -> None:
         """Fence the first group, whose log tells which requests of clients were carried out.
 
         Those that changed a definition are only prepared there: the metadata group has decided.
         """
-        await self._fence(FIRST_DATA_GROUP, tenure)
+        await self._fence(FIRST_DATA_GROUP, leader_term)
         ask = self.router.coordinator.until_served
         for transaction_id, timestamp in list(self._metadata.cluster.decisions.items()):
             await ask(FIRST_DATA_GROUP, r.Finish(transaction_id, timestamp), FENCE_SECONDS)
 
-    async def fence_groups(self, tenure: int) -> None:
+    async def fence_groups(self, leader_term: int) -> None:
         """Have all groups refuse what earlier coordinators may still ask for."""
-        await gather([self._fence(group_id, tenure) for group_id in self._routing.groups])
+        await gather([self._fence(group_id, leader_term) for group_id in self._routing.groups])
 
-    async def _fence(self, group_id: int, tenure: int) -> None:
-        if self._fenced.get(group_id, 0) < tenure:
+    async def _fence(self, group_id: int, leader_term: int) -> None:
+        if self._fenced.get(group_id, 0) < leader_term:
             coordinator = self.router.coordinator
-            answer, _ = await coordinator.until_served(group_id, r.Fence(tenure), FENCE_SECONDS)
+            answer, _ = await coordinator.until_served(
+                group_id, r.Fence(leader_term), FENCE_SECONDS
+            )
             if not isinstance(answer, r.Done):
                 raise leader_has_changed()
-            self._fenced[group_id] = max(tenure, self._fenced.get(group_id, 0))
+            self._fenced[group_id] = max(leader_term, self._fenced.get(group_id, 0))
 
     # The way to the leaders
 
     async def ask(self, group_id: int, request: r.Request) -> r.Answer:
         """Have a group's leader answer. Raises Unanswered."""
-        tenure = self._transactions.tenure
-        if isinstance(request, _FENCING) and self._fenced.get(group_id, 0) < tenure:
+        leader_term = self._transactions.leader_term
+        if isinstance(request, _FENCING) and self._fenced.get(group_id, 0) < leader_term:
             try:
-                await self._fence(group_id, tenure)
+                await self._fence(group_id, leader_term)
             except SqlError as error:  # It says nothing of what an earlier try has done.
                 return r.Refused(r.NOT_SERVED, detail=error.message)
         replica = self._replicator.replicas.get(group_id)
@@ -201,11 +203,11 @@ class DataGroups:
             return r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
         core = replica.core
         if core.is_leader:
-            return await self._answer(group_id, tenure, request)
+            return await self._answer(group_id, leader_term, request)
         address = self._member.address_of(core.leader_id) if core.leader_id else None
         if address is None:
             return r.Refused(r.NOT_SERVED, detail="it has no leader")
-        payload = msgspec.msgpack.encode((group_id, tenure, r.encode(request)))
+        payload = msgspec.msgpack.encode((group_id, leader_term, r.encode(request)))
         try:
             answer = await self._transport.call(address, DATA_GROUP, payload, CALL_SECONDS)
         except PeerUnavailable as error:
@@ -217,18 +219,18 @@ class DataGroups:
     async def _on_request(self, peer: Peer, payload: bytes) -> bytes:
         del peer
         try:
-            group_id, tenure, request = _ADDRESSED.decode(payload)
-            answer = await self._answer(group_id, tenure, r.decode_request(request))
+            group_id, leader_term, request = _ADDRESSED.decode(payload)
+            answer = await self._answer(group_id, leader_term, r.decode_request(request))
         except (r.Unanswered, r.BadRequest, msgspec.MsgspecError) as error:
             raise RemoteError("", str(error)) from error
         return r.encode(answer)
 
-    async def _answer(self, group_id: int, tenure: int, request: r.Request) -> r.Answer:
+    async def _answer(self, group_id: int, leader_term: int, request: r.Request) -> r.Answer:
         if group_id != METADATA_GROUP:
             leaseholder = self.leaseholders.get(group_id)
             if leaseholder is None:
                 return r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
-            return await leaseholder.answer_coordinator(request, tenure)
+            return await leaseholder.answer_coordinator(request, leader_term)
         assert isinstance(request, r.Status)
         if not self._member.leadership.may_serve:
             return r.Refused(r.NOT_SERVED)
@@ -241,7 +243,7 @@ class DataGroups:
     async def allocate(self) -> int:
         """Return a fresh timestamp. Raises Unanswered."""
         leadership = self._member.leadership
-        if leadership.tenure:
+        if leadership.leader_term:
             if not leadership.may_serve:
                 raise r.Unanswered("this node does not lead for sure")
             return await self.router.allocate()
@@ -256,7 +258,7 @@ class DataGroups:
 
     async def _on_timestamps(self, peer: Peer, payload: bytes) -> bytes:
         del peer, payload
-        if not self._member.leadership.tenure:
+        if not self._member.leadership.leader_term:
             raise RemoteError("", "this node does not give timestamps")
         try:
             return (await self.allocate()).to_bytes(8, "big")

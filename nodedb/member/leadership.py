@@ -8,8 +8,8 @@ group follows the data group (``followed_leader``), or the data group goes where
 Taking over, in order: both groups' own empty entries are applied (PROTOCOL rule 4); the *fence*,
 this node's term, is applied in the metadata group, after which no catalog change of an earlier
 leader takes effect; a new oracle starts above the replicated window (rule 40); transactions that
-were left prepared are finished or dropped; sequences are read anew. Only then the *tenure* begins.
-It ends with the term or the lead of either group: running transactions are told (40001).
+were left prepared are finished or dropped; sequences are read anew. Only then the *leader's term*
+begins. It ends with Raft's term or the lead of either group: running transactions are told (40001).
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ RETRY_SECONDS: Final = 0.2
 class DataLeadership:
     """The data group's leadership on a member. Implements ``nodedb.gateway.leadership``.
 
-    ``on_begin`` and ``on_end`` are called when a tenure begins, before anybody is served, and when
-    it ends.
+    ``on_begin`` and ``on_end`` are called when a leader's term begins, before anybody is served,
+    and when it ends.
     """
 
     def __init__(
@@ -55,12 +55,12 @@ class DataLeadership:
         metadata: MetadataState,
         address_of: Callable[[int], str | None],
     ) -> None:
-        self.tenure = 0
+        self.leader_term = 0
         self.before_begin: Callable[[int], Awaitable[None]] = _nothing_before
-        """Awaited with the new tenure, before it is one."""
+        """Awaited with the new term, before this node serves in it."""
         self.on_begin: list[Callable[[], None]] = []
         self.on_end: list[Callable[[], None]] = []
-        self.tenure_count = 0
+        self.leader_term_count = 0
         self._replicator = replicator
         self._transactions = transactions
         self._metadata = metadata
@@ -87,7 +87,7 @@ class DataLeadership:
         """Tell whether this node may run a strong statement that begins in this very turn."""
         if self.has_lease:
             return True
-        if not self.tenure or self._transactions.finishing_count:
+        if not self.leader_term or self._transactions.finishing_count:
             return False
         # Groups that slept have let their leases run out: being asked is what renews them.
         self._confirm()
@@ -96,7 +96,9 @@ class DataLeadership:
     @property
     def has_lease(self) -> bool:
         """Tell the same, and wake nobody."""
-        return bool(self.tenure) and not self._transactions.finishing_count and self._has_leases()
+        return (
+            bool(self.leader_term) and not self._transactions.finishing_count and self._has_leases()
+        )
 
     def _has_leases(self) -> bool:
         """Tell whether both groups are led here at this very moment (PROTOCOL rule 37)."""
@@ -163,9 +165,14 @@ class DataLeadership:
         """Look at both groups after a turn of the replicator, and once in each tick."""
         data, meta = self._data, self._meta
         leads = self._leads()
-        if self.tenure and (not leads or data.term != self.tenure):
+        if self.leader_term and (not leads or data.term != self.leader_term):
             self._end()
-        if leads and not self.tenure and not self._taking_over and self._now() >= self._retry_at:
+        if (
+            leads
+            and not self.leader_term
+            and not self._taking_over
+            and self._now() >= self._retry_at
+        ):
             if self._has_leases():
                 self._take_over(data.term)
             else:
@@ -173,7 +180,7 @@ class DataLeadership:
         # Looks only: asking ``may_serve`` in each turn would keep the groups from ever sleeping.
         is_serving = (
             bool(self._waiting)
-            and self.tenure > 0
+            and self.leader_term > 0
             and not self._transactions.finishing_count
             and self._has_leases()
         )
@@ -245,8 +252,8 @@ class DataLeadership:
         def ended(error: BaseException | None) -> None:
             self._taking_over = 0
             self._runner = None
-            if not self.tenure:
-                self._transactions.end_tenure()
+            if not self.leader_term:
+                self._transactions.end_leader_term()
                 self._retry_at = self._now() + RETRY_SECONDS
             if isinstance(error, SqlError):
                 _LOGGER.info(
@@ -259,7 +266,7 @@ class DataLeadership:
         self._runner.step()
 
     async def _become_leader(self, term: int) -> None:
-        """Take over; returns without a tenure when another node has meanwhile."""
+        """Take over; returns without a leader's term when another node has meanwhile."""
         replicator, manager, metadata = self._replicator, self._transactions, self._metadata
         fence = Fence(term, self._node_id)
         index = await replicator.propose(METADATA_GROUP, encode_command(fence), fence)
@@ -269,14 +276,14 @@ class DataLeadership:
             _LOGGER.info("not taking over in term %d: %s", term, refusal or "the lead is lost")
             return
         window = max(metadata.timestamp_window, manager.group.last_timestamp, pack_timestamp(1))
-        manager.begin_tenure(term, TimestampOracle(window))
+        manager.begin_leader_term(term, TimestampOracle(window))
         await manager.timestamps.ready(Interrupts())
         await self.before_begin(term)
         await finish_orphans(manager, lambda number: number in metadata.cluster.decisions)
         if not self._leads_in(term):
             return
-        self.tenure = term
-        self.tenure_count += 1
+        self.leader_term = term
+        self.leader_term_count += 1
         _LOGGER.info("this node leads the data from term %d on", term, extra={"term": term})
         for callback in self.on_begin:
             callback()
@@ -289,14 +296,14 @@ class DataLeadership:
         return self._leads() and self._data.term == term
 
     def _end(self) -> None:
-        extra = {"term": self.tenure}
-        _LOGGER.info("this node no longer leads the data (term %d)", self.tenure, extra=extra)
-        self.tenure = 0
-        self._transactions.end_tenure()
+        extra = {"term": self.leader_term}
+        _LOGGER.info("this node no longer leads the data (term %d)", self.leader_term, extra=extra)
+        self.leader_term = 0
+        self._transactions.end_leader_term()
         for callback in self.on_end:
             callback()
         self._notify()
 
 
-async def _nothing_before(tenure: int) -> None:
-    del tenure
+async def _nothing_before(leader_term: int) -> None:
+    del leader_term

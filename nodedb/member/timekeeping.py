@@ -66,7 +66,7 @@ class Timekeeping:
         if abs(moved) > SET_SECONDS:
             direction = "forward" if moved > 0 else "back"
             _LOGGER.warning("this node's clock was set %s by %.1f s", direction, abs(moved))
-        if not self._transactions.tenure or self._is_proposing:
+        if not self._transactions.leader_term or self._is_proposing:
             return
         line_clock, real_ms = self._line_clock, self._real.wall_us() // 1000
         newest_ms = physical_ms(self._transactions.timestamps.newest)

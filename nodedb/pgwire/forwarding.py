@@ -163,7 +163,7 @@ class Forwarder:
             return True  # It is of this node; if it has lost the group, its statement says so.
         # For a moment nobody may, or the groups sleep: statements that need rows see to it.
         leadership = session.leadership
-        if self._is_at_home and leadership.tenure and leadership.leader_address is None:
+        if self._is_at_home and leadership.leader_term and leadership.leader_address is None:
             self._has_seen_newest = True
             return True
         return False
@@ -651,7 +651,7 @@ class Forwarder:
             if leadership.may_serve:
                 self._come_home()
                 return
-            if self._is_at_home and not leadership.tenure:
+            if self._is_at_home and not leadership.leader_term:
                 self._leave_home()
             address, link = leadership.leader_address, self._link
             if address is not None and link is not None and link.address != address:

@@ -342,7 +342,7 @@ class _PointStep(Step):
         if overlay is not None and overlay.is_changed:
             return None
         transaction: Transaction = block.transaction
-        return transaction if transaction.tenure == self._manager.tenure else None
+        return transaction if transaction.leader_term == self._manager.leader_term else None
 
 
 class _ReadStep(_PointStep):

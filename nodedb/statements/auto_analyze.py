@@ -11,7 +11,7 @@ Each change also goes through the metadata group's log. So a table has its turn 
 ``INTERVAL_SECONDS``, but for one that has outgrown all that is known of it.
 
 The counts of what was written live in memory. Of a table without statistics it is looked up once in
-a tenure whether it has rows at all; changes before a restart are otherwise not known.
+a leader's term whether it has rows at all; changes before a restart are otherwise not known.
 
 Source: PostgreSQL docs, "The Autovacuum Daemon"; docs/adr/0044.
 """
@@ -108,9 +108,9 @@ class AutoAnalyze:
         self._interrupts = Interrupts()
         self._timer: Timer | None = None
         self._is_stopped = False
-        self._tenure = 0
+        self._leader_term = 0
         self._looked_at: set[int] = set()
-        """Tables without statistics whose rows were counted, in this tenure."""
+        """Tables without statistics whose rows were counted, in this term."""
         self._turns: dict[int, _Turn] = {}
         self._step_ends = 0.0
 
@@ -133,12 +133,12 @@ class AutoAnalyze:
         self._node.transactions.written.forget_dropped(lambda i: catalog.table(i) is not None)
         for table_id in [i for i in self._turns if catalog.table(i) is None]:
             del self._turns[table_id]
-        tenure = self._node.transactions.tenure
-        if not tenure or self._setting("autovacuum") == "off" or self._node.is_draining:
+        leader_term = self._node.transactions.leader_term
+        if not leader_term or self._setting("autovacuum") == "off" or self._node.is_draining:
             self.run()
             return
-        if tenure != self._tenure:
-            self._tenure, self._looked_at = tenure, set()
+        if leader_term != self._leader_term:
+            self._leader_term, self._looked_at = leader_term, set()
         runner = FiberRunner(self._round(), self._on_end)
         runner.on_pause = partial(pause_for, self._node.schedule, self._interrupts, 0)
         runner.step()
@@ -200,7 +200,7 @@ class AutoAnalyze:
         return options.get(name) or self._setting(name)
 
     def _has_more_rows(self, table: Table, count: int) -> bool:
-        """Look, once in a tenure, whether a table that was never analysed has rows."""
+        """Look, once in a leader's term, whether a table that was never analysed has rows."""
         if table.id in self._looked_at:
             return False
         self._looked_at.add(table.id)
@@ -324,7 +324,7 @@ class AutoAnalyze:
         if clock.monotonic() < self._step_ends:
             return
         await pause_for(self._node.schedule, self._interrupts, REST_SECONDS)
-        if self._node.transactions.tenure != self._tenure:
+        if self._node.transactions.leader_term != self._leader_term:
             raise Stopped
         self._step_ends = clock.monotonic() + STEP_SECONDS
 

@@ -40,7 +40,7 @@ async def commit_with_catalog(
     Raises 40001 and 53100 when surely nothing is committed, 40003 when nobody knows.
     """
     manager.validate(transaction)
-    tenure = manager.tenure
+    leader_term = manager.leader_term
     transaction_id = name_of(manager, transaction)
     await prepare(manager, transaction, transaction_id)
     manager.finishing_count += 1
@@ -50,13 +50,13 @@ async def commit_with_catalog(
         if change is not None:
             command = CatalogChange(change, manager.fence, transaction_id)
             index = await _decide(manager, command)
-        await _finish(manager, transaction_id, tenure, is_decided=index > 0)
+        await _finish(manager, transaction_id, leader_term, is_decided=index > 0)
     except (DiskFull, SerializationFailure):
-        if manager.tenure == tenure:
+        if manager.leader_term == leader_term:
             drop(manager, transaction_id)
         raise
     finally:
-        if manager.tenure == tenure:
+        if manager.leader_term == leader_term:
             manager.finishing_count -= 1
     if index:
         manager.note_finished(transaction_id)
@@ -71,7 +71,7 @@ def _change_now(
 ) -> bytes | None:
     """Validate once more, in the turn in which the decision is proposed; returns the change."""
     try:
-        manager.check_tenure(transaction)
+        manager.check_leader_term(transaction)
         manager.validate(transaction)
         change = catalog_change()
     except (DiskFull, SerializationFailure):
@@ -91,7 +91,7 @@ async def _decide(manager: RunningTransactions, command: CatalogChange) -> int:
 
 
 async def _finish(
-    manager: RunningTransactions, transaction_id: int, tenure: int, *, is_decided: bool
+    manager: RunningTransactions, transaction_id: int, leader_term: int, *, is_decided: bool
 ) -> None:
     """Make the rows visible; decided ones however long the disk is full, or a transfer under way.
 
@@ -109,7 +109,7 @@ async def _finish(
         else:
             return
         await manager.pause(RETRY_SECONDS)
-        if manager.tenure != tenure:
+        if manager.leader_term != leader_term:
             return
 
 

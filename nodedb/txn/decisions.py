@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class Decisions:
-    """``fence_groups(tenure)`` returns when all groups refuse earlier coordinators."""
+    """``fence_groups(leader_term)`` returns when all groups refuse earlier coordinators."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class Decisions:
         newest that is known here, which is nobody's own: its oracle begins above the window of the
         one that counts, and groups led here must not hear of such a timestamp.
         """
-        if not self._running.tenure:
+        if not self._running.leader_term:
             return max(self._coordinator.newest.value, self._running.group.last_timestamp)
         timestamp = self._running.allocate_timestamp()
         self._coordinator.newest.observe(timestamp)
@@ -67,7 +67,7 @@ class Decisions:
         rows commit (0: there are none).
         """
         # Nobody may go on with the definitions of before, on behalf of an earlier coordinator.
-        await self._fence_groups(self._running.tenure)
+        await self._fence_groups(self._running.leader_term)
         self._decision_count += 1
         try:
             return await self._decide(part, decision)
@@ -109,4 +109,6 @@ class Decisions:
         """Answer a group about a transaction whose decision is in the metadata group's log."""
         if transaction_id in decided:
             return decided[transaction_id]
-        return r.UNDECIDED if transaction_id in self._changing or not self._running.tenure else 0
+        return (
+            r.UNDECIDED if transaction_id in self._changing or not self._running.leader_term else 0
+        )

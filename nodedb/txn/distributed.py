@@ -192,8 +192,8 @@ class DistributedTransaction:
         self.snapshot = timestamp
         self.level = level
         self._coordinator = coordinator
-        self.tenures: dict[int, int] = {}
-        """Where it has locks, and its tenure there."""
+        self.lock_leases: dict[int, int] = {}
+        """Where it has locks, and its lock lease there."""
         self._asked: set[int] = set()
         """Where it has asked for locks, answered or not."""
         self.known: dict[bytes, tuple[int, bytes | None]] = {}
@@ -207,7 +207,7 @@ class DistributedTransaction:
     @property
     def locked_groups(self) -> list[int]:
         """The groups in which it has locks."""
-        return list(self.tenures)
+        return list(self.lock_leases)
 
     async def begin_statement(self) -> None:
         """Take a new snapshot where each statement has its own."""
@@ -301,7 +301,7 @@ class DistributedTransaction:
         for group_id, keys in sorted(wanted.items()):
             # One group after the other, in one order for all: fewer deadlocks over groups.
             answer = await self._lock_in(group_id, tuple((key, mode) for key in keys), wait_seconds)
-            self.tenures[group_id] = answer.tenure
+            self.lock_leases[group_id] = answer.lock_lease
             for key, version in zip(keys, answer.versions, strict=True):
                 if self.level is not Level.READ_COMMITTED and version[0] > self.snapshot:
                     raise SerializationFailure(
@@ -321,11 +321,11 @@ class DistributedTransaction:
         """
         coordinator = self._coordinator
         self._asked.add(group_id)
-        tenure = self.tenures.get(group_id, 0)
+        lock_lease = self.lock_leases.get(group_id, 0)
         deadline = coordinator.now() + wait_seconds
         while True:
             left_ms = max(int((deadline - coordinator.now()) * 1000), 0)
-            request = r.Lock(self.id, tenure, keys, min(left_ms, LOCK_REQUEST_MS))
+            request = r.Lock(self.id, lock_lease, keys, min(left_ms, LOCK_REQUEST_MS))
             answer = await self._ask(group_id, request)
             if isinstance(answer, r.Locked):
                 return answer
@@ -345,11 +345,11 @@ class DistributedTransaction:
 
     def _concerned(self) -> list[int]:
         """Return every group written, locked, or read under SERIALIZABLE (rule 8)."""
-        return sorted({*self._writes, *self.tenures, *(g for g, s in self.reads.items() if s)})
+        return sorted({*self._writes, *self.lock_leases, *(g for g, s in self.reads.items() if s)})
 
     async def rollback(self) -> None:
         """Forget everything, and free the locks."""
-        for group_id in sorted(self._asked | self.tenures.keys()):
+        for group_id in sorted(self._asked | self.lock_leases.keys()):
             self._coordinator.later(self._tell(group_id, r.Release(self.id)))
 
     async def _tell(self, group_id: int, request: r.Request) -> None:
@@ -381,7 +381,9 @@ class DistributedTransaction:
         What it has read was right at its snapshot; what it has concluded from a lock was not if
         somebody else could take it.
         """
-        requests = [(g, r.Release(self.id, tenure)) for g, tenure in self.tenures.items()]
+        requests = [
+            (g, r.Release(self.id, lock_lease)) for g, lock_lease in self.lock_leases.items()
+        ]
         if requests:
             await self._all(requests)
 
@@ -397,7 +399,7 @@ class DistributedTransaction:
         issued = self.id if self.is_guest else coordinator.newest.value
         request = r.Commit(
             self.id,
-            self.tenures.get(group_id, 0),
+            self.lock_leases.get(group_id, 0),
             issued,
             self.snapshot,
             *self._part(group_id),
@@ -464,10 +466,10 @@ class DistributedTransaction:
         self._asked.add(group_id)
         writes = self._writes.get(group_id, {}).values()
         for number, piece in enumerate(_in_pieces(writes, self._coordinator.piece_keys)):
-            request = r.Stage(self.id, self.tenures.get(group_id, 0), number, piece)
+            request = r.Stage(self.id, self.lock_leases.get(group_id, 0), number, piece)
             (answer,) = await self._all([(group_id, request)])
             assert isinstance(answer, r.Locked)
-            self.tenures[group_id] = answer.tenure
+            self.lock_leases[group_id] = answer.lock_lease
             self._commit_seconds += PIECE_SECONDS
             if piece:
                 widen_spans(spans, [key for _, key, _ in piece])
@@ -483,7 +485,7 @@ class DistributedTransaction:
         requests = [
             r.Prepare(
                 self.id,
-                self.tenures.get(group_id, 0),
+                self.lock_leases.get(group_id, 0),
                 issued,
                 self.snapshot,
                 primary,
@@ -604,7 +606,7 @@ async def gather(work: Iterable[Coroutine[Any, None, _Result]]) -> list[_Result]
 def refusal_error(refusal: r.Refused) -> SqlError:
     """Return what the client is told."""
     match refusal.reason:
-        case r.TENURE_OVER | r.FENCED:
+        case r.LOCK_LEASE_OVER | r.FENCED:
             return LeaderChanged()  # Outside a block the batch runs again, and nobody hears of it.
         case r.DEADLOCK:
             return DeadlockDetected("deadlock detected", detail=refusal.detail)

@@ -59,7 +59,7 @@ class Guests:
     def _are_known(self) -> bool:
         return self._cluster_version() >= GUESTS_VERSION
 
-    def begin_tenure(self) -> None:
+    def begin_leader_term(self) -> None:
         """Note that another coordinator may have let guests in."""
         self._are_barred = False
 

@@ -41,22 +41,22 @@ class TransactionManager(RunningTransactions):
     router: Router | None = None
 
     def route_by(self, router: Router) -> None:
-        """Reach rows in several groups from now on; between two tenures."""
-        assert not self.tenure
+        """Reach rows in several groups from now on; between two terms."""
+        assert not self.leader_term
         assert not self.is_committing
         self.router = router
 
     def relocation_status(self) -> RelocationStatus | None:
         """Say what vshards are being moved; None where another node would know."""
-        return self.router.relocation.status() if self.router and self.tenure else None
+        return self.router.relocation.status() if self.router and self.leader_term else None
 
-    def end_tenure(self) -> None:
+    def end_leader_term(self) -> None:
         """Stop what this node was doing as the coordinator."""
-        super().end_tenure()
+        super().end_leader_term()
         if self.router is not None:
             self.router.newest_commit = 0
             self.router.relocation.abandon()
-            self.router.guests.begin_tenure()
+            self.router.guests.begin_leader_term()
 
     async def bar_guests(self, transaction: Transaction) -> None:
         """Have no other node change rows until a transaction ends, for it changes their tables.
@@ -249,7 +249,7 @@ class TransactionManager(RunningTransactions):
                     return log_commit.commit_rows(self, transaction)
                 return routed_commit.commit_rows(self.router, transaction)
             if transaction.has_lost_locks:
-                self.check_tenure(transaction)
+                self.check_leader_term(transaction)
         except BaseException:
             self._end(transaction)
             raise
@@ -257,8 +257,8 @@ class TransactionManager(RunningTransactions):
         return None
 
     def _begin_commit(self, transaction: Transaction) -> None:
-        """Refuse (40001) what is of another tenure, or a request that another executor has."""
-        if transaction.tenure != self.tenure:
+        """Refuse (40001) what is of another term, or a request that another executor has."""
+        if transaction.leader_term != self.leader_term:
             raise leader_has_changed()
         if transaction.completion is None:
             return
@@ -302,7 +302,7 @@ class TransactionManager(RunningTransactions):
         transaction.forget_writes()
         self.locks.release_all(transaction)
         completion = transaction.completion
-        # One whose fate is unknown may yet be committed in this tenure: it keeps its name.
+        # One whose fate is unknown may yet be committed in this term: it keeps its name.
         if completion is not None and not transaction.is_unknown:
             self._requests.discard(completion.name)
 

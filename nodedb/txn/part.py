@@ -215,13 +215,17 @@ class Part(DistributedTransaction):
         """Tell whether a read must still hold at COMMIT: those at its one snapshot do."""
         return self.level is Level.SERIALIZABLE and timestamp == self.snapshot
 
-    def lock_plainly(self, group_id: int, key: bytes, mode: int, tenure: int) -> bool:
+    def lock_plainly(self, group_id: int, key: bytes, mode: int, leader_term: int) -> bool:
         """Have a lock of this process's own table count at the key's leader, if that is here.
 
         False: it takes a request. 40001 when what it had locked there is lost.
         """
         leader = self._local.leaders.get(group_id)
-        if leader is None or not (term := leader.term_for(tenure)) or not leader.is_free(key, mode):
+        if (
+            leader is None
+            or not (term := leader.term_for(leader_term))
+            or not leader.is_free(key, mode)
+        ):
             return False
         if self.terms.setdefault(group_id, term) != term:
             raise LeaderChanged
@@ -230,7 +234,7 @@ class Part(DistributedTransaction):
         self.places[key] = group_id
         return True
 
-    def declare_locks(self, tenure: int) -> None:
+    def declare_locks(self, leader_term: int) -> None:
         """Tell the leaders here of its plain locks, for a commit by requests; 40001: lost."""
         if not self.terms:
             return
@@ -239,8 +243,8 @@ class Part(DistributedTransaction):
         for group_id, term in self.terms.items():
             self._asked.add(group_id)
             locks = [(key, self.modes[key]) for key in locked.get(group_id, ())]
-            held = self._local.leaders[group_id].adopt(self.id, term, tenure, locks)
-            if not held or self.tenures.setdefault(group_id, held) != held:
+            held = self._local.leaders[group_id].adopt(self.id, term, leader_term, locks)
+            if not held or self.lock_leases.setdefault(group_id, held) != held:
                 raise LeaderChanged
 
     async def lock_keys(self, group_id: int, keys: Sequence[bytes], mode: int) -> None:
@@ -254,7 +258,7 @@ class Part(DistributedTransaction):
         self._lock_count += 1
         request = r.Lock(
             self.id,
-            self.tenures.get(group_id, 0),
+            self.lock_leases.get(group_id, 0),
             tuple((key, mode) for key in keys),
             GUEST_WAIT_MS if is_guest else WAIT_MS,
             is_guest,
@@ -269,7 +273,7 @@ class Part(DistributedTransaction):
                 raise LeaderChanged
             if answer.reason != r.LOCK_TIMEOUT:
                 raise refusal_error(answer)
-        self.tenures[group_id] = answer.tenure
+        self.lock_leases[group_id] = answer.lock_lease
         for key, version in zip(keys, answer.versions, strict=True):
             self.known[key] = version
             self._coordinator.newest.observe(version[0])
@@ -290,9 +294,9 @@ class Part(DistributedTransaction):
             self.seen[key] = self.known.pop(key)
             del self.modes[key]
             freed.setdefault(self.places.pop(key), []).append(key)
-        for group_id in (freed.keys() | weakened.keys()) & self.tenures.keys():
+        for group_id in (freed.keys() | weakened.keys()) & self.lock_leases.keys():
             keys, others = tuple(freed.get(group_id, ())), tuple(weakened.get(group_id, ()))
-            request = r.Unlock(self.id, self.tenures[group_id], keys, others, self._lock_count)
+            request = r.Unlock(self.id, self.lock_leases[group_id], keys, others, self._lock_count)
             self._coordinator.later(self._tell(group_id, request))
 
     async def take_writes(self, writes: Iterable[tuple[int, Write]], cluster_version: int) -> None:
@@ -325,7 +329,7 @@ class Part(DistributedTransaction):
         self._asked.add(group_id)
         (answer,) = await self._all([(group_id, request)])
         assert isinstance(answer, r.CaughtUp)
-        self.tenures[group_id] = answer.tenure
+        self.lock_leases[group_id] = answer.lock_lease
         return answer.rows
 
     async def prepare_for(self, primary: int) -> int:

@@ -42,7 +42,7 @@ _ID_BITS: Final = 40
 
 def name_of(manager: RunningTransactions, transaction: Transaction) -> int:
     """Return the transaction's name in the log, which no leader gives twice."""
-    return manager.tenure << _ID_BITS | transaction.id
+    return manager.leader_term << _ID_BITS | transaction.id
 
 
 def is_long(transaction: Transaction) -> bool:
@@ -57,7 +57,7 @@ async def prepare(
 
     Raises 40001 and 53100: then nothing comes of it.
     """
-    tenure = manager.tenure
+    leader_term = manager.leader_term
     try:
         if is_long(transaction):
             await _send_pieces(manager, transaction, transaction_id)
@@ -66,7 +66,7 @@ async def prepare(
         # Whatever becomes of it: without a decision, which nobody asks for, it is dropped.
         raise leader_has_changed() from error
     except BaseException:
-        if manager.tenure == tenure and transaction_id in manager.group.pieces.counts:
+        if manager.leader_term == leader_term and transaction_id in manager.group.pieces.counts:
             drop(manager, transaction_id)
         raise
 
@@ -86,7 +86,7 @@ async def _send_pieces(
             slices.append(encoded.pop())
             byte_count += len(slices[-1])
         await propose(manager, RowsPiece(transaction_id, first, tuple(slices)))
-        manager.check_tenure(transaction)  # A later one has dropped what was there.
+        manager.check_leader_term(transaction)  # A later one has dropped what was there.
         first += len(slices)
 
 
@@ -96,18 +96,18 @@ async def commit_in_pieces(manager: RunningTransactions, transaction: Transactio
     Raises 40001 and 53100 when surely nothing is committed, 40003 when nobody knows.
     """
     manager.validate(transaction)
-    tenure = manager.tenure
+    leader_term = manager.leader_term
     transaction_id = name_of(manager, transaction)
     await prepare(manager, transaction, transaction_id)
     try:
         # One step from here to the proposal: nobody else commits between.
-        manager.check_tenure(transaction)
+        manager.check_leader_term(transaction)
         manager.validate(transaction)
         await propose(
             manager, FinishPrepared(transaction_id, manager.timestamp_of_long(transaction))
         )
     except (DiskFull, SerializationFailure):
-        if manager.tenure == tenure:
+        if manager.leader_term == leader_term:
             drop(manager, transaction_id)
         raise
 
@@ -138,10 +138,10 @@ async def propose(
 
 def drop(manager: RunningTransactions, transaction_id: int) -> None:
     """Forget prepared rows without a decision, however long the disk is full; returns at once."""
-    tenure = manager.tenure
+    leader_term = manager.leader_term
 
     async def until_done() -> None:
-        while manager.tenure == tenure:
+        while manager.leader_term == leader_term:
             try:
                 await propose(manager, FinishPrepared(transaction_id, 0))
             except DiskFull:

@@ -67,7 +67,7 @@ COMMITS_SECONDS: Final = 30.0
 SCAN_ROWS: Final = 1024
 _ALL_KEYS: Final = FIRST_TABLE_STORAGE_ID, b"\xff" * 8
 _NEVER: Final = -1
-"""No tenure."""
+"""No leader's term."""
 Rows = dict[bytes, tuple[int, bytes]]
 """(vshard, payload) by key."""
 
@@ -128,7 +128,7 @@ class Relocation:
         self.refusal = ""
         """Why the last try came to nothing."""
         self.moved_count = 0
-        self._tenure = 0
+        self._leader_term = 0
         self._began = 0.0
         self.pass_step: Callable[[OperationStep], None] = pass_no_step
         """Told of each step, which is where tests kill the node (``nodedb.kv.fault_points``)."""
@@ -184,7 +184,7 @@ class Relocation:
 
         It may coordinate again soon, in the same term of the data: the move is over all the same.
         """
-        self._tenure = _NEVER
+        self._leader_term = _NEVER
         self._closed = frozenset()
         self._wake()
 
@@ -209,7 +209,7 @@ class Relocation:
         then nothing was moved by the last cut, or all of it.
         """
         self.step, self.refusal = step, ""
-        self._tenure = self._running.tenure
+        self._leader_term = self._running.leader_term
         self._began = self._coordinator.now()
         try:
             self.phase = "copy"
@@ -235,11 +235,11 @@ class Relocation:
             self._notes = None
 
     async def _begin_notes(self, step: VshardMove) -> None:
-        self._check_tenure()
+        self._check_leader_term()
         copy_id = self._decisions.fresh_timestamp()
         answer = await self._ask(step.source, r.NoteWrites(copy_id, step.vshards))
         assert isinstance(answer, r.Locked)
-        self._notes = copy_id, answer.tenure
+        self._notes = copy_id, answer.lock_lease
 
     async def _end_notes(self, source: int) -> None:
         if self._notes is not None:
@@ -283,7 +283,7 @@ class Relocation:
                 return False
             self.pass_step("relocation/fenced")
             self.phase = "cut"
-            self._check_tenure()  # Its name is unique only where timestamps are given.
+            self._check_leader_term()  # Its name is unique only where timestamps are given.
             part = self.part = Part(
                 self._coordinator,
                 self._decisions.fresh_timestamp(),
@@ -295,7 +295,7 @@ class Relocation:
             rows = {key: row for key, row in rows.items() if not key.startswith(dropped)}
             await part.take_writes(_both_sides(step, rows), self._routing.cluster_version)
             await self._decisions.decide_with(
-                part if rows or part.tenures else None, self._decision(step, part, dropped)
+                part if rows or part.lock_leases else None, self._decision(step, part, dropped)
             )
             is_moved = True
             self.pass_step("relocation/decided")
@@ -327,7 +327,7 @@ class Relocation:
 
         def make(timestamp: int) -> MoveVshards:
             self.pass_step("relocation/prepared")
-            self._check_tenure()
+            self._check_leader_term()
             if self._dropped != dropped:
                 raise SerializationFailure("tables were dropped or emptied meanwhile")
             orders = self._running.replicator.in_flight(METADATA_GROUP)
@@ -341,8 +341,8 @@ class Relocation:
 
         return make
 
-    def _check_tenure(self) -> None:
-        if self._running.tenure != self._tenure:
+    def _check_leader_term(self) -> None:
+        if self._running.leader_term != self._leader_term:
             raise leader_has_changed()
 
     async def _is_quiet(self) -> bool:

@@ -143,12 +143,12 @@ def _admitted(
 ) -> list[tuple[LocalLeader, int, list[bytes]]] | None:
     """Validate in all its groups (rule 8); returns leader, term and written keys of each."""
     found = []
-    for group_id in {*writes, *part.terms, *part.tenures, *part.reads}:
+    for group_id in {*writes, *part.terms, *part.lock_leases, *part.reads}:
         leader = router.local.leaders.get(group_id)
-        if leader is None or not (term := leader.term_for(router.running.tenure)):
+        if leader is None or not (term := leader.term_for(router.running.leader_term)):
             return None
         keys = [key for _, key, _ in writes.get(group_id, ())]
-        held, reads = part.tenures.get(group_id, 0), part.reads.get(group_id)
+        held, reads = part.lock_leases.get(group_id, 0), part.reads.get(group_id)
         closed = leader.fences.closed
         if (
             part.terms.get(group_id, term) != term
@@ -168,9 +168,9 @@ async def _commit_by_requests(
         if transaction.writes:
             await _hand_over_writes(router, transaction)
         part = transaction.part
-        router.running.check_tenure(transaction)
+        router.running.check_leader_term(transaction)
         if part is not None:
-            part.declare_locks(transaction.tenure)
+            part.declare_locks(transaction.leader_term)
         if catalog_change is not None and catalog_change() is not None:
             return await _commit_change(router, transaction, catalog_change)
         if part is not None:
@@ -212,7 +212,7 @@ async def _commit_change(
     def make(timestamp: int) -> Command:
         nonlocal committed_at
         committed_at = timestamp
-        running.check_tenure(transaction)
+        running.check_leader_term(transaction)
         change = catalog_change()
         assert change is not None, "there was something to change a moment ago"
         if part is None:

@@ -132,7 +132,7 @@ class RoutedKeys:
             not part.is_guest
             and router.relocation.try_enter(part, vshard)
             and part.lock_plainly(
-                router.routing.group_of(key, vshard), key, mode, self.transaction.tenure
+                router.routing.group_of(key, vshard), key, mode, self.transaction.leader_term
             )
         )
 

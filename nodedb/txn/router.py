@@ -55,7 +55,7 @@ class Router:
         self.local = local
         self.has_lease = has_lease
         self.newest_commit = 0
-        """No commit of this tenure is above it, in any group; 0: not known yet."""
+        """No commit of this term is above it, in any group; 0: not known yet."""
         self.guests = Guests(coordinator, lambda: routing.groups, lambda: routing.cluster_version)
         self.decisions = Decisions(running, coordinator, fence_groups)
         self.fresh_timestamp = self.decisions.fresh_timestamp
@@ -77,7 +77,7 @@ class Router:
 
     async def allocate(self) -> int:
         """Return a fresh timestamp, for a commit. Raises Unanswered."""
-        if not self.running.tenure:
+        if not self.running.leader_term:
             raise r.Unanswered("this node does not lead the metadata group")
         if self.running.timestamps.is_ahead:
             try:
@@ -89,7 +89,7 @@ class Router:
 
     def shown_timestamp(self) -> int:
         """Return a timestamp at or above all commits that this node has shown to its clients."""
-        if not self.running.tenure:
+        if not self.running.leader_term:
             return self.coordinator.newest.value
         self.newest_commit = self.newest_commit or self.fresh_timestamp()
         return self.newest_commit
@@ -146,7 +146,7 @@ class Router:
         A transaction that began there has one that others have too: as its name in the groups it
         would end theirs.
         """
-        if not self.running.tenure and not transaction.is_guest:
+        if not self.running.leader_term and not transaction.is_guest:
             raise leader_has_changed()
 
     def has_row(self, key: bytes) -> bool:
@@ -171,9 +171,9 @@ class Router:
         Rows that are committed with definitions, or in several groups, come a moment later. 40001
         where another node coordinates: this one's replica may be behind.
         """
-        if self.running.tenure:
+        if self.running.leader_term:
             await self._ask(FIRST_DATA_GROUP, r.Scan(start, end, self.fresh_timestamp(), 1))
-        if not self.running.tenure:
+        if not self.running.leader_term:
             raise leader_has_changed()
 
     def clear(self, prefixes: Sequence[bytes]) -> None:

@@ -1,7 +1,7 @@
-"""The transactions that run in this process, and what they share: locks, timestamps, the tenure.
+"""The transactions that run in this process, and what they share: locks, timestamps, the term.
 
-``tenure`` is the term in which this node leads the first data group, and constant on a node by
-itself. What began in one tenure is never committed in another (PROTOCOL rules 3, 27): locks and
+``leader_term`` is the term in which this node leads the first data group, and constant on a node by
+itself. What began in one term is never committed in another (PROTOCOL rules 3, 27): locks and
 validation live in the leader's memory.
 
 Statements and commits are built on this (``nodedb.txn.manager``).
@@ -62,9 +62,9 @@ EVERY_KEY: Final = (b"", b"\xff" * 32)
 DECISIONS_MAX: Final = 64
 """So many decisions about finished transactions are kept before they are forgotten together."""
 
-_VOID_TENURE: Final = -1
-"""Of transactions that no tenure will let commit."""
-SOLE_TENURE: Final = 1
+_VOID_LEADER_TERM: Final = -1
+"""Of transactions that may commit in no term."""
+SOLE_LEADER_TERM: Final = 1
 """Of a node by itself, whose term nobody contests."""
 
 # What the planner assumes of a table that was never analyzed.
@@ -90,7 +90,8 @@ class RunningTransactions:
     ) -> None:
         """Take over a group that has been started; ``checks`` is for tests of tests.
 
-        ``outcome_of`` is given by a member of a cluster, which has no tenure until it is elected.
+        ``outcome_of`` is given by a member of a cluster, which has no leader's term until it is
+        elected.
         """
         self.group = group
         self.locks = LockTable()
@@ -116,7 +117,7 @@ class RunningTransactions:
         self.written = WrittenRows()
         self.commit_count = 0
         self.rollback_count = 0
-        self.tenure = SOLE_TENURE if outcome_of is None else 0
+        self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0
         self.is_replicated = self.timestamps.is_replicated = outcome_of is not None
         """Other nodes hold replicas: an entry is not durable by this node's flush alone."""
         self.finishing_count = 0
@@ -126,7 +127,7 @@ class RunningTransactions:
         self.change_count = 0
         """Commits under way whose rows may become visible before their catalog change does."""
         self._requests: set[tuple[int, int]] = set()
-        """Names of requests whose commit was begun in this tenure, until they are recorded."""
+        """Names of requests whose commit was begun in this term, until they are recorded."""
         self.outcome_of = outcome_of or _always_applied
         """Why the metadata group refused the entry at an index, "" if it did not."""
 
@@ -139,43 +140,44 @@ class RunningTransactions:
         """Return the transactions that have not ended."""
         return list(self._active.values())
 
-    def end_tenure(self) -> None:
+    def end_leader_term(self) -> None:
         """Stop what this node was doing as the leader: another one has taken over, or may have."""
-        if not self.tenure:
+        if not self.leader_term:
             return
-        self.tenure = 0
+        self.leader_term = 0
         self.finishing_count = 0
         for transaction in list(self._active.values()):
             if transaction.is_active:
                 if transaction.held or transaction.writes or transaction.snapshot:
-                    transaction.tenure = _VOID_TENURE  # This one may begin again, in the same term.
+                    # This one may begin again, in the same term.
+                    transaction.leader_term = _VOID_LEADER_TERM
                 self.locks.forget(transaction)
                 transaction.has_lost_locks = bool(transaction.held)
                 self.locks.release_all(transaction)
                 self._forget_reads(transaction)
                 transaction.interrupts.interrupt(leader_has_changed())
 
-    def begin_tenure(self, tenure: int, oracle: TimestampOracle) -> None:
+    def begin_leader_term(self, leader_term: int, oracle: TimestampOracle) -> None:
         """Begin to lead; the state is that of everything any earlier leader has acknowledged."""
-        assert tenure > 0
-        self.end_tenure()
+        assert leader_term > 0
+        self.end_leader_term()
         self.timestamps.reset(oracle)
         self.recent_writes = RecentWrites()
         self._finished = []
-        # Commits of this node's last tenure may still be on their way, if no other node has led.
+        # Commits of this node's last term may still be on their way, if no other node has led.
         committing = (t.completion for t in self._active.values() if not t.is_active)
         self._requests = {completion.name for completion in committing if completion is not None}
-        self.tenure = tenure
+        self.leader_term = leader_term
 
-    def check_tenure(self, transaction: Transaction) -> None:
-        """Raise SerializationFailure (40001) for a transaction of another tenure."""
-        if transaction.tenure != self.tenure:
+    def check_leader_term(self, transaction: Transaction) -> None:
+        """Raise SerializationFailure (40001) for a transaction of another term."""
+        if transaction.leader_term != self.leader_term:
             raise leader_has_changed()
 
     @property
     def fence(self) -> int:
-        """What a catalog change of this tenure carries; 0 on a node by itself."""
-        return self.tenure if self.is_replicated else 0
+        """What a catalog change of this term carries; 0 on a node by itself."""
+        return self.leader_term if self.is_replicated else 0
 
     def begin(self, process_id: int, interrupts: Interrupts) -> Transaction:
         """Start a transaction; nothing is written until it commits."""
@@ -183,7 +185,7 @@ class RunningTransactions:
         transaction = Transaction(
             self._next_id, process_id, interrupts, self._bytes_max, began, self.memory
         )
-        transaction.tenure = self.tenure
+        transaction.leader_term = self.leader_term
         self._active[self._next_id] = transaction
         self._next_id += 1
         return transaction
@@ -230,7 +232,7 @@ class RunningTransactions:
     def note_finished(self, transaction_id: int) -> None:
         """Have the decisions about prepared transactions forgotten, many at a time."""
         self._finished.append(transaction_id)
-        if len(self._finished) >= DECISIONS_MAX and self.tenure:
+        if len(self._finished) >= DECISIONS_MAX and self.leader_term:
             self.forget_decisions(self._finished)
             self._finished = []
 

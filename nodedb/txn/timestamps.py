@@ -122,7 +122,7 @@ class LocalTimestamps:
             error = waiter.error
             oracle.window_decided(until, is_durable=error is None)
             if oracle is not self._oracle:
-                return  # Of a tenure that is over.
+                return  # Of a leader's term that is over.
             if self._raising == until:
                 self._raising = 0
             if error is None:

@@ -98,7 +98,7 @@ class Transaction:
     ``began`` is monotonic seconds. ``is_validated``: what it reads must still hold when it commits
     (SERIALIZABLE, and not READ ONLY); ``reads`` is that, None before its first statement.
     ``is_guest``: it runs at a node that does not coordinate, which may write all the same.
-    ``has_lost_locks``: it had some when its tenure ended, and what it has concluded from them may
+    ``has_lost_locks``: it had some when its term ended, and what it has concluded from them may
     be wrong by now (PROTOCOL rule 27).
     ``has_other_effects``: it did what a rollback does not undo, such as drawing from a sequence.
     ``completion`` is recorded with its commit, where it is all of a forwarded request;
@@ -136,6 +136,7 @@ class Transaction:
         "is_snapshot",
         "is_unknown",
         "is_validated",
+        "leader_term",
         "lock_timeout_ms",
         "log_waits_ms",
         "moves",
@@ -144,7 +145,6 @@ class Transaction:
         "reads",
         "snapshot",
         "started",
-        "tenure",
         "unchecked",
         "undo",
         "waiting",
@@ -167,7 +167,7 @@ class Transaction:
         self.log_waits_ms = 0
         """Waits for locks of so many milliseconds are logged; 0: none is."""
         self.id = transaction_id
-        self.tenure = 0
+        self.leader_term = 0
         """The leader's term that it began in: locks and reads hold in that one only."""
         self.started = transaction_id
         self.process_id = process_id

@@ -105,7 +105,7 @@ class MovingMember(PlacementMember):
             schedule=self,
         )
         self.manager.is_replicated = self.manager.timestamps.is_replicated = True
-        self.manager.tenure = 0
+        self.manager.leader_term = 0
         self.manager.outcome_of = self.metadata.refusal
         self.leadership = DataLeadership(self.replicator, self.manager, self.metadata, str)
         self.transport: Any = NamedCalls(self)
@@ -228,7 +228,7 @@ class Statements:
         timestamp, is_guest = await guests.reach(to_write=True), True
         if not timestamp:
             timestamp, is_guest = await guests.reach(), False
-        if not timestamp or node.manager.tenure:
+        if not timestamp or node.manager.leader_term:
             raise leader_has_changed()
         if timestamp in node.world.given:
             raise Violation(f"two transactions are given the name {timestamp}")
@@ -272,7 +272,7 @@ class KeyedTransaction:
 
     async def begin_statement(self) -> None:
         self._check_server()
-        self._manager.check_tenure(self._transaction)
+        self._manager.check_leader_term(self._transaction)
         self._transaction.interrupts.check()
         self._transaction.command += 1
         if not self._is_placed:  # Or it is its only statement.

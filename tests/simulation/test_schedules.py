@@ -193,10 +193,10 @@ def _adopt_any(leader: Any, name: int, _: int, *rest: Any, adopt: Any = LocalLea
     return adopt(leader, name, leader._term, *rest)
 
 
-def _one_term(leader: Any, tenure: int, term_for: Any = LocalLeader.term_for) -> int:
+def _one_term(leader: Any, leader_term: int, term_for: Any = LocalLeader.term_for) -> int:
     """Know of one term only, and unmark in any."""
     leader.unmark = lambda name, _: leader._end(name, leader._term)
-    return min(term_for(leader, tenure), 1)
+    return min(term_for(leader, leader_term), 1)
 
 
 def _without_spans(leader: Any, intent: Any) -> Pending:
@@ -346,8 +346,8 @@ def test_the_systems_own_rows_stay_when_their_vshard_moves(version: int) -> None
 def test_a_late_unlock_leaves_declared_locks_alone() -> None:
     scene = Scene()
     leader, name = scene.node.groups.leaseholders[1], scene.begin().id
-    tenure = scene.node.manager.tenure
-    held = leader.adopt(name, leader.term_for(tenure), tenure, [(Y, ROW_UPDATE)])
+    leader_term = scene.node.manager.leader_term
+    held = leader.adopt(name, leader.term_for(leader_term), leader_term, [(Y, ROW_UPDATE)])
     assert scene.do(leader.answer(r.Unlock(name, held, (Y,), (), 1))) == r.Done()
     assert not leader.is_free(Y, ROW_UPDATE)
 

@@ -21,7 +21,7 @@ SEEDS = {
     "weaker level ignores hold": 12,
     "unknown is aborted": 21,
     "retried commit validated again": 22,
-    "lock tenure not checked": 4,
+    "lock lease not checked": 4,
     "no wait for an intent": 1,
     "no wait for an absent key's intent": 25,
     "serves without lease": 30,

@@ -142,10 +142,10 @@ class RetryValidated(Leaseholder):
         return None
 
 
-class TenureIgnored(Leaseholder):
+class LockLeaseIgnored(Leaseholder):
     """Relies on locks that may have been lost (rules 27, 28)."""
 
-    def _check_tenure(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
+    def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
         pass
 
 
@@ -240,7 +240,7 @@ class ReadGroupsLeftOut(DistributedTransaction):
     """Commits without the groups that it has only read (rule 8)."""
 
     def _concerned(self) -> list[int]:
-        return sorted({*self._writes, *self.tenures})
+        return sorted({*self._writes, *self.lock_leases})
 
 
 class EarlyTimestamp(DistributedTransaction):
@@ -356,7 +356,7 @@ CANARIES: Final[dict[str, type[TransactionWorld]]] = {
     "weaker level ignores hold": _with_leader(WeakIgnoresHold),
     "unknown is aborted": _with_leader(UnknownIsAborted),
     "retried commit validated again": _with_leader(RetryValidated),
-    "lock tenure not checked": _with_leader(TenureIgnored),
+    "lock lease not checked": _with_leader(LockLeaseIgnored),
     "no wait for an intent": _with_leader(IntentIgnored),
     "no wait for an absent key's intent": _with_leader(AbsentIntentIgnored),
     "serves without lease": _with_leader(ServesWithoutLease),

@@ -47,7 +47,7 @@ class ScriptedLeadership:
 
     def __init__(self, *, may_serve: bool = False, leader_address: str | None = None) -> None:
         self.may_serve = may_serve
-        self.tenure = int(may_serve)
+        self.leader_term = int(may_serve)
         self.leader_address = leader_address
         self.may_serve_stale = True
         self._waiters: list[Waiter[None]] = []
@@ -64,7 +64,7 @@ class ScriptedLeadership:
     def change(self, leader_address: str | None, *, may_serve: bool = False) -> None:
         self.leader_address = leader_address
         self.may_serve = may_serve
-        self.tenure = int(may_serve)
+        self.leader_term = int(may_serve)
         waiters, self._waiters = self._waiters, []
         for waiter in waiters:
             waiter.set_result(None)

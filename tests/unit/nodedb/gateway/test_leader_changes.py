@@ -346,18 +346,18 @@ def test_the_next_statement_goes_to_the_next_leader(world: World) -> None:
     client.send(parse("SELECT b FROM t WHERE a = $1", "p"), SYNC)
     for _ in range(3):
         client.send(bind("1", statement="p") + execute() + SYNC)
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     world.elect(3)
     assert client.rows("SELECT current_setting('application_name') FROM t LIMIT 1") == ["a"]
     answers = client.send(bind("2", statement="p") + execute() + SYNC)
     assert answers == ["2", "D y", "C SELECT 1", "Z I"]
 
 
-def test_a_block_of_an_old_tenure(world: World) -> None:
+def test_a_block_of_an_old_term(world: World) -> None:
     client, other = world.client(1), world.client(1)
     client.run("BEGIN; INSERT INTO t VALUES (3, 'z')")
     other.run("BEGIN; INSERT INTO t VALUES (4, 'z')")
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     world.elect(3)
     assert client.run("SELECT * FROM t") == [f"E ERROR 40001 {CHANGED}", "Z E"]
     assert client.run("ROLLBACK") == ["C ROLLBACK", "Z I"]
@@ -369,7 +369,7 @@ def test_a_block_of_an_old_tenure(world: World) -> None:
 def test_a_block_that_has_done_nothing_goes_on(world: World) -> None:
     client = world.client(1)
     client.run("BEGIN ISOLATION LEVEL SERIALIZABLE")
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     world.elect(3)
     assert client.run("INSERT INTO t VALUES (3, 'z')") == ["C INSERT 0 1", "Z T"]
     assert client.run("COMMIT") == ["C COMMIT", "Z I"]
@@ -381,7 +381,7 @@ def test_a_statement_that_waits_goes_on_at_the_next_leader(world: World) -> None
     start(client, "UPDATE t SET b = 'moved' WHERE a = 1")
     world.servers[0].leadership.change("node3")
     world.servers[2].leadership.change(None, may_serve=True)
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     world.advance(1)
     assert client.take() == ["C UPDATE 1", "Z I"]
     assert world.client(3).rows("SELECT b FROM t WHERE a = 1") == ["moved"]
@@ -394,7 +394,7 @@ def test_an_extended_batch_that_waits_goes_on_at_the_next_leader(world: World) -
     assert client.send(batch + execute() + SYNC) == []
     world.servers[0].leadership.change("node3")
     world.servers[2].leadership.change(None, may_serve=True)
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     world.advance(1)
     assert client.take() == ["1", "2", "C UPDATE 1", "Z I"]
     assert client.send(bind("again", statement="u") + execute() + SYNC)[1] == "C UPDATE 1"
@@ -407,7 +407,7 @@ def test_an_executor_refuses_what_has_lost_its_leader(world: World, client: Clie
     world.servers[0].leadership.change("node3")
     world.servers[2].leadership.change(None, may_serve=True)
     world.gateway.leadership.change("node3")
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     world.advance(1)
     assert client.take() == ["C UPDATE 1", "Z I"]
 
@@ -418,7 +418,7 @@ def test_what_has_drawn_from_a_sequence_is_not_repeated(world: World, client: Cl
     world.servers[0].leadership.change("node3")
     world.servers[2].leadership.change(None, may_serve=True)
     world.gateway.leadership.change("node3")
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     world.advance(1)
     assert client.take() == [f"E ERROR 40001 {CHANGED}", "Z I"]
 
@@ -454,12 +454,12 @@ def test_a_step_declines_without_a_lease(world: World) -> None:
 def test_sessions_of_the_leader_that_cannot_move(world: World, text: str, *, is_idle: bool) -> None:
     client = world.client(1)
     client.run(text)
-    world.node.transactions.end_tenure()
+    world.node.transactions.end_leader_term()
     if is_idle:
         world.elect(3)
     else:
         world.servers[0].leadership.may_serve = False
-        world.servers[0].leadership.tenure = 0
+        world.servers[0].leadership.leader_term = 0
         client.connection.receive(query("SELECT 1"))
     world.run()
     assert client.take() == [FATAL]

@@ -144,5 +144,5 @@ def test_a_node_by_itself_always_leads() -> None:
     leadership = AlwaysLeader()
     assert leadership.may_serve
     assert leadership.may_serve_stale
-    assert leadership.tenure
+    assert leadership.leader_term
     assert not leadership.changed().done

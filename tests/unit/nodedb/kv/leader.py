@@ -48,7 +48,7 @@ class Leader:
         raise r.Unanswered(f"nobody answers {request} for group {group_id}")
 
     def send(self, request: r.Request, coordinator: int | None = None) -> list[Any]:
-        """Ask, maybe as the coordinator of a tenure; the list has the answer once it is there."""
+        """Ask, maybe as the coordinator of a term; the list has the answer once it is there."""
         answers = self.begin_to_ask(request, coordinator)
         self.node.schedule.run()
         return answers
@@ -80,12 +80,12 @@ class Leader:
         self.newest.observe(name)
         return name
 
-    def lock(self, name: int, key: bytes = KEY, mode: int = ROW_UPDATE, tenure: int = 0) -> Any:
-        return self.ask(r.Lock(name, tenure, ((key, mode),), 0))
+    def lock(self, name: int, key: bytes = KEY, mode: int = ROW_UPDATE, lock_lease: int = 0) -> Any:
+        return self.ask(r.Lock(name, lock_lease, ((key, mode),), 0))
 
-    def commit(self, name: int, tenure: int, payload: bytes = b"new") -> r.Commit:
+    def commit(self, name: int, lock_lease: int, payload: bytes = b"new") -> r.Commit:
         writes = [(vshard_of(KEY[6:]), KEY, payload)]
-        return r.Commit(name, tenure, self.newest.value, name, writes)
+        return r.Commit(name, lock_lease, self.newest.value, name, writes)
 
     def change_term(self) -> None:
         """Depose the leader by word of a newer term, and have it elected again."""

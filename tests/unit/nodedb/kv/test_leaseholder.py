@@ -14,7 +14,7 @@ from tests.unit.nodedb.kv.leader import ELSEWHERE, KEY, OTHER, Leader, reason
 def test_a_repeated_commit_is_answered_from_its_record() -> None:
     leader = Leader()
     name = leader.begin()
-    request = leader.commit(name, leader.lock(name).tenure)
+    request = leader.commit(name, leader.lock(name).lock_lease)
     first = leader.ask(request)
     assert first.outcome > name
     assert leader.ask(request) == first
@@ -25,19 +25,19 @@ def test_a_repeated_commit_is_answered_from_its_record() -> None:
 def test_locks_that_a_late_request_took_again_are_not_those_that_were_lost() -> None:
     leader = Leader()
     name, other = leader.begin(), leader.begin()
-    tenure = leader.lock(name).tenure
+    lock_lease = leader.lock(name).lock_lease
     leader.node.schedule.advance(SILENCE_SECONDS + 1)
     leader.leaseholder.tick()
-    assert leader.ask(leader.commit(other, leader.lock(other).tenure)).outcome
+    assert leader.ask(leader.commit(other, leader.lock(other).lock_lease)).outcome
 
-    assert leader.lock(name).tenure != tenure  # The first request, once more.
-    assert reason(leader.ask(leader.commit(name, tenure, b"lost update"))) == r.TENURE_OVER
+    assert leader.lock(name).lock_lease != lock_lease  # The first request, once more.
+    assert reason(leader.ask(leader.commit(name, lock_lease, b"lost update"))) == r.LOCK_LEASE_OVER
 
 
 def test_what_was_validated_in_one_term_is_not_proposed_in_another() -> None:
     leader = Leader()
     name = leader.begin()
-    request = leader.commit(name, leader.lock(name).tenure)
+    request = leader.commit(name, leader.lock(name).lock_lease)
     leader.held_back = held_back = Waiter()
     answers = leader.send(request)
     assert not answers
@@ -45,17 +45,17 @@ def test_what_was_validated_in_one_term_is_not_proposed_in_another() -> None:
     leader.held_back = None
     held_back.set_result(None)
     leader.node.schedule.run()
-    assert reason(answers[0]) == r.TENURE_OVER
+    assert reason(answers[0]) == r.LOCK_LEASE_OVER
     assert leader.node.group.newest(KEY) is None
 
 
 def test_a_prepared_transaction_keeps_its_locks_under_the_next_leader() -> None:
     leader = Leader()
     name, other = leader.begin(), leader.begin()
-    tenure = leader.lock(name, OTHER, ROW_SHARE_LOCK).tenure
-    leader.lock(name, KEY, tenure=tenure)
-    commit = leader.commit(name, tenure)
-    prepare = r.Prepare(name, tenure, commit.issued, name, ELSEWHERE, commit.writes)
+    lock_lease = leader.lock(name, OTHER, ROW_SHARE_LOCK).lock_lease
+    leader.lock(name, KEY, lock_lease=lock_lease)
+    commit = leader.commit(name, lock_lease)
+    prepare = r.Prepare(name, lock_lease, commit.issued, name, ELSEWHERE, commit.writes)
     assert isinstance(leader.ask(prepare), r.Prepared)
     leader.change_term()
     assert isinstance(leader.ask(prepare), r.Prepared)
@@ -72,8 +72,10 @@ def test_a_prepared_transaction_keeps_its_locks_under_the_next_leader() -> None:
 def test_a_decision_that_its_leader_could_not_write_down_is_asked_for_again() -> None:
     leader = Leader()
     name = leader.begin()
-    commit = leader.commit(name, leader.lock(name).tenure)
-    leader.ask(r.Prepare(name, commit.tenure, commit.issued, name, FIRST_DATA_GROUP, commit.writes))
+    commit = leader.commit(name, leader.lock(name).lock_lease)
+    leader.ask(
+        r.Prepare(name, commit.lock_lease, commit.issued, name, FIRST_DATA_GROUP, commit.writes)
+    )
     decide = r.Decide(name, leader.begin(), (FIRST_DATA_GROUP,))
     answers = leader.begin_to_ask(decide)
     leader.change_term()
@@ -86,8 +88,8 @@ def test_an_outcome_that_its_leader_could_not_write_down_is_told_again() -> None
     """Taken for known, it would be forgotten where it was decided."""
     leader = Leader()
     name = leader.begin()
-    commit = leader.commit(name, leader.lock(name).tenure)
-    leader.ask(r.Prepare(name, commit.tenure, commit.issued, name, ELSEWHERE, commit.writes))
+    commit = leader.commit(name, leader.lock(name).lock_lease)
+    leader.ask(r.Prepare(name, commit.lock_lease, commit.issued, name, ELSEWHERE, commit.writes))
     finish = r.Finish(name, leader.begin())
     answers = leader.begin_to_ask(finish)
     leader.change_term()
@@ -102,10 +104,10 @@ def test_only_a_group_with_nothing_left_to_do_is_at_rest() -> None:
     leader.fall_asleep()
     assert leader.leaseholder.is_at_rest
     name = leader.begin()
-    commit = leader.commit(name, leader.lock(name).tenure)
+    commit = leader.commit(name, leader.lock(name).lock_lease)
     leader.fall_asleep()
     assert not leader.leaseholder.is_at_rest, "the locks may have to be freed"
-    leader.ask(r.Prepare(name, commit.tenure, commit.issued, name, ELSEWHERE, commit.writes))
+    leader.ask(r.Prepare(name, commit.lock_lease, commit.issued, name, ELSEWHERE, commit.writes))
     leader.change_term()
     leader.fall_asleep()
     assert not leader.leaseholder.is_at_rest, "the outcome may have to be found out"
@@ -121,7 +123,7 @@ def test_a_commit_without_locks_must_have_begun_under_this_leader() -> None:
     leader = Leader()
     late = leader.commit(leader.begin(), 0)
     leader.leaseholder.tick()
-    assert reason(leader.ask(late)) == r.TENURE_OVER
+    assert reason(leader.ask(late)) == r.LOCK_LEASE_OVER
     name = leader.begin()
     assert leader.ask(leader.commit(name, 0)).outcome > name
 
@@ -129,20 +131,20 @@ def test_a_commit_without_locks_must_have_begun_under_this_leader() -> None:
 def test_nothing_comes_of_a_transaction_once_somebody_was_told_so() -> None:
     leader = Leader()
     name = leader.begin()
-    request = leader.commit(name, leader.lock(name).tenure)
+    request = leader.commit(name, leader.lock(name).lock_lease)
     assert leader.ask(r.Status(name)) == r.Ended(0)
     assert leader.ask(request) == r.Ended(0)
     assert leader.node.group.newest(KEY) is None
 
 
 DEPOSED, PRESENT = 4, 5
-"""Tenures of coordinators."""
+"""Terms of coordinators."""
 
 
 def test_a_deposed_coordinator_learns_what_its_unanswered_commit_has_done() -> None:
     leader = Leader()
     name = leader.begin()
-    request = leader.commit(name, leader.lock(name).tenure)
+    request = leader.commit(name, leader.lock(name).lock_lease)
     outcome = leader.ask(request, DEPOSED)
     leader.ask(r.Fence(PRESENT))
     assert leader.ask(request, DEPOSED) == outcome
@@ -154,7 +156,7 @@ def test_a_deposed_coordinator_learns_what_its_unanswered_commit_has_done() -> N
 def test_nothing_comes_of_a_commit_once_its_deposed_coordinator_was_told_so() -> None:
     leader = Leader()
     name = leader.begin()
-    request = leader.commit(name, leader.lock(name).tenure)
+    request = leader.commit(name, leader.lock(name).lock_lease)
     leader.ask(r.Fence(PRESENT))
     assert leader.ask(request, DEPOSED) == r.Ended(0)
     # As if it had been on its way since before the fence.
@@ -166,9 +168,9 @@ def test_a_deposed_coordinator_learns_what_was_decided_and_decides_no_more() -> 
     leader = Leader()
     names = leader.begin(), leader.begin()
     for name, key in zip(names, (KEY, OTHER), strict=True):
-        tenure = leader.lock(name, key).tenure
+        lock_lease = leader.lock(name, key).lock_lease
         writes = [(vshard_of(key[6:]), key, b"new")]
-        prepare = r.Prepare(name, tenure, leader.newest.value, name, FIRST_DATA_GROUP, writes)
+        prepare = r.Prepare(name, lock_lease, leader.newest.value, name, FIRST_DATA_GROUP, writes)
         assert isinstance(leader.ask(prepare, DEPOSED), r.Prepared)
     decided, undecided = (r.Decide(name, leader.begin(), (FIRST_DATA_GROUP,)) for name in names)
     assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)

@@ -47,12 +47,12 @@ def done(cluster: SmallCluster, task: Task) -> str:
 def test_a_founder_by_itself_takes_over() -> None:
     cluster = SmallCluster(1)
     node = cluster.server()
-    assert node.leadership.tenure == node.core(FIRST_DATA_GROUP).term
+    assert node.leadership.leader_term == node.core(FIRST_DATA_GROUP).term
     assert done(cluster, put(node, 1)) == "ok"
     assert not node.leadership.changed().done
 
 
-def test_the_fence_comes_first_then_what_was_prepared_then_the_tenure() -> None:
+def test_the_fence_comes_first_then_what_was_prepared_then_the_term() -> None:
     cluster = SmallCluster()
     old = cluster.elect(1)
     prepared = PreparedRows(7, (encode_effects(RowWrites(0, 7, [(0, row_key(1), b"undecided")])),))
@@ -61,15 +61,15 @@ def test_the_fence_comes_first_then_what_was_prepared_then_the_tenure() -> None:
     cluster.wait_for(lambda: all(n.group.prepared for n in cluster.nodes.values()))
     order: list[str] = []
     for node in cluster.nodes.values():
-        node.leadership.on_begin.append(lambda n=node: order.append(f"tenure {n.node_id}"))
+        node.leadership.on_begin.append(lambda n=node: order.append(f"term {n.node_id}"))
         _spy(node, order)
     cluster.stop(old)
     new = cluster.elect_among(2, 3)
     name = f"at {new.node_id}"
-    ours = [step for step in order if step.endswith((name, f"tenure {new.node_id}"))]
+    ours = [step for step in order if step.endswith((name, f"term {new.node_id}"))]
     assert ours.index(f"fence {name}") < ours.index(f"finish 7 {name}")
-    assert ours.index(f"window {name}") < ours.index(f"tenure {new.node_id}")
-    assert ours.index(f"finish 7 {name}") < ours.index(f"tenure {new.node_id}")
+    assert ours.index(f"window {name}") < ours.index(f"term {new.node_id}")
+    assert ours.index(f"finish 7 {name}") < ours.index(f"term {new.node_id}")
     assert not new.group.prepared
     assert new.group.newest(row_key(1)) is None
 
@@ -122,7 +122,7 @@ def test_groups_that_sleep_under_two_leaders_wake_up() -> None:
     cluster.pass_time(2)  # Nobody has been heard lately.
     for other in cluster.nodes.values():
         other.follows = True
-    cluster.wait_for(lambda: node.leadership.tenure)
+    cluster.wait_for(lambda: node.leadership.leader_term)
 
 
 def test_who_leads_the_metadata_is_told_who_leads_data_that_sleep() -> None:
@@ -138,7 +138,7 @@ def test_who_leads_the_metadata_is_told_who_leads_data_that_sleep() -> None:
     node.replicator.transfer_leadership(METADATA_GROUP, 2)
     cluster.wait_for(lambda: other.core(METADATA_GROUP).is_leader)
     assert not other.core(FIRST_DATA_GROUP).leader_id
-    cluster.wait_for(lambda: node.leadership.tenure and node.core(METADATA_GROUP).is_leader)
+    cluster.wait_for(lambda: node.leadership.leader_term and node.core(METADATA_GROUP).is_leader)
 
 
 def test_the_data_go_to_who_may_lead_the_metadata_too() -> None:
@@ -171,17 +171,17 @@ def test_a_take_over_that_the_disk_refuses_is_tried_again() -> None:
     node.replicator.propose = full
     cluster.wait_for(lambda: fill[0] == 3)
     assert not node.leadership.may_serve
-    assert node.manager.tenure == 0
+    assert node.manager.leader_term == 0
     node.disk.quota = 1 << 30
     cluster.wait_for(lambda: node.leadership.may_serve)
-    assert node.manager.tenure == node.leadership.tenure
+    assert node.manager.leader_term == node.leadership.leader_term
 
 
 # The end
 
 
 @pytest.mark.parametrize("group_id", [METADATA_GROUP, FIRST_DATA_GROUP])
-def test_the_tenure_ends_with_the_lead_of_either_group(group_id: int) -> None:
+def test_the_term_ends_with_the_lead_of_either_group(group_id: int) -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
     for other in cluster.nodes.values():
@@ -194,14 +194,14 @@ def test_the_tenure_ends_with_the_lead_of_either_group(group_id: int) -> None:
     cluster.wait_for(lambda: not node.core(group_id).is_leader)
     cluster.pass_time(0.05)
     assert ended == [1]
-    assert node.leadership.tenure == node.manager.tenure == 0
+    assert node.leadership.leader_term == node.manager.leader_term == 0
     assert idle.pending is not None
     assert idle.pending.sqlstate == "40001"
     task = Task(node.manager.commit(transaction, None))
     assert done(cluster, task) == "40001"
 
 
-def test_what_began_in_one_tenure_is_not_committed_in_the_next() -> None:
+def test_what_began_in_one_term_is_not_committed_in_the_next() -> None:
     """Rule 3."""
     cluster = SmallCluster()
     node = cluster.elect(1)
@@ -222,11 +222,11 @@ def test_a_frozen_leader_that_thaws_serves_nothing() -> None:
     old.freeze(5)
     new = cluster.elect_among(2, 3)
     assert done(cluster, put(new, 1, b"new")) == "ok"
-    assert old.leadership.tenure
+    assert old.leadership.leader_term
     assert not old.leadership.may_serve
     cluster.pass_time(6)
     assert not old.leadership.may_serve
-    assert old.leadership.tenure == 0
+    assert old.leadership.leader_term == 0
     assert old.leadership.leader_address == f"node-{new.node_id}"
 
 
@@ -237,7 +237,9 @@ def test_a_leader_that_hears_nobody_stops_serving_within_its_lease() -> None:
     cluster.pass_time(cluster.config.lease_seconds + 0.01)
     assert not node.leadership.may_serve
     new = cluster.elect_among(2, 3)
-    assert new.leadership.tenure > node.leadership.tenure or not node.leadership.tenure
+    assert (
+        new.leadership.leader_term > node.leadership.leader_term or not node.leadership.leader_term
+    )
 
 
 # Leases
@@ -251,7 +253,7 @@ def test_groups_that_slept_are_woken_by_who_waits_to_be_served() -> None:
     cluster.pass_time(2)
     assert all(core.is_quiescent for _, core in node.cores)
     assert not node.leadership.may_serve
-    assert node.leadership.tenure
+    assert node.leadership.leader_term
     waiter = node.leadership.changed()
     assert not waiter.done
     cluster.wait_for(lambda: waiter.done, 1)
@@ -288,7 +290,7 @@ def test_nobody_is_told_in_the_turn_in_which_it_asks() -> None:
     node = cluster.elect(1)
     for _, core in node.cores:
         core._become_follower(0, node.now())
-    assert node.leadership.tenure
+    assert node.leadership.leader_term
     waiters = [node.leadership.changed() for _ in range(3)]
     assert not any(waiter.done for waiter in waiters)
     cluster.wait_for(lambda: all(waiter.done for waiter in waiters), 3)
@@ -343,7 +345,7 @@ def test_a_clock_that_is_stepped_under_a_leader_loses_nothing() -> None:
     assert node.metadata.timestamp_window > pack_timestamp(1)
 
 
-def test_who_waited_for_the_window_of_an_old_tenure_is_told() -> None:
+def test_who_waited_for_the_window_of_an_old_term_is_told() -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
     cluster.pass_time(10)  # The window has lapsed: a commit has to raise it first.
@@ -359,7 +361,7 @@ def test_who_waited_for_the_window_of_an_old_tenure_is_told() -> None:
     assert done(cluster, put(node, 2)) == "ok"
 
 
-def test_a_block_that_has_lost_its_locks_does_not_go_on_in_the_next_tenure() -> None:
+def test_a_block_that_has_lost_its_locks_does_not_go_on_in_the_next_term() -> None:
     """It may have locked a row to change it by what it read: others have changed it since."""
     cluster = SmallCluster()
     node = cluster.elect(1)

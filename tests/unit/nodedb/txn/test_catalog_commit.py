@@ -275,7 +275,7 @@ def test_the_lead_of_either_group_is_lost_on_the_way(group_id: int, steps: int) 
 
 
 def test_a_transfer_that_comes_to_nothing_does_not_lose_the_decided_rows() -> None:
-    """The finish is refused while the transfer lasts; the tenure goes on, and so does the finish."""
+    """The finish is refused while the transfer lasts; the term goes on, and so does the finish."""
     cluster, leader = started()
     cluster.pass_time(1)
     cluster.isolate(2)
@@ -295,8 +295,8 @@ def test_a_transfer_that_comes_to_nothing_does_not_lose_the_decided_rows() -> No
 
 def test_what_a_deposed_leader_decides_is_refused() -> None:
     cluster, leader = started()
-    tenure = leader.manager.tenure
-    fence = Fence(tenure + 1, 2)
+    leader_term = leader.manager.leader_term
+    fence = Fence(leader_term + 1, 2)
     waiter = leader.replicator.propose(METADATA_GROUP, encode_command(fence), fence)
     cluster.wait_for(lambda: waiter.done)
     task = begin(leader)
@@ -308,7 +308,7 @@ def test_what_a_deposed_leader_decides_is_refused() -> None:
 
 def test_a_catalog_change_without_rows_is_refused_too() -> None:
     cluster, leader = started()
-    fence = Fence(leader.manager.tenure + 1, 2)
+    fence = Fence(leader.manager.leader_term + 1, 2)
     waiter = leader.replicator.propose(METADATA_GROUP, encode_command(fence), fence)
     cluster.wait_for(lambda: waiter.done)
     transaction = leader.manager.begin(1, Interrupts())

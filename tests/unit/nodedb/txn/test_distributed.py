@@ -118,11 +118,11 @@ def test_only_the_coordinators_oracle_counts() -> None:
     node, groups = SimulatedNode(), Groups(0)
     manager = node.transactions
     decisions = Decisions(manager, groups.coordinator, manager.pause)
-    manager.tenure = 0
+    manager.leader_term = 0
     groups.coordinator.newest.observe(1 << 30)
     assert decisions.fresh_timestamp() == decisions.fresh_timestamp() == 1 << 30
     assert groups.coordinator.newest.value == 1 << 30
-    manager.tenure = 1
+    manager.leader_term = 1
     assert 1 << 30 < decisions.fresh_timestamp() == groups.coordinator.newest.value
 
 
@@ -131,4 +131,4 @@ def test_who_no_longer_coordinates_does_not_know_what_an_unanswered_commit_has_d
     assert isinstance(Groups(0).commit_one(fenced), LeaderChanged), "surely not committed"
     assert isinstance(Groups(0).commit_one(None, fenced), StatementCompletionUnknown)
     # This leader has looked for it in its log.
-    assert isinstance(Groups(0).commit_one(None, r.Refused(r.TENURE_OVER)), LeaderChanged)
+    assert isinstance(Groups(0).commit_one(None, r.Refused(r.LOCK_LEASE_OVER)), LeaderChanged)

@@ -96,7 +96,7 @@ def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None
 
     barred: list[Any] = []
     relocation = Relocation(
-        running=SimpleNamespace(tenure=5, running=list),
+        running=SimpleNamespace(leader_term=5, running=list),
         coordinator=SimpleNamespace(now=lambda: 0.0, until_served=until_served),
         routing=SimpleNamespace(cluster_version=1),
         local=None,
