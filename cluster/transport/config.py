@@ -20,7 +20,8 @@ SECRET_BYTES_MIN: Final = 16
 WIRE_VERSION: Final = 7
 """The newest wire version this build speaks.
 
-2: metadata commands 27 to 29, of groups that change. 3: data groups' leaders know guests.
+2: metadata commands 27 to 29, of groups that change. 3: data groups' leaders know gateway
+transactions.
 4: the catalog has enum types, materialized views, and columns of more built-in types.
 5: voters tell their leader for how long they follow it, so the election window may change.
 6: tables have statistics of several columns together (CREATE STATISTICS).

@@ -93,7 +93,7 @@ class TransactionBlock:
         "deferred",
         "executor_state",
         "first_catalog",
-        "guest_timestamp",
+        "gateway_timestamp",
         "has_snapshot",
         "lasting_count",
         "on_commit",
@@ -105,7 +105,7 @@ class TransactionBlock:
         "started_at",
         "state",
         "transaction",
-        "was_guest",
+        "was_gateway",
     )
 
     def __init__(
@@ -162,9 +162,9 @@ class TransactionBlock:
         """
         self.read_timestamp = 0
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
-        self.guest_timestamp = 0
+        self.gateway_timestamp = 0
         """Its name and snapshot if it may write though another node coordinates; 0: it may not."""
-        self.was_guest = False
+        self.was_gateway = False
         """A transaction has had such a timestamp since the session's last stale read."""
         self.catalog_index = 0
         """The newest catalog change that it has committed."""
@@ -177,9 +177,9 @@ class TransactionBlock:
         if transaction is None:
             transaction = self.transaction = self._manager.begin(self._process_id, self._interrupts)
             transaction.defers = self._is_index_deferred
-            if self.read_timestamp or self.guest_timestamp:
-                transaction.snapshot = self.read_timestamp or self.guest_timestamp
-                transaction.is_guest = self.guest_timestamp > 0
+            if self.read_timestamp or self.gateway_timestamp:
+                transaction.snapshot = self.read_timestamp or self.gateway_timestamp
+                transaction.is_gateway = self.gateway_timestamp > 0
             self.first_catalog = self._metadata.catalog
             self.started_at = now
             self.has_snapshot = False
@@ -216,20 +216,20 @@ class TransactionBlock:
             self.transaction.snapshot = timestamp
             self.follow_isolation()
 
-    def write_as_guest(self, timestamp: int) -> None:
+    def write_at_gateway(self, timestamp: int) -> None:
         """Have the next transaction write rows though another node coordinates.
 
         Nobody else has the timestamp, and nothing is about to change the tables since
-        (``nodedb.txn.guests``).
+        (``nodedb.txn.gateway_transactions``).
         """
         assert self.transaction is None
-        self.guest_timestamp = timestamp
-        self.was_guest = True
+        self.gateway_timestamp = timestamp
+        self.was_gateway = True
 
     def enter_present(self) -> None:
         """Take back where the next transaction was to begin, if none has."""
         if self.state == "idle":
-            self.read_timestamp = self.guest_timestamp = 0
+            self.read_timestamp = self.gateway_timestamp = 0
 
     @property
     def client_state(self) -> BlockState:
@@ -239,7 +239,7 @@ class TransactionBlock:
     @property
     def is_placed(self) -> bool:
         """Tell whether the transaction has a timestamp that another node has given."""
-        return self.read_timestamp > 0 or self.guest_timestamp > 0
+        return self.read_timestamp > 0 or self.gateway_timestamp > 0
 
     def _follow_leader_term(self, transaction: Transaction) -> None:
         """Let a transaction that has done nothing go on in another term; 40001 for others.
@@ -373,7 +373,7 @@ class TransactionBlock:
                 if overlay is not None and overlay.is_changed:
                     change = partial(self._catalog_change, overlay)
                 has_rows = transaction.has_rows
-                is_numbered_here = (has_rows or change is not None) and not transaction.is_guest
+                is_numbered_here = (has_rows or change is not None) and not transaction.is_gateway
                 if is_numbered_here and self._manager.timestamps.is_ahead:
                     await self._manager.timestamps.ready(self._interrupts)
                 if transaction.leader_term != self._manager.leader_term:
@@ -475,7 +475,7 @@ class TransactionBlock:
         self.state = "idle"
         self.transaction = self.point_store = None
         self.started_at = 0
-        self.read_timestamp = self.guest_timestamp = 0
+        self.read_timestamp = self.gateway_timestamp = 0
         self.overlay = None
         if len(self.deferred):
             self.deferred = DeferredChecks(self._is_deferred)

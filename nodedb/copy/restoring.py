@@ -117,7 +117,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
     """Put rows into a staging table. 55000 when there is none: the restore was given up."""
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
-    await manager.bar_guests(transaction)
+    await manager.bar_gateway_transactions(transaction)
     while True:
         staged = staged_tables(session.catalog().snapshot, request.name) or {}
         table = staged.get(request.table_id)

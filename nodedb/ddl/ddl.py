@@ -70,7 +70,7 @@ async def change_catalog(
     transaction = block.ensure_transaction(session.query_start)
     overlay = block.ensure_overlay()
     environment = SessionDdlEnvironment(session, in_block=in_block)
-    await session.node.transactions.bar_guests(transaction)
+    await session.node.transactions.bar_gateway_transactions(transaction)
     await constraints.forget_settled(session)
     notice_count = len(session.notices)
     before, rows, callbacks = overlay.mark(), transaction.mark(), block.mark_callbacks()

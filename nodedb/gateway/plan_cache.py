@@ -70,7 +70,7 @@ class PreparedPlan:
     """A bound and planned query or DML statement."""
 
     __slots__ = (
-        "_may_be_guest",
+        "_may_be_gateway",
         "_placement",
         "_variants",
         "bound",
@@ -98,7 +98,7 @@ class PreparedPlan:
         self.bound = bound
         self.plan = plan
         self._placement: Placement | None = None
-        self._may_be_guest: bool | None = None
+        self._may_be_gateway: bool | None = None
         self._variants = Variants(bound, plan) if plan.guesses else None
         self.checked_privileges = False
         self.columns: tuple[Any, ...] | None = None
@@ -139,21 +139,21 @@ class PreparedPlan:
         return self._placement
 
     @property
-    def may_be_guest(self) -> bool:
+    def may_be_gateway(self) -> bool:
         """Tell whether any node may run it, though another one coordinates the transactions.
 
         It writes one row, and nothing that may lie in another data group than that
-        (``nodedb.txn.guests``).
+        (``nodedb.txn.gateway_transactions``).
         """
-        if self._may_be_guest is None:
-            self._may_be_guest = (
+        if self._may_be_gateway is None:
+            self._may_be_gateway = (
                 self.is_writing
                 and self.plan.point is not None
                 and not self.checked_relations
                 and _writes_alone(self.plan.point)
                 and not needs_leader_beside_rows(self.bound)
             )
-        return self._may_be_guest
+        return self._may_be_gateway
 
     def writes_only_temporary(self, catalog: SessionCatalog) -> bool:
         """Tell whether all it writes are temporary tables, which a read-only transaction may."""

@@ -56,7 +56,7 @@ class NewestSource(Protocol):
     """Says when this node can show the newest rows.
 
     By its replica (``nodedb.member.newest_reads``), or, where rows are in several data groups, by
-    asking their leaders (``nodedb.member.guest_statements``). That way it may also write some.
+    asking their leaders (``nodedb.member.gateway_statements``). That way it may also write some.
     """
 
     @property
@@ -78,7 +78,7 @@ class StaleReads:
         self.newest: NewestSource | None = None
         self.newest_count = 0
         """Reads of the newest rows that this node has answered without leading them."""
-        self.guest_write_count = 0
+        self.gateway_write_count = 0
         """Statements that have begun to write rows here, though another node coordinates."""
         self.served_count = 0
         """Reads, or blocks of them, that this node has answered from its replicas."""
@@ -132,7 +132,7 @@ class StaleReads:
         ):
             return 0  # What was planned may not be what there is: the leader plans again.
         self.newest_count += not to_write
-        self.guest_write_count += to_write
+        self.gateway_write_count += to_write
         return timestamp
 
     def note(self, choice: Choice) -> None:

@@ -1,15 +1,16 @@
-"""Who may ask a data group's leader for something: one coordinator at a time, and its guests.
+"""Who may ask a data group's leader: one coordinator at a time, and gateway transactions.
 
 ``nodedb.kv.leaseholder`` serves any number of coordinators. A cluster has one, which has the locks
 of tables and names, and the records of what clients have asked for; so a new one *fences* the
-groups against the one before. Other nodes run single statements by themselves, as its *guests*
-(``nodedb.txn.guests``): they have been told at which timestamp definitions and tables were free to
-rely on, and that timestamp is the transaction's name. When something is about to change that, the
-coordinator *bars* the guests from all groups up to a timestamp of now.
+groups against the one before. Other nodes run single statements by themselves, as *gateway
+transactions* (``nodedb.txn.gateway_transactions``): they have been told at which timestamp
+definitions and tables were free to rely on, and that timestamp is the transaction's name. When
+something is about to change that, the coordinator *bars* them from all groups up to a timestamp of
+now.
 
-Why a guest's name is all that has to be looked at: a leader knows which bars came in its own term.
-One of before was answered under an earlier leader's lease, so it lies below the timestamp from
-after this term's beginning (``_began``), and so do the names it was meant for.
+Why a gateway transaction's name is all that has to be looked at: a leader knows which bars came in
+its own term. One of before was answered under an earlier leader's lease, so it lies below the
+timestamp from after this term's beginning (``_began``), and so do the names it was meant for.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ BAR_SECONDS: Final = 0.001
 
 
 class CoordinatedGroup(Leaseholder):
-    """A group whose leader tells coordinators, and guests, apart."""
+    """A group whose leader tells coordinators and gateway transactions apart."""
 
     def __init__(
         self,
@@ -53,15 +54,15 @@ class CoordinatedGroup(Leaseholder):
         self._running: dict[int, int] = {}
         """Requests being carried out that take something, by their coordinators' terms."""
         self._barred_until = 0
-        self._guests: dict[int, int] = {}
-        """The same of guests, by their transactions."""
+        self._gateway_transactions: dict[int, int] = {}
+        """The same of gateway transactions, by their names."""
 
     async def answer_coordinator(self, request: r.Request, leader_term: int) -> r.Answer:
         """Carry out a request of a cluster's one coordinator, unless there is a later one."""
         if not isinstance(request, _TAKING):
             return await self.answer(request)
-        if isinstance(request, _OF_GUESTS) and request.is_guest:
-            return await self._answer_guest(request)
+        if isinstance(request, _OF_GATEWAY_TRANSACTIONS) and request.is_gateway:
+            return await self._answer_gateway_transaction(request)
         if leader_term < max(self._fence_term, self._records.fence):
             return await self._answer_deposed(request)
         return await self._count(request, self._running, leader_term)
@@ -131,10 +132,10 @@ class CoordinatedGroup(Leaseholder):
                 await self._wait_for(pending, deadline)
         return r.Done()
 
-    # Guests
+    # Gateway transactions
 
-    async def _answer_guest(self, request: r.Lock | r.Commit) -> r.Answer:
-        """Carry out a guest's request if it was let in under this leader, and is not barred."""
+    async def _answer_gateway_transaction(self, request: r.Lock | r.Commit) -> r.Answer:
+        """Carry out the request of one that was let in under this leader, and is not barred."""
         try:
             await self._enter()
         except Refusal as refusal:
@@ -142,35 +143,35 @@ class CoordinatedGroup(Leaseholder):
         name = request.transaction_id
         if not self._began or name <= max(self._began, self._barred_until):
             return await self._answer_deposed(request)
-        answer = await self._count(request, self._guests, name)
+        answer = await self._count(request, self._gateway_transactions, name)
         holder = self._holders.get(name)
         if holder is not None:
-            holder.is_guest = True
+            holder.is_gateway = True
         return answer
 
     async def _bar(self, request: r.Bar) -> r.Done:
-        """Let nothing more in of guests up to a timestamp, and wait for what is in."""
+        """Refuse gateway transactions up to a timestamp, and wait for those that are in."""
         until = request.timestamp
         self._newest.observe(until)
         await self._enter()
         self._barred_until = max(self._barred_until, until)
-        self._free_guests(until)  # Who waits for a lock gives up.
+        self._free_gateway_transactions(until)  # Who waits for a lock gives up.
         deadline, pause = self._now() + WAIT_SECONDS_MAX, BAR_SECONDS
         # What the coordinator prepares next may have no locks here: it has to be from later.
-        while not self._began or any(name <= until for name in self._guests):
+        while not self._began or any(name <= until for name in self._gateway_transactions):
             if self._now() > deadline:
                 raise Refusal(r.NOT_SERVED, detail="guests do not leave")
             await self._pause(pause)
             pause = min(2 * pause, FENCE_SECONDS)
             self._serve()
-        self._free_guests(until)
+        self._free_gateway_transactions(until)
         return r.Done()
 
-    def _free_guests(self, until: int) -> None:
-        asking = [name for name in self._guests if name <= until]
-        for name in {*asking, *self._holders.guests(until)}:
+    def _free_gateway_transactions(self, until: int) -> None:
+        asking = [name for name in self._gateway_transactions if name <= until]
+        for name in {*asking, *self._holders.gateway_transactions(until)}:
             self._free(name)
 
 
 _TAKING: Final = (r.Lock, r.Commit, r.Stage, r.Prepare, r.Decide, r.FenceVshards)
-_OF_GUESTS: Final = (r.Lock, r.Commit)
+_OF_GATEWAY_TRANSACTIONS: Final = (r.Lock, r.Commit)

@@ -48,7 +48,7 @@ class Holder:
         "is_busy",
         "is_declared",
         "is_expendable",
-        "is_guest",
+        "is_gateway",
         "lock_lease",
         "modes",
         "numbers",
@@ -78,7 +78,7 @@ class Holder:
         self.seen_at = now
         self.is_busy = False
         """A request of it is waiting."""
-        self.is_guest = False
+        self.is_gateway = False
         """Its transaction is run by another node than the coordinator."""
 
 
@@ -177,9 +177,9 @@ class Holders:
         """Return all transactions that have locks."""
         return list(self._all)
 
-    def guests(self, until: int) -> list[int]:
-        """Return the guests' among them that began at or below a timestamp."""
-        return [name for name, holder in self._all.items() if holder.is_guest and name <= until]
+    def gateway_transactions(self, until: int) -> list[int]:
+        """Return the gateway transactions among them that began at or below a timestamp."""
+        return [name for name, holder in self._all.items() if holder.is_gateway and name <= until]
 
     def silent(self) -> list[int]:
         """Return the transactions that were not heard of for ``SILENCE_SECONDS``."""

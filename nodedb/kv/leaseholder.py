@@ -143,7 +143,7 @@ class Leaseholder(ServedReads):
         holder.is_busy = True
         try:
             for key, mode in request.keys:
-                if request.is_guest and self._is_locked_plainly(key, mode):
+                if request.is_gateway and self._is_locked_plainly(key, mode):
                     raise Refusal(r.LOCK_TIMEOUT)
                 holder.numbers[key] = max(request.number, holder.numbers.get(key, 0))
                 if not holders.take(holder, key, mode):

@@ -82,8 +82,8 @@ class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     lock_lease: int
     keys: tuple[tuple[bytes, int], ...]
     wait_ms: int
-    is_guest: bool = False
-    """Another node than the coordinator runs the transaction (``nodedb.txn.guests``)."""
+    is_gateway: bool = False
+    """The coordinator does not run the transaction (``nodedb.txn.gateway_transactions``)."""
     number: int = 0
     """Counts the transaction's requests for locks (rule 75)."""
 
@@ -140,7 +140,7 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     reads: tuple[bytes, ...] = ()
     ranges: tuple[Range, ...] = ()
     timestamp: int = 0
-    is_guest: bool = False
+    is_gateway: bool = False
 
 
 class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
@@ -224,9 +224,9 @@ class Fence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=13):
 
 
 class Bar(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=18):
-    """No guest that began at or below this timestamp locks or commits anything any more.
+    """No gateway transaction that began at or below this timestamp locks or commits any more.
 
-    When it is answered, what such guests have committed is there to be read.
+    When it is answered, what they have committed is there to be read.
     """
 
     timestamp: int

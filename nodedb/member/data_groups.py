@@ -25,7 +25,7 @@ from nodedb.kv import request as r
 from nodedb.kv.fault_points import OperationStep, pass_no_step
 from nodedb.kv.leaseholder import NewestTimestamp
 from nodedb.kv.local_leader import LocalLeader
-from nodedb.member.guest_statements import GuestStatements
+from nodedb.member.gateway_statements import GatewayStatements
 from nodedb.txn.distributed import Coordinator, gather
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.relocation import next_step
@@ -66,8 +66,9 @@ class DataGroups:
     """All data groups, from this node.
 
     ``open_group`` starts this node's replica of one that was founded since; ``on_open`` is told of
-    each leaseholder, those of the beginning included, ``on_guests`` of the way in for statements
-    once there are several groups. ``closed(group)`` is up to where a replica here serves.
+    each leaseholder, those of the beginning included, ``on_gateway_statements`` of the way in for
+    statements once there are several groups. ``closed(group)`` is up to where a replica here
+    serves.
     """
 
     def __init__(
@@ -79,11 +80,11 @@ class DataGroups:
         schedule: Schedule,
         open_group: Callable[[int], DataGroup],
         on_open: Callable[[LocalLeader], None],
-        on_guests: Callable[[GuestStatements], None],
+        on_gateway_statements: Callable[[GatewayStatements], None],
         closed: Callable[[int], int],
         pass_step: Callable[[OperationStep], None] = pass_no_step,
     ) -> None:
-        self._on_guests = on_guests
+        self._on_gateway_statements = on_gateway_statements
         self._pass_step = pass_step
         self._member = member
         self._transactions = transactions
@@ -107,7 +108,9 @@ class DataGroups:
             lambda: member.leadership.has_lease,
         )
         self.router.relocation.pass_step = pass_step
-        self.guest_statements = GuestStatements(self.router, member.leadership, member.transport)
+        self.gateway_statements = GatewayStatements(
+            self.router, member.leadership, member.transport
+        )
         self._groups = groups
         self._is_moving = False
         self._move_at = 0.0
@@ -136,10 +139,10 @@ class DataGroups:
         for group in self._groups.values():
             self._lead(group)
         self._transactions.route_by(self.router)
-        self._on_guests(self.guest_statements)
+        self._on_gateway_statements(self.gateway_statements)
         self._transport.on_call(DATA_GROUP, self._on_request)
         self._transport.on_call(TIMESTAMPS, self._on_timestamps)
-        self.guest_statements.attach()
+        self.gateway_statements.attach()
         self._member.leadership.before_begin = self._fence_first
         self._member.leadership.on_begin.append(self._finish_changes)
 

@@ -79,7 +79,7 @@ def _stale_reads(reads: StaleReads) -> Iterator[Metric]:
     yield CounterMetricFamily(
         "nodedb_guest_writes",
         "Statements that wrote rows here while another node coordinates transactions",
-        value=reads.guest_write_count,
+        value=reads.gateway_write_count,
     )
     forwarded = CounterMetricFamily(
         "nodedb_follower_reads_forwarded",

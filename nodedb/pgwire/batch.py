@@ -74,7 +74,7 @@ class Batch:
         self.statements = statements
         self.relations: tuple[int, ...] = ()
         """What its queries read, where it was placed."""
-        self.may_be_guest = False
+        self.may_be_gateway = False
         """It is one statement that writes one row, by itself."""
         self.may_be_stale = False
         """The leader answers it only because this node's replicas cannot at the moment."""
@@ -309,7 +309,7 @@ def place_batch(
         and is_recorded(session, batch)
         and not any(isinstance(message, _CLOSES) for message in messages)
     )
-    batch.may_be_guest = batch.is_request and _is_guest(placer.executed)
+    batch.may_be_gateway = batch.is_request and _is_gateway(placer.executed)
     return batch
 
 
@@ -352,7 +352,7 @@ def _place_query(session: Session, query: m.Query) -> Batch:
     batch = Batch(query.text, _placement(placed), _statements(placed))
     batch.relations = _relations(placed)
     batch.is_request = is_recorded(session, batch) and not may_notify(query.text)
-    batch.may_be_guest = batch.is_request and _is_guest(placed)
+    batch.may_be_gateway = batch.is_request and _is_gateway(placed)
     return batch
 
 
@@ -370,8 +370,8 @@ def _placement(placed: Sequence[Placed]) -> Placement:
     return placement
 
 
-def _is_guest(placed: Sequence[Placed]) -> bool:
-    return len(placed) == 1 and placed[0].may_be_guest
+def _is_gateway(placed: Sequence[Placed]) -> bool:
+    return len(placed) == 1 and placed[0].may_be_gateway
 
 
 def _relations(placed: Sequence[Placed]) -> tuple[int, ...]:

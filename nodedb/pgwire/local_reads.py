@@ -76,11 +76,11 @@ def choose_past(session: Session, batch: Batch, *, has_leader: bool) -> Choice |
             return None
     if wanted == _STRONG:
         return None
-    if session.block.was_guest:
+    if session.block.was_gateway:
         # Its commit is above the timestamp that it was let in with.
         shown = session.node.transactions.shown_timestamp()
         session.seen_timestamp = max(session.seen_timestamp, shown)
-        session.block.was_guest = False
+        session.block.was_gateway = False
     return session.node.stale_reads.choose(
         wanted,
         relations=batch.relations,
@@ -95,12 +95,12 @@ async def enter_newest(session: Session, batch: Batch) -> bool:
 
     The session is at home or has nothing that lasts at another node.
     """
-    if batch.may_be_guest:
+    if batch.may_be_gateway:
         timestamp = await session.node.stale_reads.reach_newest(
             batch.relations, session.leadership, to_write=True
         )
         if timestamp and not session.leadership.has_lease:
-            session.block.write_as_guest(timestamp)
+            session.block.write_at_gateway(timestamp)
     else:
         timestamp = await _reach_newest(session, batch)
         if timestamp and not session.leadership.has_lease:

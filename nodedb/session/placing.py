@@ -32,7 +32,7 @@ class Placed(NamedTuple):
     statement: Statement | None
     relations: tuple[int, ...] = ()
     """The tables and views that a query reads."""
-    may_be_guest: bool = False
+    may_be_gateway: bool = False
     """It writes one row, which this node may do though another one coordinates."""
 
 
@@ -104,4 +104,4 @@ def _place_one(session: SessionContext, prepared: PreparedStatement) -> Placed:
         # Its first query gives the transaction its snapshot, which is the leader's to take, or
         # that of a closed timestamp.
         placement = max(placement, Placement.ROWS)
-    return Placed(placement, statement, plan.bound.relations, plan.may_be_guest)
+    return Placed(placement, statement, plan.bound.relations, plan.may_be_gateway)

@@ -330,7 +330,7 @@ async def _lock_table(
     mode = LOCK_MODES[statement.mode]
     locks = manager.locks
     if mode >= SHARE:
-        await manager.bar_guests(transaction)
+        await manager.bar_gateway_transactions(transaction)
     for name in statement.names:
         while True:
             table = _lockable(session, name)

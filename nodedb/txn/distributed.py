@@ -179,8 +179,8 @@ class Coordinator:
 class DistributedTransaction:
     """One transaction. ``snapshot`` is what its present statement reads at."""
 
-    is_guest = False
-    """Another node coordinates, and has given this one its name (``nodedb.txn.guests``)."""
+    is_gateway = False
+    """Another node coordinates, and has named this one (``nodedb.txn.gateway_transactions``)."""
     is_long = False
     """It has written, or locked, too much for one step of a leader."""
     _commit_seconds = COMMIT_SECONDS
@@ -365,7 +365,7 @@ class DistributedTransaction:
                 await self._end_reading()
                 return 0
             groups = self._concerned()
-            if self.is_guest and len(groups) > 1:
+            if self.is_gateway and len(groups) > 1:
                 raise LeaderChanged
             await self._coordinator.refresh()
             if len(groups) == 1 and not self.is_long:
@@ -396,14 +396,14 @@ class DistributedTransaction:
 
     async def _commit_one(self, group_id: int) -> int:
         coordinator = self._coordinator
-        issued = self.id if self.is_guest else coordinator.newest.value
+        issued = self.id if self.is_gateway else coordinator.newest.value
         request = r.Commit(
             self.id,
             self.lock_leases.get(group_id, 0),
             issued,
             self.snapshot,
             *self._part(group_id),
-            is_guest=self.is_guest,
+            is_gateway=self.is_gateway,
         )
         answer, is_open = await self._served(group_id, request, COMMIT_SECONDS)
         if isinstance(answer, r.Ended):

@@ -56,15 +56,15 @@ class TransactionManager(RunningTransactions):
         if self.router is not None:
             self.router.newest_commit = 0
             self.router.relocation.abandon()
-            self.router.guests.begin_leader_term()
+            self.router.gateway_transactions.begin_leader_term()
 
-    async def bar_guests(self, transaction: Transaction) -> None:
+    async def bar_gateway_transactions(self, transaction: Transaction) -> None:
         """Have no other node change rows until a transaction ends, for it changes their tables.
 
         Or locks them against writers.
         """
         if self.router is not None:
-            await self.router.guests.bar(transaction)
+            await self.router.gateway_transactions.bar(transaction)
 
     # Statements
 
@@ -298,7 +298,7 @@ class TransactionManager(RunningTransactions):
             self._forget_reads(transaction)
         if self.router is not None:
             self.router.leave(transaction)
-            self.router.guests.readmit(transaction)
+            self.router.gateway_transactions.readmit(transaction)
         transaction.forget_writes()
         self.locks.release_all(transaction)
         completion = transaction.completion

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sql.executor.store import SieveMessage
 
 WAIT_MS: Final = 1000
-GUEST_WAIT_MS: Final = 50
+GATEWAY_WAIT_MS: Final = 50
 TAKEN_AT_ONCE: Final = 20_000
 LONG_BYTES: Final = 16 << 20
 """A transaction of more is staged: an entry goes to each peer as one message."""
@@ -250,18 +250,18 @@ class Part(DistributedTransaction):
     async def lock_keys(self, group_id: int, keys: Sequence[bytes], mode: int) -> None:
         """Lock keys of one group, however long the outcomes of others take to get there.
 
-        A guest gives up soon (LeaderChanged): who waits for long does so at the coordinator, where
-        deadlocks are found and ``pg_locks`` shows it.
+        A gateway transaction gives up soon (LeaderChanged): who waits for long does so at the
+        coordinator, where deadlocks are found and ``pg_locks`` shows it.
         """
-        is_guest = self.is_guest
+        is_gateway = self.is_gateway
         self._asked.add(group_id)
         self._lock_count += 1
         request = r.Lock(
             self.id,
             self.lock_leases.get(group_id, 0),
             tuple((key, mode) for key in keys),
-            GUEST_WAIT_MS if is_guest else WAIT_MS,
-            is_guest,
+            GATEWAY_WAIT_MS if is_gateway else WAIT_MS,
+            is_gateway,
             self._lock_count,
         )
         while True:
@@ -269,7 +269,7 @@ class Part(DistributedTransaction):
             if isinstance(answer, r.Locked):
                 break
             assert isinstance(answer, r.Refused)
-            if is_guest:
+            if is_gateway:
                 raise LeaderChanged
             if answer.reason != r.LOCK_TIMEOUT:
                 raise refusal_error(answer)
@@ -316,7 +316,7 @@ class Part(DistributedTransaction):
             is_long = (
                 max(most, len(self.modes)) > self._coordinator.long_keys or byte_count > LONG_BYTES
             )
-            self.is_long = is_long and not self.is_guest
+            self.is_long = is_long and not self.is_gateway
         elif most > GROUP_KEYS_MAX + TAKEN_AT_ONCE:
             raise ConfigurationLimitExceeded(
                 "transaction writes too much",

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from nodedb.kv.effects import Write
     from nodedb.kv.fault_points import OperationStep
     from nodedb.txn.decisions import Decisions
-    from nodedb.txn.guests import Guests
+    from nodedb.txn.gateway_transactions import GatewayTransactions
     from nodedb.txn.local_groups import LocalGroups
     from nodedb.txn.routing import Routing
     from nodedb.txn.running import RunningTransactions
@@ -98,14 +98,14 @@ class Relocation:
         coordinator: Coordinator,
         routing: Routing,
         local: LocalGroups,
-        guests: Guests,
+        gateway_transactions: GatewayTransactions,
         decisions: Decisions,
     ) -> None:
         self._running = running
         self._coordinator = coordinator
         self._routing = routing
         self._local = local
-        self._guests = guests
+        self._gateway_transactions = gateway_transactions
         self._decisions = decisions
         self._tracked: frozenset[int] = frozenset()
         """Vshards that are being copied."""
@@ -214,7 +214,7 @@ class Relocation:
         try:
             self.phase = "copy"
             # Their locks would not be seen, and they would look for rows where those were.
-            await self._guests.bar(self)
+            await self._gateway_transactions.bar(self)
             self._changed, self._dropped = {}, ()
             self._tracked = frozenset(step.vshards)
             await self._end_of_commits()
@@ -231,7 +231,7 @@ class Relocation:
             self._tracked = frozenset()
             self._changed = {}
             self.step, self.phase = None, ""
-            self._guests.readmit(self)
+            self._gateway_transactions.readmit(self)
             self._notes = None
 
     async def _begin_notes(self, step: VshardMove) -> None:

@@ -184,7 +184,7 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     """Give each write to the group that has its vshard, which stays there from now on."""
     router.check_name(transaction)
     part, relocation, writes = router.part_of(transaction), router.relocation, transaction.writes
-    if transaction.is_guest and transaction.moves:
+    if transaction.is_gateway and transaction.moves:
         raise leader_has_changed()  # Who waits for the rows at the coordinator asks it.
     # Rows that nobody else can know of were written without a lock.
     await relocation.enter(transaction, part, {vshard for _, _, vshard, _ in writes.values()})
@@ -219,7 +219,7 @@ async def _commit_change(
             return CatalogChange(change, running.fence)
         return CatalogChangeWithRows(change, running.fence, part.id, timestamp)
 
-    await router.guests.bar(transaction)
+    await router.gateway_transactions.bar(transaction)
     running.change_count += 1
     try:
         index = await router.decisions.decide_with(part, make)

@@ -95,7 +95,7 @@ class RoutedKeys:
         if not transaction.is_snapshot:
             if version is not None:
                 return version[1]
-            if transaction.is_guest:
+            if transaction.is_gateway:
                 raise NotAtHand  # Where rows are is known for sure at the coordinator.
             return self.router.newest(key, vshard)
         group_id = self.router.routing.group_at(vshard, self.timestamp)
@@ -129,7 +129,7 @@ class RoutedKeys:
     def _lock_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
         router, part = self.router, self.part
         return (
-            not part.is_guest
+            not part.is_gateway
             and router.relocation.try_enter(part, vshard)
             and part.lock_plainly(
                 router.routing.group_of(key, vshard), key, mode, self.transaction.leader_term

@@ -2,7 +2,8 @@
 
 The node that leads the first data group and the metadata group coordinates the transactions
 (``nodedb.member.leadership``), and has the locks of tables, names and advisory locks. Other nodes
-run only queries and single statements on rows, as its guests (``nodedb.txn.guests``).
+run only queries and single statements on rows, as gateway transactions
+(``nodedb.txn.gateway_transactions``).
 
 A row's lock is taken in the node's own lock table, so queues, deadlocks, NOWAIT and ``pg_locks``
 are those of one node. Where another process leads the row's group it is taken there as well.
@@ -18,7 +19,7 @@ from nodedb.kv import request as r
 from nodedb.kv.locks import ROW_UPDATE, rows_in
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import Coordinator, Level
-from nodedb.txn.guests import Guests
+from nodedb.txn.gateway_transactions import GatewayTransactions
 from nodedb.txn.local_groups import LocalGroups, NotAtHand
 from nodedb.txn.part import Part
 from nodedb.txn.relocation import Relocation
@@ -56,11 +57,13 @@ class Router:
         self.has_lease = has_lease
         self.newest_commit = 0
         """No commit of this term is above it, in any group; 0: not known yet."""
-        self.guests = Guests(coordinator, lambda: routing.groups, lambda: routing.cluster_version)
+        self.gateway_transactions = GatewayTransactions(
+            coordinator, lambda: routing.groups, lambda: routing.cluster_version
+        )
         self.decisions = Decisions(running, coordinator, fence_groups)
         self.fresh_timestamp = self.decisions.fresh_timestamp
         self.relocation = Relocation(
-            running, coordinator, routing, local, self.guests, self.decisions
+            running, coordinator, routing, local, self.gateway_transactions, self.decisions
         )
 
     def newest(self, key: bytes, vshard: int) -> bytes | None:
@@ -73,7 +76,7 @@ class Router:
     def is_locked_plainly(self, key: bytes, mode: int) -> bool:
         """Tell whether a transaction that this node coordinates has a row locked against a mode."""
         holders = self.running.locks.holders(key, mode)
-        return any(isinstance(each, Transaction) and not each.is_guest for each in holders)
+        return any(isinstance(each, Transaction) and not each.is_gateway for each in holders)
 
     async def allocate(self) -> int:
         """Return a fresh timestamp, for a commit. Raises Unanswered."""
@@ -105,7 +108,7 @@ class Router:
             # One that reads in the past has its snapshot already.
             snapshot = transaction.snapshot or self.fresh_timestamp()
             part = transaction.part = Part(self.coordinator, snapshot, level, self.local)
-            part.is_guest = transaction.is_guest
+            part.is_gateway = transaction.is_gateway
         return part
 
     def take_snapshot(self, transaction: Transaction) -> int:
@@ -113,7 +116,7 @@ class Router:
         is_first = transaction.part is None
         part = self.part_of(transaction)
         timestamp = part.snapshot
-        if not (transaction.is_snapshot or transaction.is_guest or is_first):
+        if not (transaction.is_snapshot or transaction.is_gateway or is_first):
             timestamp = self.fresh_timestamp()
         # An idle block of READ COMMITTED lets go of its snapshot (``SessionManager``).
         transaction.snapshot = transaction.snapshot or timestamp
@@ -141,12 +144,12 @@ class Router:
         return oldest if oldest < recent else 0
 
     def check_name(self, transaction: Transaction) -> None:
-        """Raise LeaderChanged (40001) where no timestamps are given, except to a guest.
+        """Raise LeaderChanged (40001) without timestamps, except for a gateway transaction.
 
         A transaction that began there has one that others have too: as its name in the groups it
         would end theirs.
         """
-        if not self.running.leader_term and not transaction.is_guest:
+        if not self.running.leader_term and not transaction.is_gateway:
             raise leader_has_changed()
 
     def has_row(self, key: bytes) -> bool:

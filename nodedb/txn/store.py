@@ -84,7 +84,8 @@ class StatementStore(RowReads):
     def _fresh_timestamp(self) -> int:
         if self._routed is None:
             return self._group.last_timestamp
-        # A guest is given no other than its own, and knows those of what it has locked.
+        # A gateway transaction is given no other than its own, and knows those of what it has
+        # locked.
         return max(self.timestamp, self._routed.router.fresh_timestamp())
 
     def _view(self, timestamp: int, before_command: int) -> StatementStore:

@@ -97,7 +97,7 @@ class Transaction:
     ``snapshot`` is the oldest timestamp that one of its statements reads at, 0 before the first;
     ``began`` is monotonic seconds. ``is_validated``: what it reads must still hold when it commits
     (SERIALIZABLE, and not READ ONLY); ``reads`` is that, None before its first statement.
-    ``is_guest``: it runs at a node that does not coordinate, which may write all the same.
+    ``is_gateway``: it runs at a node that does not coordinate, which may write all the same.
     ``has_lost_locks``: it had some when its term ended, and what it has concluded from them may
     be wrong by now (PROTOCOL rule 27).
     ``has_other_effects``: it did what a rollback does not undo, such as drawing from a sequence.
@@ -132,7 +132,7 @@ class Transaction:
         "interrupts",
         "is_active",
         "is_expendable",
-        "is_guest",
+        "is_gateway",
         "is_snapshot",
         "is_unknown",
         "is_validated",
@@ -193,7 +193,7 @@ class Transaction:
         self.command = 1
         self.is_active = True
         self.is_expendable = False
-        self.is_guest = False
+        self.is_gateway = False
         self.is_snapshot = False
         self.is_validated = False
         self.has_other_effects = False

@@ -13,7 +13,7 @@ from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.local_leader import LocalLeader
 from nodedb.kv.moving_group import MovingGroup
 from nodedb.txn import part, relocation
-from nodedb.txn.guests import Guests
+from nodedb.txn.gateway_transactions import GatewayTransactions
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.relocation import Relocation
 from nodedb.txn.router import Router
@@ -77,14 +77,14 @@ class Forgetful(Routing):
         return super().group_at(vshard)
 
 
-class Unbarred(Guests):
-    """Lets guests go on while vshards move: what they write then is lost."""
+class Unbarred(GatewayTransactions):
+    """Lets gateway transactions go on while vshards move: what they write then is lost."""
 
     async def bar(self, reason: Hashable) -> None:
         """Keep nobody out."""
 
 
-class Hospitable(Guests):
+class Hospitable(GatewayTransactions):
     """Lets nobody in any more, and does not wait for those that are in."""
 
     async def bar(self, reason: Hashable) -> None:
@@ -114,9 +114,9 @@ class ForgetfulWorld(MovingWorld):
         router.routing.__class__ = Forgetful
 
 
-def _with_guests(kind: type[Guests]) -> type[MovingWorld]:
+def _with_gateway_transactions(kind: type[GatewayTransactions]) -> type[MovingWorld]:
     def prepare(_: MovingWorld, router: Router) -> None:
-        router.guests.__class__ = kind
+        router.gateway_transactions.__class__ = kind
 
     return type(f"{kind.__name__}World", (OldWorld,), {"prepare": prepare})
 
@@ -149,9 +149,11 @@ CANARIES: dict[str, type[MovingWorld]] = {
     "commits on their way are not awaited": _with(Hurried),
     "moved by a deposed coordinator": _with(Deposed),
     "reads below the cut ask the new group": ForgetfulWorld,
-    "guests write what is being moved": _with_guests(Unbarred),
-    "guests are not awaited": _with_guests(Hospitable),
-    "a guest ignores a plain lock": _replacing(LocalLeader, "_is_locked_plainly", lambda *_: False),
+    "gateway transactions write what is being moved": _with_gateway_transactions(Unbarred),
+    "gateway transactions are not awaited": _with_gateway_transactions(Hospitable),
+    "a gateway transaction ignores a plain lock": _replacing(
+        LocalLeader, "_is_locked_plainly", lambda *_: False
+    ),
     "one-step commit without marks": _replacing(LocalLeader, "mark", lambda *_: None),
     "newest read ignores marks": _replacing(Router, "newest", _newest_past_marks),
     "the leader's notes are not used": _replacing(MovingGroup, "_noted", lambda *_: []),

@@ -4,7 +4,8 @@ Each node has all that the product has below sessions and transport: placement, 
 groups (``nodedb.member.data_groups``), transactions (``nodedb.txn.manager``) and relocation.
 An operator adds nodes, decommissions others, and wants vshards to be in other groups; the clients
 are those of ``tests.simulation.workloads``, who name keys, not groups. Some are at nodes that do not
-coordinate, which read, and append to a list, as guests (``nodedb.txn.guests``).
+coordinate, which read, and append to a list, as gateway transactions
+(``nodedb.txn.gateway_transactions``).
 
 Watched beside what ``PlacementWorld`` and ``TransactionWorld`` watch: at the end every vshard is
 where it is wanted, and each row is in its vshard's group and in no other; a transaction's name in the
@@ -224,16 +225,16 @@ class Statements:
         node = self._node
         if node.leadership is not None and node.leadership.may_serve:
             return KeyedTransaction(node, level)
-        guests = node.groups.guest_statements
-        timestamp, is_guest = await guests.reach(to_write=True), True
+        statements = node.groups.gateway_statements
+        timestamp, is_gateway = await statements.reach(to_write=True), True
         if not timestamp:
-            timestamp, is_guest = await guests.reach(), False
+            timestamp, is_gateway = await statements.reach(), False
         if not timestamp or node.manager.leader_term:
             raise leader_has_changed()
         if timestamp in node.world.given:
             raise Violation(f"two transactions are given the name {timestamp}")
         node.world.given[timestamp] = node.node_id
-        return KeyedTransaction(node, level, timestamp, is_guest=is_guest)
+        return KeyedTransaction(node, level, timestamp, is_gateway=is_gateway)
 
 
 class KeyedTransaction:
@@ -245,7 +246,7 @@ class KeyedTransaction:
     locked_groups = ()
 
     def __init__(
-        self, node: MovingMember, level: Level, timestamp: int = 0, *, is_guest: bool = False
+        self, node: MovingMember, level: Level, timestamp: int = 0, *, is_gateway: bool = False
     ) -> None:
         """Begin; at a node that does not coordinate at a timestamp, and with leave to write."""
         self._node = node
@@ -254,7 +255,7 @@ class KeyedTransaction:
         self._check_server()
         self._transaction = self._manager.begin(self._manager._next_id, Interrupts())
         self._transaction.snapshot = timestamp
-        self._transaction.is_guest = is_guest
+        self._transaction.is_gateway = is_gateway
         self._transaction.is_snapshot = level is not Level.READ_COMMITTED
         self._transaction.is_validated = level is Level.SERIALIZABLE
         self.id = self._node.router.part_of(self._transaction).id
@@ -350,7 +351,7 @@ class LockedEverywhere(Everywhere):
     lock_counts = (3,)
 
 
-class GuestAppend(Lists):
+class GatewayAppend(Lists):
     """Appends to one list."""
 
     def __init__(self, clients: Clients, client: int, node: Any) -> None:
@@ -358,7 +359,7 @@ class GuestAppend(Lists):
         self.steps = [(self.chance.randrange(KEYS), False)]
 
 
-class GuestRead(Lists):
+class GatewayRead(Lists):
     """Reads one list."""
 
     def __init__(self, clients: Clients, client: int, node: Any) -> None:
@@ -370,8 +371,8 @@ class GuestRead(Lists):
 class MovingClients(Clients):
     """Clients who find the node that coordinates, or are served by another one."""
 
-    guest_kinds = GuestAppend, GuestAppend, GuestRead, Snapshot
-    guest_share = 0.4
+    gateway_kinds = GatewayAppend, GatewayAppend, GatewayRead, Snapshot
+    gateway_share = 0.4
 
     def __init__(self, world: TransactionWorld, chance: Any) -> None:
         super().__init__(world, chance)
@@ -385,10 +386,12 @@ class MovingClients(Clients):
 
     def _go_on(self, client: int) -> None:
         others = [node for node in super().servers() if not node.leadership.may_serve]
-        if self.is_over or not others or self.chance.random() > self.guest_share:
+        if self.is_over or not others or self.chance.random() > self.gateway_share:
             super()._go_on(client)
             return
-        self._begin(self.chance.choice(self.guest_kinds)(self, client, self.chance.choice(others)))
+        self._begin(
+            self.chance.choice(self.gateway_kinds)(self, client, self.chance.choice(others))
+        )
 
     def check(self) -> None:
         super().check()
@@ -535,7 +538,7 @@ class LoneWorld(MovingWorld):
         super().__init__(seed, size)
         self.founders = (1,)
         self.founding = Configuration(self.founders, ())
-        self.clients.guest_share = 0.0
+        self.clients.gateway_share = 0.0
         self._first_keys: dict[int, bytes] = {}
 
     def change_members(self) -> None:

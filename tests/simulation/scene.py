@@ -123,7 +123,7 @@ class Scene(MovingWorld):
             self.do(append(transaction, key, letter))
         return transaction
 
-    def append_as_guest(self, key: bytes, letter: bytes) -> bytes:
+    def append_at_gateway(self, key: bytes, letter: bytes) -> bytes:
         """Return the letter if it was committed."""
 
         async def run() -> None:

@@ -25,9 +25,9 @@ SEEDS = {
     "commits on their way are not awaited": 16,
     "moved by a deposed coordinator": 21,
     "reads below the cut ask the new group": 2,
-    "guests write what is being moved": 11,
-    "guests are not awaited": 11,
-    "a guest ignores a plain lock": 2,
+    "gateway transactions write what is being moved": 11,
+    "gateway transactions are not awaited": 11,
+    "a gateway transaction ignores a plain lock": 2,
     "one-step commit without marks": 5,
     "newest read ignores marks": 5,
     "the leader's notes are not used": 2,
@@ -68,14 +68,14 @@ def test_vshards_do_move() -> None:
     assert sum(node.router.relocation.moved_count for node in world.nodes.values()) > 100
 
 
-def test_guests_write_while_nothing_moves_and_read_but_amid_a_cut() -> None:
+def test_gateway_transactions_write_while_nothing_moves_and_read_but_amid_a_cut() -> None:
     """A timestamp above that of the cut, with the places of before, would show no rows."""
     world = MovingWorld(1)
     node = serving_node(world)
     seen: dict[str, tuple[bool, bool]] = {}
 
     def look(step: str) -> None:
-        entry = node.groups.guest_statements._own_entry(1)
+        entry = node.groups.gateway_statements._own_entry(1)
         seen[step] = entry.timestamp > 0, entry.may_write
 
     node.router.relocation.pass_step = look

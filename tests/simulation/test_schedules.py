@@ -51,7 +51,7 @@ def late_unlock(scene: Scene) -> None:
     scene.do(append(transaction, X, b"a"))
     scene.held.clear()
     scene.pass_time(0.1)
-    before = scene.append_as_guest(X, b"g")
+    before = scene.append_at_gateway(X, b"g")
     scene.do(transaction.commit())
     scene.expect(X, before + b"a")
 
@@ -61,7 +61,7 @@ def leader_goes_and_returns(scene: Scene) -> None:
     transaction = scene.appending(b"a", X)
     assert transaction._transaction.part.terms.keys() == {2}
     scene.lead(2, scene.other)
-    assert scene.append_as_guest(X, b"g")
+    assert scene.append_at_gateway(X, b"g")
     scene.lead(2, scene.node)
     scene.expect(X, b"ga" if scene.end_of(Task(transaction.commit())) == "ok" else b"g")
 

@@ -137,12 +137,12 @@ def test_whose_function_it_is() -> None:
         assert isinstance(fiber, Fiber)
         found.append(fiber.has_begun(sys._getframe()))
 
-    async def guest() -> None:
+    async def visitor() -> None:
         look()
 
     def host() -> None:
         look()
-        Runner(guest(), lambda _error: None).step()
+        Runner(visitor(), lambda _error: None).step()
 
     Work(host)
     assert found == [True, False]

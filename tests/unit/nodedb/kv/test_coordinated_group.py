@@ -1,4 +1,4 @@
-"""Guests of the coordinator at a data group's leader: who is let in, and who is not any more."""
+"""Gateway transactions at a data group's leader: who is let in, and who is not any more."""
 
 from __future__ import annotations
 
@@ -12,28 +12,28 @@ COORDINATOR = 3
 
 
 def lock(name: int, key: bytes = KEY, wait_ms: int = 0) -> r.Lock:
-    return r.Lock(name, 0, ((key, ROW_UPDATE),), wait_ms, is_guest=True)
+    return r.Lock(name, 0, ((key, ROW_UPDATE),), wait_ms, is_gateway=True)
 
 
-def commit(name: int, lock_lease: int, payload: bytes = b"guest") -> r.Commit:
+def commit(name: int, lock_lease: int, payload: bytes = b"gateway") -> r.Commit:
     writes = [(vshard_of(KEY[6:]), KEY, payload)]
-    return r.Commit(name, lock_lease, name - 1, name, writes, timestamp=name, is_guest=True)
+    return r.Commit(name, lock_lease, name - 1, name, writes, timestamp=name, is_gateway=True)
 
 
 def begin(leader: Leader) -> int:
-    """Return a guest's name, of which the leader, who has begun before, has not heard."""
+    """Return a transaction's name, of which the leader, who has begun before, has not heard."""
     leader.ask(r.Look((KEY,)))
     return leader.node.transactions.allocate_timestamp()
 
 
-def test_a_guest_commits_beside_the_coordinator_at_a_timestamp_from_after_its_marks() -> None:
+def test_a_gateway_commits_beside_the_coordinator_at_a_timestamp_from_after_its_marks() -> None:
     """Never at the one that it came with (rule 72)."""
     leader = Leader()
     name = begin(leader)
     assert leader.ask(r.Fence(COORDINATOR)) == r.Done()
     locked = leader.ask(lock(name), coordinator=0)
     assert leader.ask(commit(name, locked.lock_lease), coordinator=0) == r.Ended(name + 1)
-    assert leader.ask(r.Look((KEY,))).versions == [(name + 1, b"guest")]
+    assert leader.ask(r.Look((KEY,))).versions == [(name + 1, b"gateway")]
 
 
 def test_a_name_that_others_have_read_above_is_no_timestamp_to_commit_at() -> None:
@@ -85,7 +85,7 @@ def test_the_next_leader_does_not_know_the_bars_and_lets_in_nobody_from_before_i
     assert leader.ask(lock(begin(leader)), coordinator=0).lock_lease
 
 
-def test_a_repeated_commit_of_a_guest_is_answered_by_the_next_leader() -> None:
+def test_a_repeated_commit_of_a_gateway_transaction_is_answered_by_the_next_leader() -> None:
     leader = Leader()
     name = begin(leader)
     request = commit(name, leader.ask(lock(name), coordinator=0).lock_lease)
@@ -95,7 +95,7 @@ def test_a_repeated_commit_of_a_guest_is_answered_by_the_next_leader() -> None:
     assert leader.ask(request, coordinator=0) == r.Ended(name + 1)
 
 
-def test_what_is_weakened_stays_locked_against_guests() -> None:
+def test_what_is_weakened_stays_locked_against_gateway_transactions() -> None:
     leader = Leader()
     name = begin(leader)
     lock_lease = leader.lock(name, mode=ROW_SHARE_LOCK).lock_lease

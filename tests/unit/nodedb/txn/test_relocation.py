@@ -100,7 +100,7 @@ def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None
         coordinator=SimpleNamespace(now=lambda: 0.0, until_served=until_served),
         routing=SimpleNamespace(cluster_version=1),
         local=None,
-        guests=SimpleNamespace(bar=bar, readmit=barred.remove),
+        gateway_transactions=SimpleNamespace(bar=bar, readmit=barred.remove),
         decisions=SimpleNamespace(fresh_timestamp=lambda: 100),
     )
     errors: list[BaseException | None] = []

@@ -2,7 +2,7 @@
 
 With several data groups a node needs no replica for that: their leaders answer whoever asks. What
 it needs is a timestamp from after the statement came, and the definitions of then; to write, also
-the coordinator's word that nothing is about to change them (``nodedb.txn.guests``).
+the coordinator's word that nothing is about to change them (``nodedb.txn.gateway_transactions``).
 
 One question is under way at a time, and serves all statements that came before it left, each with a
 timestamp of its own. Where the answer takes longer than ``ENTRY_SECONDS``, or there is none, the
@@ -53,7 +53,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _entry: Final = msgspec.msgpack.Decoder(Entry)
 
 
-class GuestStatements:
+class GatewayStatements:
     """One member's part, at either end. Implements ``nodedb.gateway.stale_reads.NewestSource``."""
 
     def __init__(
@@ -137,12 +137,12 @@ class GuestStatements:
     def _own_entry(self, count: int) -> Entry:
         """Let statements in at this very moment, if this node leads and nothing stands in the way.
 
-        Not while rows are about to show whose definitions, or places, are not known yet: a guest
-        that reads above their timestamp would take them for something else.
+        Not while rows are about to show whose definitions, or places, are not known yet: a gateway
+        transaction that reads above their timestamp would take them for something else.
         """
         router = self._router
         if router.decisions.is_changing or not self._leadership.may_serve:
             return _NO_ENTRY
         timestamp = router.running.timestamps.sample(count)
         index = self._replicator.applied_index(METADATA_GROUP)
-        return Entry(timestamp, index, router.guests.are_welcome)
+        return Entry(timestamp, index, router.gateway_transactions.are_welcome)

@@ -22,12 +22,12 @@ ROWS = 60
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
-    directory = tmp_path_factory.mktemp("guests")
+    directory = tmp_path_factory.mktemp("gateway_transactions")
     with running_cluster(directory, 3, "--num-groups", "3") as cluster:
         yield cluster
 
 
-def guests_at(cluster: ClusterProcess) -> list[NodeProcess]:
+def gateways_of(cluster: ClusterProcess) -> list[NodeProcess]:
     """Return the nodes that do not coordinate."""
     leader = cluster.leader()
     return [node for node in cluster.nodes if node is not leader]
@@ -80,7 +80,7 @@ class Writers:
 def test_rows_are_written_where_the_client_is(cluster: ClusterProcess) -> None:
     query(cluster.nodes[0], "CREATE TABLE stock (id int PRIMARY KEY, n int, CHECK (n < 100))")
     query(cluster.nodes[0], f"INSERT INTO stock SELECT i, 0 FROM generate_series(1, {ROWS}) i")
-    for node in guests_at(cluster):
+    for node in gateways_of(cluster):
         before = counted(node, "nodedb_guest_writes_total")
         with psycopg.connect(node.dsn(), autocommit=True) as connection:
             for number in range(1, ROWS + 1):
@@ -156,7 +156,7 @@ def test_who_reads_while_the_table_is_emptied_gets_all_or_nothing(cluster: Clust
         except psycopg.Error as error:
             errors.append(f"{error.sqlstate} {error}")
 
-    threads = [threading.Thread(target=read, args=(node,)) for node in guests_at(cluster)]
+    threads = [threading.Thread(target=read, args=(node,)) for node in gateways_of(cluster)]
     for thread in threads:
         thread.start()
     for _ in range(6):
