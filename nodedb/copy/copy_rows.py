@@ -130,7 +130,7 @@ class RowSink:
         """
         rows, earlier = await self._complete(values, lines)
         fault = earlier or fault
-        rows, lines, earlier = await self._sift(rows, lines)
+        rows, lines, earlier = await self._filter_rows(rows, lines)
         fault = earlier or fault
         if self._stores_at_once:
             await self._store(rows, lines)
@@ -159,7 +159,7 @@ class RowSink:
             return rows, self._located(error, lines, len(rows))
         return rows, None
 
-    async def _sift(
+    async def _filter_rows(
         self, rows: Sequence[Row], lines: Lines
     ) -> tuple[Sequence[Row], Lines, Fault | None]:
         """Return the rows that WHERE lets in, verified."""

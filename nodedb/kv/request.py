@@ -36,8 +36,9 @@ class Look(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=15):
 class Scan(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
     """Up to ``limit`` rows of [start, end) as of a timestamp; the answer is ``Items``.
 
-    Rows that a sieve drops (``nodedb.kv.sieves``) may be left out. Then fewer may come, or none,
-    before the range is at its end. With ``first`` only so many are wanted, in the sieve's order.
+    Rows that a pushdown drops (``nodedb.kv.pushdown``) may be left out. Then fewer may come, or
+    none, before the range is at its end. With ``first`` only so many are wanted, in the pushdown's
+    order.
     """
 
     start: bytes
@@ -45,21 +46,21 @@ class Scan(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
     timestamp: int
     limit: int
     reverse: bool = False
-    sieve: bytes = b""
+    pushdown: bytes = b""
     values: bytes = b""
     first: int = 0
 
 
 class Aggregate(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=16):
-    """The rows of [start, end) as of a timestamp, grouped by a sieve; the answer is ``Groups``.
+    """The rows of [start, end) as of a timestamp, grouped by a pushdown; the answer is ``Groups``.
 
-    Refused with ``NOT_SIFTED`` when they must be read instead.
+    Refused with ``NOT_PUSHED_DOWN`` when they must be read instead.
     """
 
     start: bytes
     end: bytes
     timestamp: int
-    sieve: bytes
+    pushdown: bytes
     values: bytes
 
 
@@ -374,8 +375,8 @@ DEADLOCK: Final = "deadlock"
 ABORTED: Final = "aborted"
 """Somebody has decided so meanwhile."""
 DISK_FULL: Final = "disk full"
-NOT_SIFTED: Final = "not sifted"
-"""The sieve fails on a row, or is of another release."""
+NOT_PUSHED_DOWN: Final = "not sifted"
+"""The pushdown fails on a row, or is of another release."""
 TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 

@@ -10,8 +10,8 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv import request as r
+from nodedb.kv.pushdown import PushdownCache, PushdownFailed
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, ServedGroup, wake
-from nodedb.kv.sieves import Sieves, SievingFailed
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from nodedb.kv.effects import Write
     from nodedb.kv.group import Item
 
-SIFTED_ROWS: Final = 1024
-SIFTED_BATCHES_MAX: Final = 64
+PUSHDOWN_ROWS: Final = 1024
+PUSHDOWN_BATCHES_MAX: Final = 64
 GROUPS_MAX: Final = 4096
 """An answer has at most so many groups, and those of the last batch."""
 
@@ -30,8 +30,8 @@ class ServedReads(ServedGroup):
     """The reading part of ``nodedb.kv.leaseholder.Leaseholder``."""
 
     @cached_property
-    def _sieves(self) -> Sieves:
-        return Sieves()
+    def _pushdowns(self) -> PushdownCache:
+        return PushdownCache()
 
     async def _read(self, request: r.Read) -> r.Values:
         timestamp = request.timestamp
@@ -53,8 +53,8 @@ class ServedReads(ServedGroup):
 
     async def _scan(self, request: r.Scan) -> r.Items:
         await self._settle_range(request)
-        sieve = self._sieves.find(request.sieve) if request.sieve else None
-        if sieve is None:
+        pushdown = self._pushdowns.find(request.pushdown) if request.pushdown else None
+        if pushdown is None:
             items, bound = self.group.scan(
                 request.start,
                 request.end,
@@ -63,29 +63,29 @@ class ServedReads(ServedGroup):
                 reverse=request.reverse,
             )
             return r.Items(items, bound)
-        sifting = sieve.sifting(request.values, request.first)
+        filtering = pushdown.filtering(request.values, request.first)
 
         def take(items: list[Item]) -> bool:
-            return sifting.add(items) >= request.limit and not request.first
+            return filtering.add(items) >= request.limit and not request.first
 
         scan = partial(self.group.scan, reverse=request.reverse)
         bound = await self._pass_over(request, take, scan, reverse=request.reverse)
-        return r.Items(sifting.found, bound)
+        return r.Items(filtering.found, bound)
 
     async def _aggregate(self, request: r.Aggregate) -> r.Groups:
         await self._settle_range(request)
-        sieve = self._sieves.find(request.sieve)
-        if sieve is None:
-            raise Refusal(r.NOT_SIFTED)
-        groups = sieve.grouping(request.values)
+        pushdown = self._pushdowns.find(request.pushdown)
+        if pushdown is None:
+            raise Refusal(r.NOT_PUSHED_DOWN)
+        groups = pushdown.grouping(request.values)
 
         def take(items: list[Item]) -> bool:
             return groups.add(items) >= GROUPS_MAX
 
         try:
             bound = await self._pass_over(request, take, self.group.scan)
-        except SievingFailed as error:
-            raise Refusal(r.NOT_SIFTED) from error
+        except PushdownFailed as error:
+            raise Refusal(r.NOT_PUSHED_DOWN) from error
         return r.Groups(groups.packed(), bound)
 
     async def _extract(self, request: r.Extract) -> r.Extracted:
@@ -97,7 +97,7 @@ class ServedReads(ServedGroup):
 
         def take(rows: list[Write]) -> bool:
             found.extend(rows)
-            return len(found) >= SIFTED_ROWS
+            return len(found) >= PUSHDOWN_ROWS
 
         bound = await self._pass_over(request, take, scan)
         return r.Extracted(found, bound)
@@ -125,8 +125,8 @@ class ServedReads(ServedGroup):
         """
         start, end, term = request.start, request.end, self._term
         bound: bytes | None = None
-        for _ in range(SIFTED_BATCHES_MAX):
-            items, bound = scan(start, end, request.timestamp, SIFTED_ROWS)
+        for _ in range(PUSHDOWN_BATCHES_MAX):
+            items, bound = scan(start, end, request.timestamp, PUSHDOWN_ROWS)
             if take(items) or bound is None:
                 break
             start, end = (start, bound) if reverse else (bound, end)

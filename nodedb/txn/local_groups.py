@@ -66,15 +66,16 @@ class LocalGroups:
                     scan = self.leaders[group_id].group.scan
                     return r.Items(*scan(start, end, timestamp, limit, reverse=reverse))
             case r.Aggregate() if self._is_closed(group_id, request.timestamp):
-                return r.Refused(r.NOT_SIFTED)  # Its leader may be gone, and the rows are here.
+                # Its leader may be gone, and the rows are here.
+                return r.Refused(r.NOT_PUSHED_DOWN)
             case _:
                 pass
         return None
 
     def _may_scan(self, group_id: int, request: r.Scan) -> bool:
         leader = self.leaders.get(group_id)
-        # What a sieve passes over may be much: others get their turn meanwhile.
-        if leader is None or request.sieve or not leader.is_serving():
+        # What a pushdown passes over may be much: others get their turn meanwhile.
+        if leader is None or request.pushdown or not leader.is_serving():
             return False
         self._newest.observe(request.timestamp)
         return leader.pending.writer_in(request.start, request.end, request.timestamp) is None

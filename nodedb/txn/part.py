@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.local_groups import LocalGroups
     from nodedb.waiter import Interrupts
-    from sql.executor.store import SieveMessage
+    from sql.executor.store import PushdownMessage
 
 WAIT_MS: Final = 1000
 GATEWAY_WAIT_MS: Final = 50
@@ -69,7 +69,7 @@ class Traffic:
         """Count an answer: the rows that are there, and the bytes of them."""
         self.request_count += 1
         self.seconds += seconds
-        if isinstance(request, r.Scan) and request.sieve:
+        if isinstance(request, r.Scan) and request.pushdown:
             self.pushed.add("first rows" if request.first else "filter")
         match answer:
             case r.Groups():
@@ -158,12 +158,12 @@ class Part(DistributedTransaction):
         limit: int,
         *,
         reverse: bool,
-        sieve: SieveMessage | None,
+        pushdown: PushdownMessage | None,
         interrupts: Interrupts,
     ) -> list[r.Items]:
         """Return the first rows of a range of several groups, perhaps only those that pass."""
         start, end = span
-        request = r.Scan(start, end, timestamp, limit, reverse, *(sieve or ()))
+        request = r.Scan(start, end, timestamp, limit, reverse, *(pushdown or ()))
         asked = self._all([(group_id, request) for group_id in groups])
         answers: list[r.Items] = []
         for group_id, answer in zip(groups, await interruptible(asked, interrupts), strict=True):
@@ -182,7 +182,7 @@ class Part(DistributedTransaction):
         asked: Sequence[tuple[int, bytes]],
         end: bytes,
         timestamp: int,
-        sieve: SieveMessage,
+        pushdown: PushdownMessage,
         interrupts: Interrupts,
     ) -> list[r.Groups] | None:
         """Have groups aggregate their rows up to ``end``, each from its own start on.
@@ -190,7 +190,8 @@ class Part(DistributedTransaction):
         None: a group cannot, the rows must be read.
         """
         requests = [
-            (g, r.Aggregate(start, end, timestamp, sieve.form, sieve.values)) for g, start in asked
+            (g, r.Aggregate(start, end, timestamp, pushdown.form, pushdown.values))
+            for g, start in asked
         ]
         work = gather([self._ask(group_id, request) for group_id, request in requests])
         answers: list[r.Groups] = []
@@ -198,7 +199,7 @@ class Part(DistributedTransaction):
             asked, await interruptible(work, interrupts), strict=True
         ):
             if isinstance(answer, r.Refused):
-                if answer.reason == r.NOT_SIFTED:
+                if answer.reason == r.NOT_PUSHED_DOWN:
                     return None
                 raise refusal_error(answer)
             assert isinstance(answer, r.Groups)

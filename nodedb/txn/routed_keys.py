@@ -260,7 +260,7 @@ class RoutedKeys:
         """Tell whether a range may have committed rows at a timestamp."""
         groups, interrupts = self.router.routing.groups_of(start), self.transaction.interrupts
         answers = await self.part.scan_at(
-            groups, (start, end), timestamp, 1, reverse=False, sieve=None, interrupts=interrupts
+            groups, (start, end), timestamp, 1, reverse=False, pushdown=None, interrupts=interrupts
         )
         return any(answer.items or answer.bound for answer in answers)
 

@@ -1,6 +1,7 @@
 """Ranges of keys in several data groups: each is asked, and the answers are merged in order.
 
-Filters, first rows and aggregates are left to the groups where they can be (``nodedb.kv.sieves``).
+Filters, first rows and aggregates are left to the groups where they can be
+(``nodedb.kv.pushdown``).
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.keys import vshard_of
 from nodedb.txn.scan import BATCH_ROWS, FIRST_BATCH_ROWS, BufferedScan, in_order
-from sql.executor.store import Cursor, KeySpan, NotSifted, SieveMessage
+from sql.executor.store import Cursor, KeySpan, NotPushedDown, PushdownMessage
 from sql.planner.portable import unpack_groups
 
 if TYPE_CHECKING:
@@ -53,7 +54,7 @@ class RoutedAggregate:
         self,
         keys: RoutedKeys,
         ranges: list[tuple[bytes, bytes]],
-        form: SieveMessage,
+        form: PushdownMessage,
         vshards: frozenset[int],
     ) -> None:
         self._keys = keys
@@ -79,12 +80,12 @@ class RoutedAggregate:
                 asked, end, keys.timestamp, self._form, keys.transaction.interrupts
             )
             if answers is None:
-                raise NotSifted
+                raise NotPushedDown
             if not self._vshards or version == routing.version:
                 return answers
 
     async def next_batch(self) -> list[list[Any]]:
-        """Return more groups, [] at the end. Raises NotSifted."""
+        """Return more groups, [] at the end. Raises NotPushedDown."""
         while self._work:
             asked, end = self._work.pop()
             answers = await self._ask(asked, end)
@@ -104,10 +105,10 @@ class RoutedAggregate:
 class RoutedScan(BufferedScan):
     """Batches of rows of all groups in the order of their keys, own writes merged in.
 
-    With a ``sieve`` rows that it drops are not there.
+    With a ``pushdown`` rows that it drops are not there.
     """
 
-    __slots__ = ("_keys", "sieve", "vshards")
+    __slots__ = ("_keys", "pushdown", "vshards")
 
     def __init__(
         self,
@@ -127,7 +128,7 @@ class RoutedScan(BufferedScan):
             limit=limit,
         )
         self._keys = keys
-        self.sieve: SieveMessage | None = None
+        self.pushdown: PushdownMessage | None = None
         self.vshards: frozenset[int] = frozenset()
         """Those that the rows can be in, if it is known: other groups are not asked."""
 
@@ -165,7 +166,7 @@ class RoutedScan(BufferedScan):
                 self._timestamp,
                 share,
                 reverse=self._reverse,
-                sieve=self.sieve,
+                pushdown=self.pushdown,
                 interrupts=self._transaction.interrupts,
             )
             if not self.vshards:

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
         GroupCursor,
         KeySpan,
         LockStrength,
-        Sieve,
+        Pushdown,
         Store,
         TableAccess,
     )
@@ -88,7 +88,7 @@ class RowReads(RowLocks):
         reverse: bool = False,
         limit: int | None = None,
         columns: frozenset[int] | None = None,
-        sieve: Sieve | None = None,
+        pushdown: Pushdown | None = None,
         lock: LockStrength | None = None,
     ) -> Cursor:
         """Scan the clustered rows in key order."""
@@ -97,9 +97,11 @@ class RowReads(RowLocks):
             ranges = codec.rows.ranges(spans)
             asked = RoutedScan(routed, ranges, reverse=reverse, limit=limit)
             asked.vshards = vshards_of(codec, spans)
-            if sieve is not None and (message := sieve()) is not None:
+            if pushdown is not None and (message := pushdown()) is not None:
                 # The first rows of all groups may be those that this transaction has deleted.
-                asked.sieve = message._replace(first=0) if self._has_written_in(ranges) else message
+                asked.pushdown = (
+                    message._replace(first=0) if self._has_written_in(ranges) else message
+                )
             rows = RowScan(asked, codec, columns)
             if lock is not None and (key := only_key(codec, spans)) is not None:
                 return LockedScan(routed, codec, key, STRENGTHS[lock], rows)
@@ -126,14 +128,14 @@ class RowReads(RowLocks):
         return self._group.kept.open(prefix, form, self._manager.memory)
 
     def aggregate(
-        self, table: Table, spans: Sequence[KeySpan] | None, sieve: Sieve
+        self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
     ) -> GroupCursor | None:
         """Have each of several groups aggregate its rows; None leaves it to the executor."""
         if self._routed is None:
             return None
         codec = codec_of(table)
         ranges = codec.rows.ranges(spans)
-        form = None if self._has_written_in(ranges) else sieve()
+        form = None if self._has_written_in(ranges) else pushdown()
         if form is None:
             return None
         return RoutedAggregate(self._routed, ranges, form, vshards_of(codec, spans))

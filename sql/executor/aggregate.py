@@ -23,14 +23,14 @@ from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.partition import LEVELS_MAX, Partitions, put_aside
 from sql.executor.scan import TableScanNode
 from sql.executor.spill import SpillFile
-from sql.executor.store import NotSifted
+from sql.executor.store import NotPushedDown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
     from sql.executor.join import LoopCode
     from sql.executor.partition import Source
-    from sql.executor.scan import SieveSource
+    from sql.executor.scan import PushdownSource
     from sql.functions.context import ExecutionContext
     from sql.functions.registry import Aggregate
     from sql.types.base import Row, SqlType
@@ -240,7 +240,7 @@ class AggregateNode(PlanNode):
         self._group_bytes = _GROUP_BYTES + _SLOT_BYTES * (group_count + len(slots))
         self._has_direct = any(slot.direct is not None for slot in slots)
         self._is_plain = len(loops) == 1 and not loops[0].is_async and not self._has_direct
-        self.sieve: SieveSource | None = None
+        self.pushdown: PushdownSource | None = None
         """The whole aggregation, for storage that has the rows elsewhere."""
 
     def title(self) -> str:
@@ -256,7 +256,7 @@ class AggregateNode(PlanNode):
         count = 0
         operator = self.children[0].open(context)
         try:
-            if self.sieve is None or not await self._merge(self.sieve, parts[0], context):
+            if self.pushdown is None or not await self._merge(self.pushdown, parts[0], context):
                 while rows := await operator.next_batch():
                     for part in parts:
                         await self._add(part, rows, file, context)
@@ -300,7 +300,7 @@ class AggregateNode(PlanNode):
 
     async def _merge(
         self,
-        sieve: SieveSource,
+        pushdown: PushdownSource,
         part: GroupPart,
         context: ExecutionContext,
     ) -> bool:
@@ -308,7 +308,7 @@ class AggregateNode(PlanNode):
         scan = self.children[0]
         assert isinstance(scan, TableScanNode)
         spans = await scan.find_spans(context)
-        cursor = context.store.aggregate(scan.table, spans, partial(sieve.message, context))
+        cursor = context.store.aggregate(scan.table, spans, partial(pushdown.message, context))
         if cursor is None:
             return False
         count = self._group_count
@@ -328,7 +328,7 @@ class AggregateNode(PlanNode):
                     part.release()
                     return False
                 await context.checkpoint()
-        except NotSifted:
+        except NotPushedDown:
             part.release()
             return False
         return True

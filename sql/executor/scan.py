@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import VirtualTable
     from sql.catalog.descriptor import Sequence as SequenceDescriptor
     from sql.catalog.descriptor import Table
-    from sql.executor.store import Cursor, KeySpan, LockStrength, SieveMessage, TableAccess
+    from sql.executor.store import Cursor, KeySpan, LockStrength, PushdownMessage, TableAccess
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row, SqlType
 
@@ -42,10 +42,10 @@ _FIRST_WIDE_ROWS: Final = 16
 Stage = Callable[[list["Row"], "ExecutionContext"], Any]
 
 
-class SieveSource(Protocol):
+class PushdownSource(Protocol):
     """What a scan may leave to storage elsewhere (``sql.planner.portable``)."""
 
-    def message(self, context: ExecutionContext, first: int = 0) -> SieveMessage | None:
+    def message(self, context: ExecutionContext, first: int = 0) -> PushdownMessage | None:
         """Return it for one execution, None when there is nothing to leave."""
 
 
@@ -178,7 +178,7 @@ class TableScanNode(StagedNode):
         self.columns: frozenset[int] | None = None
         """Positions of the columns that somebody reads; None: all."""
         self.limit_hint: Callable[[ExecutionContext], Any] | None = None
-        self.sieve: SieveSource | None = None
+        self.pushdown: PushdownSource | None = None
         self.lock: LockStrength | None = None
         """How the node above locks every row that it gets."""
         self.uses_order = False
@@ -208,17 +208,17 @@ class TableScanNode(StagedNode):
         self, context: ExecutionContext, spans: Sequence[KeySpan] | None, limit: int | None
     ) -> Cursor:
         """Start the storage's scan."""
-        sieve = None
-        if self.sieve is not None:
+        pushdown = None
+        if self.pushdown is not None:
             first = context.cache.get((FIRST_ROWS, self), 0)
-            sieve = partial(self.sieve.message, context, first)
+            pushdown = partial(self.pushdown.message, context, first)
         result: Cursor = context.store.scan(
             self.table,
             spans,
             reverse=self.reverse,
             limit=limit,
             columns=self.columns,
-            sieve=sieve,
+            pushdown=pushdown,
             lock=None if self.filters else self.lock,
         )
         return result

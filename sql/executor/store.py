@@ -24,7 +24,7 @@ LockStrength = Literal["key share", "share", "no key update", "update"]
 WaitPolicy = Literal["wait", "nowait", "skip"]
 
 
-class SieveMessage(NamedTuple):
+class PushdownMessage(NamedTuple):
     """What storage on other nodes may do with the rows of a scan (``sql.planner.portable``).
 
     With ``first`` only so many rows are wanted, in the order that the form says.
@@ -35,11 +35,11 @@ class SieveMessage(NamedTuple):
     first: int = 0
 
 
-Sieve = Callable[[], SieveMessage | None]
+Pushdown = Callable[[], PushdownMessage | None]
 """Called only by stores whose rows are elsewhere."""
 
 
-class NotSifted(Exception):
+class NotPushedDown(Exception):
     """Storage cannot group the rows after all; nobody else can tell why."""
 
 
@@ -70,7 +70,7 @@ class GroupCursor(Protocol):
     async def next_batch(self) -> list[list[Any]]:
         """Return groups: their values, then one state per aggregate; [] at the end.
 
-        A group may come again, with other rows. Raises NotSifted.
+        A group may come again, with other rows. Raises NotPushedDown.
         """
 
 
@@ -128,19 +128,19 @@ class Store(Protocol):
         reverse: bool = False,
         limit: int | None = None,
         columns: frozenset[int] | None = None,
-        sieve: Sieve | None = None,
+        pushdown: Pushdown | None = None,
         lock: LockStrength | None = None,
     ) -> Cursor:
         """Scan the clustered rows in key order; None: all.
 
         ``limit`` is a hint for the first batch. ``columns`` are the positions that will be read
-        (None: any): what stands at others is undefined. ``sieve``: rows that it drops may be
+        (None: any): what stands at others is undefined. ``pushdown``: rows that it drops may be
         missing, or not. ``lock``: every row that is found will be locked so next, by ``lock``, and
         may be already.
         """
 
     def aggregate(
-        self, table: Table, spans: Sequence[KeySpan] | None, sieve: Sieve
+        self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
     ) -> GroupCursor | None:
         """Group the clustered rows where they are; None: better read them."""
 

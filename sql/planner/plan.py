@@ -174,8 +174,8 @@ class Planner:
             )
             stage.node.sub_plans += compiled.sub_plans
             node = stage.node
-            if stage.conditions and type(node) is TableScanNode and node.sieve is None:
-                node.sieve = ScanPushdown(node.table, stage.layout, stage.conditions)
+            if stage.conditions and type(node) is TableScanNode and node.pushdown is None:
+                node.pushdown = ScanPushdown(node.table, stage.layout, stage.conditions)
 
     # Stages.
 

@@ -1,13 +1,13 @@
-"""Conditions and aggregations in a form that other nodes compute: a *sieve*.
+"""Conditions and aggregations in a form that other nodes compute: a *pushdown*.
 
 Where a table's rows are spread over nodes, a scan need not fetch all of them. Storage may drop rows
 that no condition lets through, and send groups instead of rows. The statement's own node applies
-all conditions again, so a sieve need not have them all.
+all conditions again, so a pushdown need not have them all.
 
 Portable is what has the same value on every node of this release: the table's columns, constants,
 immutable built-in functions and operators, and the boolean forms. What has no column of the table
 (parameters, ``now()``, columns of an enclosing query) travels as the value that it has here, beside
-the sieve: so that one sieve serves many executions, and is compiled once where it arrives.
+the pushdown: so that one pushdown serves many executions, and is compiled once where it arrives.
 
 An expression's form is a list that begins with a letter; see ``_Writer`` and ``_FormReader``.
 """
@@ -20,7 +20,7 @@ import msgspec
 
 from sql.binder import bound as b
 from sql.executor.ordering import SortSpec
-from sql.executor.store import SieveMessage
+from sql.executor.store import PushdownMessage
 from sql.functions.builtin import REGISTRY
 from sql.planner.codegen import Writer, positions, seal, value_function
 from sql.planner.loops import accumulate_function, key_rows_function, sums_of_averages
@@ -52,7 +52,7 @@ _MERGED: Final = {
 """Aggregates whose value does not depend on the order of their input."""
 
 
-class Sieve(msgspec.Struct, frozen=True, array_like=True):
+class PushdownForm(msgspec.Struct, frozen=True, array_like=True):
     """Conditions on rows of a shape, and perhaps how to group them.
 
     ``columns`` are (type's OID, value in older rows) as the table's descriptor has them, OID 0 for
@@ -70,7 +70,7 @@ class Sieve(msgspec.Struct, frozen=True, array_like=True):
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_sieve: Final = msgspec.msgpack.Decoder(Sieve)
+_pushdown: Final = msgspec.msgpack.Decoder(PushdownForm)
 _values: Final = msgspec.msgpack.Decoder(list[Any])
 
 
@@ -191,7 +191,7 @@ class ScanPushdown:
         self._is_ordered = False
         self._compute: Compiled | None = None
 
-    def message(self, context: ExecutionContext, first: int = 0) -> SieveMessage | None:
+    def message(self, context: ExecutionContext, first: int = 0) -> PushdownMessage | None:
         """Return it for one execution; None when nothing would be gained.
 
         ``first``: how many rows the sort above wants, 0 for all.
@@ -206,7 +206,7 @@ class ScanPushdown:
             values = _encode([pack(value) for value in self._compute.call(context)])
         except NotPortable:
             return None
-        return SieveMessage(self._form, values, first if self._is_ordered else 0)
+        return PushdownMessage(self._form, values, first if self._is_ordered else 0)
 
     def _write(
         self,
@@ -234,7 +234,7 @@ class ScanPushdown:
             keys = _order_form(writer, order) if len(written) == len(conditions) else ()
             if not written and not keys:
                 return
-            sieve = Sieve(columns, tuple(written), order=keys)
+            pushdown = PushdownForm(columns, tuple(written), order=keys)
             self._is_ordered = bool(keys)
         else:
             groups, calls = grouping
@@ -243,9 +243,11 @@ class ScanPushdown:
                 aggregates = tuple(_aggregate_form(writer, call) for call in calls)
             except NotPortable:
                 return
-            sieve = Sieve(columns, tuple(written), True, forms, aggregates)  # noqa: FBT003
+            pushdown = PushdownForm(
+                columns, tuple(written), is_grouping=True, groups=forms, aggregates=aggregates
+            )
         self._compute = value_function(writer.values, None)
-        self._form = _encode(sieve)
+        self._form = _encode(pushdown)
 
 
 def _order_form(writer: _Writer, order: Sequence[b.SortItem]) -> tuple[tuple[Any, bool, bool], ...]:
@@ -355,7 +357,7 @@ def _type(oid: int) -> SqlType:
 
 
 class Arguments:
-    """Stands for the context of an execution: a sieve looks at nothing but its values."""
+    """Stands for the context of an execution: a pushdown looks at nothing but its values."""
 
     __slots__ = ("parameters",)
 
@@ -363,36 +365,36 @@ class Arguments:
         self.parameters = tuple(map(unpack, _values.decode(values)))
 
 
-class Sifter:
-    """A sieve as functions. ``positions`` are those of the columns that are looked at.
+class CompiledPushdown:
+    """A pushdown as functions. ``positions`` are those of the columns that are looked at.
 
-    ``sift(things, rows, arguments)`` returns those things whose rows pass; ``keys(rows,
+    ``filter_rows(things, rows, arguments)`` returns those things whose rows pass; ``keys(rows,
     arguments)`` the sort keys of rows, whose rules are ``specs``.
     """
 
     def __init__(self, form: bytes) -> None:
-        """Compile a sieve. Raises msgspec.MsgspecError."""
-        sieve = _sieve.decode(form)
+        """Compile a pushdown. Raises msgspec.MsgspecError."""
+        pushdown = _pushdown.decode(form)
         reader = _FormReader()
-        self.columns = sieve.columns
-        layout = range(len(sieve.columns))
-        conditions = reader.read_all(sieve.conditions)
-        self.sift: Any = None
+        self.columns = pushdown.columns
+        layout = range(len(pushdown.columns))
+        conditions = reader.read_all(pushdown.conditions)
+        self.filter_rows: Any = None
         self.keys: Any = None
         self.specs: list[SortSpec] = []
-        if not sieve.is_grouping:
-            self.sift = _sift_function(conditions, layout).call
-            expressions = reader.read_all(form for form, _, _ in sieve.order)
+        if not pushdown.is_grouping:
+            self.filter_rows = _filter_function(conditions, layout).call
+            expressions = reader.read_all(form for form, _, _ in pushdown.order)
             self.keys = key_rows_function(expressions, layout, None, hashed=False).call
             self.specs = [
                 SortSpec(sort_key(expression.type), descending, nulls_first)
                 for expression, (_, descending, nulls_first) in zip(
-                    expressions, sieve.order, strict=True
+                    expressions, pushdown.order, strict=True
                 )
             ]
         else:
-            groups = reader.read_all(sieve.groups)
-            calls = [self._aggregate(reader, *form) for form in sieve.aggregates]
+            groups = reader.read_all(pushdown.groups)
+            calls = [self._aggregate(reader, *form) for form in pushdown.aggregates]
             sums = sums_of_averages(calls)
             self._accumulate = accumulate_function(
                 groups, calls, layout, None, conditions=conditions, sums=sums
@@ -416,7 +418,7 @@ class Sifter:
         self._accumulate(rows, arguments, groups, lambda: [create() for create in creators])
 
 
-def _sift_function(conditions: Sequence[Any], layout: Sequence[int]) -> Compiled:
+def _filter_function(conditions: Sequence[Any], layout: Sequence[int]) -> Compiled:
     writer = Writer(None, columns=positions(layout))
     writer.line("out = []")
     with writer.block("for thing, r in zip(things, rows):"):
@@ -424,7 +426,7 @@ def _sift_function(conditions: Sequence[Any], layout: Sequence[int]) -> Compiled
             writer.guard(condition, "continue")
         writer.line("out.append(thing)")
     writer.line("return out")
-    return seal(writer, "sift(things, rows, context)")
+    return seal(writer, "filter_rows(things, rows, context)")
 
 
 def pack_groups(groups: Iterable[list[Datum]]) -> list[Any]:

@@ -195,9 +195,9 @@ def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> Agg
     if sets == [every] and type(child) is TableScanNode and can_merge(expressions, calls):
         stage = self.stages.get(id(child))
         if stage is None:
-            node.sieve = ScanPushdown(child.table, child.layout, (), (expressions, calls))
+            node.pushdown = ScanPushdown(child.table, child.layout, (), (expressions, calls))
         elif stage.expressions is None:
-            node.sieve = ScanPushdown(
+            node.pushdown = ScanPushdown(
                 child.table, stage.layout, stage.conditions, (expressions, calls)
             )
     node.rows = self.origins.combinations(expressions)

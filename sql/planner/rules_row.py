@@ -300,7 +300,7 @@ def _push_order(self: Planner, sort: SortNode) -> None:
     if type(node) is TableScanNode:
         layout = node.layout if stage is None else stage.layout
         conditions = () if stage is None else stage.conditions
-        node.sieve = ScanPushdown(node.table, layout, conditions, order=items)
+        node.pushdown = ScanPushdown(node.table, layout, conditions, order=items)
         sort.scan = node
 
 

@@ -105,7 +105,7 @@ class DictStore:
         reverse: bool = False,
         limit: int | None = None,
         columns: frozenset[int] | None = None,
-        sieve: Any = None,
+        pushdown: Any = None,
         lock: Any = None,
     ) -> ListCursor:
         entries = [
@@ -114,7 +114,7 @@ class DictStore:
         rules = [(sort_key(table.columns[p].type), False, False) for p in table.clustering_key]
         return self._cursor(entries, rules, spans, reverse, limit)
 
-    def aggregate(self, table: Table, spans: Any, sieve: Any) -> None:
+    def aggregate(self, table: Table, spans: Any, pushdown: Any) -> None:
         return None
 
     def scan_index(

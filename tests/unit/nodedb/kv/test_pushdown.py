@@ -1,4 +1,4 @@
-"""Sieves: what other nodes drop and group gives the answers of a statement that reads all rows."""
+"""Pushdown: what other nodes drop and group gives the same answers as reading all rows."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.kv.sieves import Sieves, SievingFailed
+from nodedb.kv.pushdown import PushdownCache, PushdownFailed
 from nodedb.storage.row_codec import row_codec
 from nodedb.txn.table_codec import codec_of
 from sql.errors import DivisionByZero
-from sql.executor.store import NotSifted
+from sql.executor.store import NotPushedDown
 from sql.planner.portable import unpack_groups
 from sql.types.catalog import BOOL, DATE, FLOAT8, INT4, INT8, NUMERIC, TEXT, TIMESTAMPTZ
 from tests.lib.catalog_fixture import make_table
@@ -36,12 +36,12 @@ class GroupCursor:
         return unpack_groups(self._answers.pop()) if self._answers else []
 
 
-class SpreadDictStore(DictStore):
-    """Rows in three data groups, whose sieves are those of real ones."""
+class SeveralGroupsStore(DictStore):
+    """Rows in three data groups, whose pushdowns are those of real ones."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.sieves = Sieves()
+        self.pushdowns = PushdownCache()
         self.sent = self.grouped = 0
 
     def _items(self, table: Table, rows: Any) -> list[list[tuple[bytes, bytes]]]:
@@ -51,36 +51,36 @@ class SpreadDictStore(DictStore):
             parts[hash(row[0]) % GROUPS].append((codec.key_of(row), codec.encode(row)))
         return parts
 
-    def scan(self, table: Table, spans: Any = None, *, sieve: Any = None, **options: Any) -> Any:
-        form = None if sieve is None else sieve()
+    def scan(self, table: Table, spans: Any = None, *, pushdown: Any = None, **options: Any) -> Any:
+        form = None if pushdown is None else pushdown()
         if form is None:
             return super().scan(table, spans, **options)
         cursor = super().scan(table, spans, **{**options, "columns": None})
-        found = self.sieves.find(form[0])
+        found = self.pushdowns.find(form[0])
         assert found is not None
         passing = []
         for part in self._items(table, cursor._rows):
-            sifting = found.sifting(form.values, form.first)
+            filtering = found.filtering(form.values, form.first)
             for at in range(0, len(part), 50):
-                sifting.add(part[at : at + 50])
-            passing += sifting.found
+                filtering.add(part[at : at + 50])
+            passing += filtering.found
         passing.sort(reverse=bool(options.get("reverse")))
         self.sent += len(passing)
         rows = [codec_of(table).decode(payload) for _, payload in passing]
         return ListCursor(rows, options.get("limit"))
 
-    def aggregate(self, table: Table, spans: Any, sieve: Any) -> Any:
-        form = sieve()
+    def aggregate(self, table: Table, spans: Any, pushdown: Any) -> Any:
+        form = pushdown()
         if form is None:
             return None
         answers = []
         for part in self._items(table, super().scan(table, spans)._rows):
-            found = self.sieves.find(form[0])
+            found = self.pushdowns.find(form[0])
             assert found is not None
             grouping = found.grouping(form[1])
             try:
                 grouping.add(part)
-            except SievingFailed as error:
+            except PushdownFailed as error:
                 return FailingCursor(error)
             answers.append(grouping.packed())
         self.grouped += 1
@@ -92,7 +92,7 @@ class FailingCursor:
         self._error = error
 
     async def next_batch(self) -> list[list[Any]]:
-        raise NotSifted from self._error
+        raise NotPushedDown from self._error
 
 
 TABLE = make_table(
@@ -133,11 +133,11 @@ def a_row(number: int, rng: random.Random) -> tuple[Any, ...]:
 @pytest.fixture(scope="module")
 def runners() -> tuple[Runner, Runner]:
     rows = [a_row(number, random.Random(number)) for number in range(400)]
-    plain, spread = Runner(TABLE), Runner(TABLE)
-    spread.store = SpreadDictStore()
-    for runner in (plain, spread):
+    plain, several = Runner(TABLE), Runner(TABLE)
+    several.store = SeveralGroupsStore()
+    for runner in (plain, several):
         runner.load("t", rows)
-    return plain, spread
+    return plain, several
 
 
 FILTERS = """\
@@ -177,24 +177,24 @@ n + 0.5 > 2
 
 @pytest.mark.parametrize("condition", FILTERS)
 def test_a_filter(runners: tuple[Runner, Runner], condition: str) -> None:
-    plain, spread = runners
+    plain, several = runners
     text = f"select id, n, price, name from t where {condition}"
     expected = plain.query(text)
-    assert sorted(spread.query(text)) == sorted(expected)
-    assert sorted(spread.query(f"{text} and id >= 0")) == sorted(expected)
+    assert sorted(several.query(text)) == sorted(expected)
+    assert sorted(several.query(f"{text} and id >= 0")) == sorted(expected)
 
 
 def test_rows_that_cannot_pass_are_not_sent(runners: tuple[Runner, Runner]) -> None:
     store = runners[1].store
-    assert isinstance(store, SpreadDictStore)
+    assert isinstance(store, SeveralGroupsStore)
     store.sent = 0
     found = runners[1].query("select * from t where n = $1 and name like 'a%'", 3)
     assert found
     assert store.sent == len(found)
     # One form serves all values.
-    known = len(store.sieves._known)
+    known = len(store.pushdowns._known)
     runners[1].query("select * from t where n = $1 and name like 'a%'", 4)
-    assert len(store.sieves._known) == known
+    assert len(store.pushdowns._known) == known
 
 
 FIRST_ROWS = """\
@@ -212,14 +212,14 @@ select id from t order by n fetch first 3 rows with ties
 
 @pytest.mark.parametrize("text", FIRST_ROWS)
 def test_the_first_rows(runners: tuple[Runner, Runner], text: str) -> None:
-    plain, spread = runners
+    plain, several = runners
     parameters = (5,) if "$1" in text else ()
-    assert spread.query(text, *parameters) == plain.query(text, *parameters)
+    assert several.query(text, *parameters) == plain.query(text, *parameters)
 
 
 def test_only_the_first_rows_are_sent(runners: tuple[Runner, Runner]) -> None:
     store = runners[1].store
-    assert isinstance(store, SpreadDictStore)
+    assert isinstance(store, SeveralGroupsStore)
     store.sent = 0
     runners[1].query("select id, upper(name) from t where n > 0 order by price limit 5 offset 2")
     assert store.sent == 7 * GROUPS
@@ -251,15 +251,15 @@ select price, count(*) from t group by price
 
 @pytest.mark.parametrize("text", AGGREGATIONS)
 def test_an_aggregation(runners: tuple[Runner, Runner], text: str) -> None:
-    plain, spread = runners
+    plain, several = runners
     parameters = () if "$1" not in text else (plain.query("select array[day] from t")[0][0],)
-    expected, found = plain.query(text, *parameters), spread.query(text, *parameters)
+    expected, found = plain.query(text, *parameters), several.query(text, *parameters)
     assert sorted(map(repr, found)) == sorted(map(repr, expected))
 
 
 def test_it_is_done_where_the_rows_are(runners: tuple[Runner, Runner]) -> None:
     store = runners[1].store
-    assert isinstance(store, SpreadDictStore)
+    assert isinstance(store, SeveralGroupsStore)
     before = store.grouped
     runners[1].query("select n, count(*), avg(price) from t where id > 5 group by n")
     assert store.grouped == before + 1
@@ -279,15 +279,15 @@ def test_what_fails_fails_as_ever(runners: tuple[Runner, Runner], text: str) -> 
 
 
 def test_what_is_not_reached_does_not_fail(runners: tuple[Runner, Runner]) -> None:
-    plain, spread = runners
+    plain, several = runners
     text = "select id from t where n <> 0 and 10 / n > 1"
-    assert sorted(spread.query(text)) == sorted(plain.query(text))
+    assert sorted(several.query(text)) == sorted(plain.query(text))
 
 
-def test_an_unknown_form_is_no_sieve() -> None:
-    sieves = Sieves()
-    assert sieves.find(b"nonsense") is None
-    assert sieves.find(b"nonsense") is None
+def test_an_unknown_form_is_no_pushdown() -> None:
+    pushdowns = PushdownCache()
+    assert pushdowns.find(b"nonsense") is None
+    assert pushdowns.find(b"nonsense") is None
 
 
 def test_rows_from_before_a_column_was_added() -> None:
@@ -304,11 +304,11 @@ def test_rows_from_before_a_column_was_added() -> None:
     node = plan.root
     while node.children:
         node = node.children[0]
-    form = node.sieve.message(runner.context())
-    found = Sieves().find(form[0])
+    form = node.pushdown.message(runner.context())
+    found = PushdownCache().find(form[0])
     assert found is not None
     codec = codec_of(old)
     items = [(codec.key_of(row), codec.encode(row)) for row in ((1, 1), (2, 2), (3, 3))]
-    sifting = found.sifting(form.values)
-    sifting.add(items)
-    assert sifting.found == items[1:]
+    filtering = found.filtering(form.values)
+    filtering.add(items)
+    assert filtering.found == items[1:]

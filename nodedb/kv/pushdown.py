@@ -1,7 +1,7 @@
-"""Sieves of other nodes' statements (``sql.planner.portable``) over rows as they are stored here.
+"""Pushdowns of other nodes' statements (``sql.planner.portable``) over the rows stored here.
 
-A sieve says itself what its table's rows look like, so no catalog is asked: the one here may be a
-little older or newer than the statement's.
+A pushdown says itself what its table's rows look like, so no catalog is asked: the one here may be
+a little older or newer than the statement's.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from nodedb.storage.row_codec import missing_datum, row_codec
 from sql.errors import SqlError
 from sql.executor.ordering import sorted_positions
 from sql.functions.long_calls import gives_up
-from sql.planner.portable import Arguments, Sifter, pack_groups
+from sql.planner.portable import Arguments, CompiledPushdown, pack_groups
 from sql.types.catalog import BOOL, type_by_oid
 
 if TYPE_CHECKING:
@@ -23,19 +23,19 @@ if TYPE_CHECKING:
     from sql.types.base import Datum, Row, SqlType
 
 KEPT_MAX: Final = 200
-SIFTING_TICKS: Final = 10
+PUSHDOWN_TICKS: Final = 10
 """How long one batch may take (``nodedb.preemption``): longer ones are left to the statement."""
 
 
-class SievingFailed(Exception):
+class PushdownFailed(Exception):
     """An expression fails on a row: the statement finds out by itself whether it matters."""
 
 
-class Sifting:
+class Filtering:
     """The rows that have passed, in their order; with ``first`` none that surely come later."""
 
-    def __init__(self, sieve: RowSieve, arguments: Arguments, first: int) -> None:
-        self._sieve = sieve
+    def __init__(self, pushdown: RowPushdown, arguments: Arguments, first: int) -> None:
+        self._pushdown = pushdown
         self._arguments = arguments
         self._first = first
         self.found: list[Item] = []
@@ -48,44 +48,44 @@ class Sifting:
             self.found = self._first_of(self.found)
         return len(self.found)
 
-    @gives_up(SIFTING_TICKS)
+    @gives_up(PUSHDOWN_TICKS)
     def _passing(self, items: list[Item]) -> list[Item]:
-        rows = self._sieve.rows_of(items)
+        rows = self._pushdown.rows_of(items)
         try:
-            found: list[Item] = self._sieve.sifter.sift(items, rows, self._arguments)
+            found: list[Item] = self._pushdown.compiled.filter_rows(items, rows, self._arguments)
         except (SqlError, ArithmeticError):
             self._first = 0  # Whether that row counts is not for this node to say.
             return items
         return found
 
-    @gives_up(SIFTING_TICKS)
+    @gives_up(PUSHDOWN_TICKS)
     def _first_of(self, items: list[Item]) -> list[Item]:
-        sifter = self._sieve.sifter
+        compiled = self._pushdown.compiled
         try:
-            keys = sifter.keys(self._sieve.rows_of(items), self._arguments)
+            keys = compiled.keys(self._pushdown.rows_of(items), self._arguments)
         except (SqlError, ArithmeticError):
             self._first = 0
             return items
-        return [items[at] for at in sorted(sorted_positions(keys, sifter.specs)[: self._first])]
+        return [items[at] for at in sorted(sorted_positions(keys, compiled.specs)[: self._first])]
 
 
 class Grouping:
     """The groups of the rows that were added."""
 
-    def __init__(self, sieve: RowSieve, arguments: Arguments) -> None:
-        self._sieve = sieve
+    def __init__(self, pushdown: RowPushdown, arguments: Arguments) -> None:
+        self._pushdown = pushdown
         self._arguments = arguments
         self._groups: dict[Any, list[Datum]] = {}
 
-    @gives_up(SIFTING_TICKS)
+    @gives_up(PUSHDOWN_TICKS)
     def add(self, items: list[Item]) -> int:
-        """Add rows; returns how many groups there are. Raises SievingFailed."""
-        sieve = self._sieve
-        rows = sieve.rows_of(items)
+        """Add rows; returns how many groups there are. Raises PushdownFailed."""
+        pushdown = self._pushdown
+        rows = pushdown.rows_of(items)
         try:
-            sieve.sifter.accumulate(rows, self._arguments, self._groups)
+            pushdown.compiled.accumulate(rows, self._arguments, self._groups)
         except (SqlError, ArithmeticError) as error:
-            raise SievingFailed from error
+            raise PushdownFailed from error
         return len(self._groups)
 
     def packed(self) -> list[Any]:
@@ -93,49 +93,49 @@ class Grouping:
         return pack_groups(self._groups.values())
 
 
-class RowSieve:
-    """One sieve."""
+class RowPushdown:
+    """One pushdown."""
 
     def __init__(self, form: bytes) -> None:
         """Compile it. Raises KeyError, AssertionError or MsgspecError for what is unknown here."""
-        self.sifter = Sifter(form)
-        types = [_type(oid) for oid, _ in self.sifter.columns]
-        missing = [missing_datum(_type(oid), value) for oid, value in self.sifter.columns]
-        self._decode = row_codec(types, missing).batch_decoder(self.sifter.positions)
+        self.compiled = CompiledPushdown(form)
+        types = [_type(oid) for oid, _ in self.compiled.columns]
+        missing = [missing_datum(_type(oid), value) for oid, value in self.compiled.columns]
+        self._decode = row_codec(types, missing).batch_decoder(self.compiled.positions)
 
     def rows_of(self, items: list[Item]) -> list[Row]:
-        """Return rows, of which only the columns that the sieve looks at are there."""
+        """Return rows, of which only the columns that the pushdown looks at are there."""
         return self._decode([payload for _, payload in items], 0)
 
-    def sifting(self, values: bytes, first: int = 0) -> Sifting:
+    def filtering(self, values: bytes, first: int = 0) -> Filtering:
         """Return what drops rows, for one execution."""
-        return Sifting(self, Arguments(values), first)
+        return Filtering(self, Arguments(values), first)
 
     def grouping(self, values: bytes) -> Grouping:
         """Return what groups rows, for one execution."""
         return Grouping(self, Arguments(values))
 
 
-class Sieves:
-    """The sieves that were used last, compiled."""
+class PushdownCache:
+    """The pushdowns that were used last, compiled."""
 
     def __init__(self) -> None:
-        self._known: OrderedDict[bytes, RowSieve | None] = OrderedDict()
+        self._known: OrderedDict[bytes, RowPushdown | None] = OrderedDict()
 
-    def find(self, form: bytes) -> RowSieve | None:
-        """Return a sieve; None for one that this release does not know how to read."""
+    def find(self, form: bytes) -> RowPushdown | None:
+        """Return a pushdown; None for one that this release does not know how to read."""
         known = self._known
         if form in known:
             known.move_to_end(form)
             return known[form]
         try:
-            sieve: RowSieve | None = RowSieve(form)
+            pushdown: RowPushdown | None = RowPushdown(form)
         except (LookupError, TypeError, AssertionError, msgspec.MsgspecError):
-            sieve = None
-        known[form] = sieve
+            pushdown = None
+        known[form] = pushdown
         if len(known) > KEPT_MAX:
             known.popitem(last=False)
-        return sieve
+        return pushdown
 
 
 def _type(oid: int) -> SqlType:
