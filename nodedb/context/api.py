@@ -151,11 +151,11 @@ class AnswerAtOnce(Protocol):
         """The command tag."""
 
 
-StepOutcome = Waiter[Any] | Literal[True] | None
+FastPathOutcome = Waiter[Any] | Literal[True] | None
 """True: done. A waiter: ``finish`` goes on after it. None: declined, nothing has happened."""
 
 
-class Step(Protocol):
+class FastPath(Protocol):
     """A prepared statement that runs in one plain call, between two turns of the loop.
 
     ``columns`` is None for no rows, the same object each time. ``rows`` and ``tag`` are the answer
@@ -166,13 +166,13 @@ class Step(Protocol):
     rows: Sequence[Row]
     tag: str
 
-    def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> StepOutcome:
+    def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> FastPathOutcome:
         """Execute with parameters as they came. Raises only what a commit raises."""
 
-    def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Execute with parameters that are datums."""
 
-    def finish(self, failure: BaseException | None = None) -> StepOutcome:
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
         """Go on with a run whose waiter is done. Raises what the commit, or the wait, failed with.
 
         ``failure`` is what awaiting the waiter has raised: that takes the error out of it.
@@ -224,13 +224,13 @@ class FrontEndSession(Protocol):
     def has_asynchronous(self) -> bool:
         """Tell whether one of the three methods above might return something."""
 
-    def step(self, name: str) -> Step | None:
+    def fast_path(self, name: str) -> FastPath | None:
         """Return what runs a prepared statement in one plain call, None if it takes more."""
 
-    def query_step(self, text: str) -> tuple[Step, tuple[Datum, ...]] | None:
-        """Return the step and the parameters of a simple query, if it has such."""
+    def query_fast_path(self, text: str) -> tuple[FastPath, tuple[Datum, ...]] | None:
+        """Return the fast path and the parameters of a simple query, if it has such."""
 
-    async def execute_in_one_step(
+    async def execute_without_portal(
         self, statement: str, values: Sequence[bytes | None], formats: Sequence[int]
     ) -> AnswerAtOnce | None:
         """Bind, execute and sync a prepared statement that may have to wait, but is simple.

@@ -527,7 +527,7 @@ class Connection(DirectAnswers):
                 await HANDLERS[type(message)](session, message, out)
 
     async def _answer_at_once(self, session: FrontEndSession, bind: m.Bind) -> bool:
-        """Answer Bind and what usually follows in one step if the session can; else do nothing."""
+        """Answer Bind and what usually follows at once if the session can; else do nothing."""
         decoder = self.decoder
         if decoder.follows(DESCRIBE_EXECUTE_SYNC):
             messages = DESCRIBE_EXECUTE_SYNC
@@ -539,16 +539,16 @@ class Connection(DirectAnswers):
         if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES):
             return False
         answer: AnswerAtOnce | None = None
-        step = None if self._has_declined else session.step(bind.statement)
+        fast_path = None if self._has_declined else session.fast_path(bind.statement)
         self._has_declined = False
-        if step is not None and await complete(
-            step, step.run(bind.parameters, bind.parameter_formats)
+        if fast_path is not None and await complete(
+            fast_path, fast_path.run(bind.parameters, bind.parameter_formats)
         ):
-            answer = step
+            answer = fast_path
             if self.encoding is None:
-                self._keep_template(session, bind, messages, step)
+                self._keep_template(session, bind, messages, fast_path)
         else:
-            answer = await session.execute_in_one_step(
+            answer = await session.execute_without_portal(
                 bind.statement, bind.parameters, bind.parameter_formats
             )
         if answer is None:
@@ -624,21 +624,20 @@ class Connection(DirectAnswers):
     # The less frequent messages.
 
     async def _on_query(self, session: FrontEndSession, message: m.Query) -> None:
-        found = None if self._has_declined else session.query_step(message.text)
+        found = None if self._has_declined else session.query_fast_path(message.text)
         self._has_declined = False
         if found is not None:
-            step, parameters = found
-            if await complete(step, step.run_with(parameters)):
-                if step.columns is not None:
-                    shape = self._shapes.find(
-                        session.format, step.columns, spread_formats((), len(step.columns))
-                    )
+            fast_path, parameters = found
+            if await complete(fast_path, fast_path.run_with(parameters)):
+                if fast_path.columns is not None:
+                    as_text = spread_formats((), len(fast_path.columns))
+                    shape = self._shapes.find(session.format, fast_path.columns, as_text)
                     self.out += shape.row_description
                     start = len(self.out)
-                    shape.encode(step.rows, self.out)
-                    if len(self.out) > SMALL_BYTES and step.tag.startswith(READ_TAG):
+                    shape.encode(fast_path.rows, self.out)
+                    if len(self.out) > SMALL_BYTES and fast_path.tag.startswith(READ_TAG):
                         self._check_size(start)
-                self.out += backend.command_complete(step.tag)
+                self.out += backend.command_complete(fast_path.tag)
                 if session.is_recorded:
                     await self._sync_simple(session)
                 else:

@@ -26,7 +26,7 @@ from nodedb.pgwire.templates import (
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from nodedb.context.api import FrontEndSession, Step
+    from nodedb.context.api import FastPath, FrontEndSession
     from nodedb.pgwire import message as m
     from nodedb.pgwire.errors import FatalError
     from nodedb.pgwire.gate import Gate
@@ -62,11 +62,11 @@ class DirectAnswers(ResultWriter):
     # Raised as soon as the connection is idle outside a block.
     _farewell: FatalError | None
     _templates: dict[bytes, Template]
-    # A step has just declined what the coroutine now gets to see.
+    # The fast path has just declined what the coroutine now gets to see.
     _has_declined: bool
-    # A step that commits or waits for a row, its template (None: a simple query), the waiter for
-    # input, and what it came as.
-    _unfinished: tuple[Step, Template | None, Waiter[None], bytes] | None
+    # A statement that commits or waits for a row, its template (None: a simple query), the waiter
+    # for input, and what it came as.
+    _unfinished: tuple[FastPath, Template | None, Waiter[None], bytes] | None
     # What it came as, if that may be run by another node instead.
     _repeatable: bytes | None
 
@@ -97,16 +97,16 @@ class DirectAnswers(ResultWriter):
                 values = None if template is None else template.values_of(data)
                 if template is None or values is None:
                     return False
-                step = template.step
-                outcome = step.run(values, template.formats)
+                fast_path = template.fast_path
+                outcome = fast_path.run(values, template.formats)
             else:
                 template = None
                 text = query_text(data)
-                found = None if text is None else session.query_step(text)
+                found = None if text is None else session.query_fast_path(text)
                 if found is None:
                     return False
-                step = found[0]
-                outcome = step.run_with(found[1])
+                fast_path = found[0]
+                outcome = fast_path.run_with(found[1])
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
             self._fail_directly(error)
             return True
@@ -114,46 +114,46 @@ class DirectAnswers(ResultWriter):
             self._has_declined = True
             return False
         if outcome is True:
-            self._send_answer(session, step, template)
+            self._send_answer(session, fast_path, template)
         else:
-            self._unfinished = step, template, self._input, data
+            self._unfinished = fast_path, template, self._input, data
             self._input = None
             outcome.on_done(self._go_on)
         return True
 
     def _keep_template(
-        self, session: FrontEndSession, bind: m.Bind, following: bytes, step: Step
+        self, session: FrontEndSession, bind: m.Bind, following: bytes, fast_path: FastPath
     ) -> None:
         """Have the next execution of a statement that came as one packet recognised whole."""
         data = self.decoder.sole_execution(following)
         if data is None:
             return
         encode = description = None
-        if step.columns is not None:
-            formats = spread_formats(bind.result_formats, len(step.columns))
-            shape = self._shapes.find(session.format, step.columns, formats)
+        if fast_path.columns is not None:
+            formats = spread_formats(bind.result_formats, len(fast_path.columns))
+            shape = self._shapes.find(session.format, fast_path.columns, formats)
             description = shape.row_description
             encode = shape.encode if shape.settings is None else None
         head = head_of(description, is_described=following is DESCRIBE_EXECUTE_SYNC)
         if len(self._templates) >= _TEMPLATES_MAX:
             self._templates.clear()
         self._templates[bind.statement.encode()] = Template(
-            data, bind, following, step, head, encode
+            data, bind, following, fast_path, head, encode
         )
 
     def _go_on(self) -> None:
-        """Go on after the commit, or with the row, that a step has waited for."""
+        """Go on after the commit, or with the row, that the fast path has waited for."""
         assert self._unfinished is not None
         assert self.session is not None
-        (step, template, waiter, data), self._unfinished = self._unfinished, None
+        (fast_path, template, waiter, data), self._unfinished = self._unfinished, None
         self._input = waiter
         try:
-            outcome = step.finish()
+            outcome = fast_path.finish()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
             self._fail_directly(error)
             return
         if outcome is True:
-            self._send_answer(self.session, step, template)
+            self._send_answer(self.session, fast_path, template)
             self._take_what_came(waiter)
             return
         self._input = None
@@ -162,22 +162,24 @@ class DirectAnswers(ResultWriter):
             self._has_declined = True
             waiter.set_result(None)
             return
-        self._unfinished = step, template, waiter, data
+        self._unfinished = fast_path, template, waiter, data
         outcome.on_done(self._go_on)
 
     def _take_what_came(self, waiter: Waiter[None]) -> None:
-        """Leave to the coroutine what came while a step waited."""
+        """Leave to the coroutine what came while the fast path waited."""
         if self.is_eof or self._farewell is not None or not self.decoder.is_empty:
             self._input = None
             waiter.set_result(None)
 
-    def _send_answer(self, session: FrontEndSession, step: Step, template: Template | None) -> None:
+    def _send_answer(
+        self, session: FrontEndSession, fast_path: FastPath, template: Template | None
+    ) -> None:
         self.steps += 1
         out = self.out
-        columns = step.columns
+        columns = fast_path.columns
         if columns is None and not out and not session.has_asynchronous:
             head = b"" if template is None else template.head
-            self.io.write(_without_rows(head, step.tag, session.transaction_status))
+            self.io.write(_without_rows(head, fast_path.tag, session.transaction_status))
             return
         encode = None
         if template is not None:
@@ -192,19 +194,19 @@ class DirectAnswers(ResultWriter):
             if template is None:
                 out += shape.row_description
         if encode is not None:
-            encode(step.rows, out)
-        out += backend.command_complete(step.tag)
+            encode(fast_path.rows, out)
+        out += backend.command_complete(fast_path.tag)
         if session.has_asynchronous:
             self._append_asynchronous(session)
         out += backend.READY_FOR_QUERY[session.transaction_status]
-        if len(out) > SMALL_BYTES and self._is_refused(step):
+        if len(out) > SMALL_BYTES and self._is_refused(fast_path):
             return
         self.io.write(bytes(out))
         out.clear()
 
-    def _is_refused(self, step: Step) -> bool:
+    def _is_refused(self, fast_path: FastPath) -> bool:
         """Tell whether a long answer was one too much for what clients may have us hold."""
-        if step.tag.startswith(READ_TAG):
+        if fast_path.tag.startswith(READ_TAG):
             try:
                 self._check_size(0)
             except SqlError as error:

@@ -35,7 +35,7 @@ from sql.errors import SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Stream, Transport
-    from nodedb.context.api import CopyIn, FrontEndSession, Step
+    from nodedb.context.api import CopyIn, FastPath, FrontEndSession
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.templates import Template
@@ -283,22 +283,22 @@ class Executor:
 
     # The ends of batches
 
-    def draft(self, connection: ExecutorConnection, step: Step, template: object) -> None:
-        """Make the answer of a step."""
+    def draft(self, connection: ExecutorConnection, fast_path: FastPath, template: object) -> None:
+        """Make the answer of the fast path."""
         self._is_direct = True
         try:
-            connection.send_step(step, template)
+            connection.send_fast_path(fast_path, template)
         finally:
             self._is_direct = False
 
     def send_draft(self) -> None:
-        """Send the answer of a step: all of it, and the batch's end, in one frame."""
+        """Send the answer of the fast path: all of it, and the batch's end, in one frame."""
         draft, self._draft = self._draft, None
         assert draft is not None
         self._end(draft)
 
     def drop_draft(self) -> None:
-        """Forget the answer of a step that has failed to commit."""
+        """Forget the answer of a statement that has failed to commit."""
         self._draft = None
 
     def end_batch(self) -> None:
@@ -476,25 +476,25 @@ class ExecutorConnection(Connection):
         self._append_notices(session)
         self._append_parameter_changes(session)
 
-    def send_step(self, step: Step, template: object) -> None:
-        """Write the answer of a step."""
-        super()._send_answer(self._executor.session, step, template)  # type: ignore[arg-type]
+    def send_fast_path(self, fast_path: FastPath, template: object) -> None:
+        """Write the answer of the fast path."""
+        super()._send_answer(self._executor.session, fast_path, template)  # type: ignore[arg-type]
 
-    def _is_refused(self, step: Step) -> bool:
+    def _is_refused(self, fast_path: FastPath) -> bool:
         """Tell that it is not: the answer waits at the client's node."""
-        del step
+        del fast_path
         return False
 
     def _send_answer(
-        self, _session: FrontEndSession, step: Step, template: Template | None
+        self, _session: FrontEndSession, fast_path: FastPath, template: Template | None
     ) -> None:
         executor = self._executor
-        executor.draft(self, step, template)
+        executor.draft(self, fast_path, template)
         block = executor.context.block
         if block.completes is None or block.state != "implicit":
             executor.send_draft()
             return
-        # A request: what the step has written commits now, together with the answer.
+        # A request: what the fast path has written commits now, together with the answer.
         self.is_ending = True
         try:
             outcome = block.commit_rows()
@@ -507,7 +507,7 @@ class ExecutorConnection(Connection):
             return
         assert self._input is not None
         executor.context.is_running = True
-        self._unfinished = step, template, self._input, b""
+        self._unfinished = fast_path, template, self._input, b""
         self._input = None
         outcome.on_done(self._go_on)
 

@@ -21,7 +21,7 @@ from nodedb.waiter import Waiter
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.context.api import Step, StepOutcome
+    from nodedb.context.api import FastPath, FastPathOutcome
     from nodedb.pgwire import message as m
     from nodedb.pgwire.rows import RowEncoder
 
@@ -72,10 +72,10 @@ class Template:
         "_suffix_bytes",
         "_whole",
         "encode",
+        "fast_path",
         "formats",
         "head",
         "result_formats",
-        "step",
     )
 
     def __init__(
@@ -83,7 +83,7 @@ class Template:
         data: bytes,
         bind: m.Bind,
         following: bytes,
-        step: Step,
+        fast_path: FastPath,
         head: bytes,
         encode: RowEncoder | None,
     ) -> None:
@@ -104,7 +104,7 @@ class Template:
         self._whole = None if self._count else data
         self.formats: Sequence[int] = codes
         self.result_formats: Sequence[int] = bind.result_formats
-        self.step = step
+        self.fast_path = fast_path
         self.head = head
         self.encode = encode
 
@@ -166,13 +166,13 @@ def query_text(data: bytes) -> str | None:
         return None
 
 
-async def complete(step: Step, outcome: StepOutcome) -> bool:
-    """Wait for what a step's run has begun; False when it declined."""
+async def complete(fast_path: FastPath, outcome: FastPathOutcome) -> bool:
+    """Wait for what a fast path's run has begun; False when it declined."""
     while isinstance(outcome, Waiter):
         failure: BaseException | None = None
         try:
             await outcome
         except Exception as error:  # noqa: BLE001  raised again by finish, which tidies up first
             failure = error
-        outcome = step.finish(failure)
+        outcome = fast_path.finish(failure)
     return outcome is not None

@@ -1,14 +1,14 @@
-"""Prepared statements that run in one step: between two turns of the loop, without a coroutine.
+"""The fast path: prepared statements that run between two turns of the loop, without a coroutine.
 
 A client in a steady state sends the same few prepared statements over and over: a row read or
-written by its key, BEGIN, COMMIT. Each has a ``Step``, bound to its session, that does all of it in
-one plain call. Two things are to be waited for: a commit, whose entry must be durable, and a row
-that another transaction has locked. ``run`` returns a waiter then, and ``finish`` goes on once that
-is complete.
+written by its key, BEGIN, COMMIT. Each has a ``FastStatement``, bound to its session, that does all
+of it in one plain call. Two things are to be waited for: a commit, whose entry must be durable, and
+a row that another transaction has locked. ``run`` returns a waiter then, and ``finish`` goes on
+once that is complete.
 
-A step declines (``run`` returns None) whenever something is out of the ordinary: a table that is
-locked, a timeout that must be armed, a changed catalog, rows that another node serves (asked in the
-turn that reads them: PROTOCOL rule 37), and almost everything that would raise. Then
+The fast path declines (``run`` returns None) whenever something is out of the ordinary: a table
+that is locked, a timeout that must be armed, a changed catalog, rows that another node serves
+(asked in the turn that reads them: PROTOCOL rule 37), and almost everything that would raise. Then
 nothing has happened that the ordinary path would not do as well, which runs the statement again
 from the start and words its errors: there is one place that does. The exception is 40001 in a
 block, which under contention is nothing out of the ordinary.
@@ -34,7 +34,7 @@ from sql.functions.long_calls import gives_up
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.context.api import ResultColumn, StepOutcome
+    from nodedb.context.api import FastPathOutcome, ResultColumn
     from nodedb.context.context import SessionContext as Session
     from nodedb.context.prepared import PreparedStatement
     from nodedb.gateway.plan_cache import PreparedPlan
@@ -49,8 +49,8 @@ _BLOCK_STATES: Final = ("open", "failed")
 _NO_ROWS: Final[tuple[Row, ...]] = ()
 
 
-def step_of(session: Session, prepared: PreparedStatement) -> Step | None:
-    """Return a statement's step, None when it is of a kind that has none.
+def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement | None:
+    """Return a statement's fast path, None when it is of a kind that has none.
 
     Its plan has just been found to stand. It is good for as long as the catalog and the search path
     stay what they are.
@@ -64,25 +64,25 @@ def step_of(session: Session, prepared: PreparedStatement) -> Step | None:
     if plan is None:
         statement = prepared.statement
         if isinstance(statement, Begin):
-            return _BeginStep(session, prepared, statement)
+            return _FastBegin(session, prepared, statement)
         if isinstance(statement, Commit) and not statement.chain:
-            return _CommitStep(session, prepared, "COMMIT")
+            return _FastCommit(session, prepared, "COMMIT")
         if isinstance(statement, Rollback) and not statement.chain:
-            return _RollbackStep(session, prepared, "ROLLBACK")
+            return _FastRollback(session, prepared, "ROLLBACK")
         return None
     point = plan.plan.point
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
     if point.kind == "get":
-        return _ReadStep(session, prepared, plan, point) if plan.is_point_read else None
+        return _FastRead(session, prepared, plan, point) if plan.is_point_read else None
     if point.kind == "insert":
         is_possible = point.make_row is not None and point.make_row_async is None
-        return _InsertStep(session, prepared, plan, point) if is_possible else None
-    return _ChangeStep(session, prepared, plan, point)
+        return _FastInsert(session, prepared, plan, point) if is_possible else None
+    return _FastChange(session, prepared, plan, point)
 
 
-class Step:
-    """One prepared statement of one session. Implements ``nodedb.context.api.Step``.
+class FastStatement:
+    """One prepared statement of one session. Implements ``nodedb.context.api.FastPath``.
 
     ``rows`` and ``tag`` hold the answer of the last ``run``, complete after ``finish`` where that
     gave a waiter.
@@ -130,7 +130,7 @@ class Step:
         self.rows: Sequence[Row] = _NO_ROWS
         self.tag = ""
 
-    def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> StepOutcome:
+    def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> FastPathOutcome:
         """Execute with parameters as they came; see ``run_with``."""
         session, prepared = self._session, self._prepared
         if session.prepared.get(prepared.name) is not prepared:
@@ -143,11 +143,11 @@ class Step:
             return None
         return self.run_with(parameters)
 
-    def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Execute; True when it is done, a waiter while it commits, None when it declines."""
         raise NotImplementedError
 
-    def finish(self, failure: BaseException | None = None) -> StepOutcome:
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
         """Complete a commit whose waiter is done. Raises what it failed with."""
         session = self._session
         session.is_running = False
@@ -156,7 +156,7 @@ class Step:
         return True
 
     def _stands(self) -> bool:
-        """Tell whether the step is still what its statement means, and nothing has to be timed."""
+        """Tell whether this is still what its statement means, and nothing has to be timed."""
         session = self._session
         settings = session.settings
         return (
@@ -212,7 +212,7 @@ class Step:
         """Return the vshard that the last run was about, -1 for none."""
         return -1
 
-    def _commit(self) -> StepOutcome:
+    def _commit(self) -> FastPathOutcome:
         """Commit the running transaction, which ``is_plain``."""
         session = self._session
         if session.block.completes is not None:
@@ -226,7 +226,7 @@ class Step:
         return waiter
 
 
-class _ControlStep(Step):
+class _FastControl(FastStatement):
     """BEGIN, COMMIT or ROLLBACK."""
 
     __slots__ = ()
@@ -245,7 +245,7 @@ class _ControlStep(Step):
         )
 
 
-class _BeginStep(_ControlStep):
+class _FastBegin(_FastControl):
     """BEGIN outside a block."""
 
     __slots__ = ("_is_plain", "_statement")
@@ -255,7 +255,7 @@ class _BeginStep(_ControlStep):
         self._statement = statement
         self._is_plain = statement.modes == _PLAIN_MODES
 
-    def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         session = self._session
         block = session.block
         if block.state != "idle" or not self._is_free(parameters):
@@ -269,12 +269,12 @@ class _BeginStep(_ControlStep):
         return True
 
 
-class _RollbackStep(_ControlStep):
+class _FastRollback(_FastControl):
     """ROLLBACK of a block, failed or not."""
 
     __slots__ = ()
 
-    def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         session = self._session
         if session.block.state not in _BLOCK_STATES or not self._is_free(parameters):
             return None
@@ -284,12 +284,12 @@ class _RollbackStep(_ControlStep):
         return True
 
 
-class _CommitStep(_ControlStep):
+class _FastCommit(_FastControl):
     """COMMIT of a block that has only written rows, or nothing."""
 
     __slots__ = ()
 
-    def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         session = self._session
         block = session.block
         if (
@@ -310,7 +310,7 @@ class _CommitStep(_ControlStep):
         return self._commit()
 
 
-class _PointStep(Step):
+class _FastPoint(FastStatement):
     """A statement on one row of a known key."""
 
     __slots__ = ("_codec", "_encode_key", "_manager", "_point", "_table_id")
@@ -345,12 +345,12 @@ class _PointStep(Step):
         return transaction if transaction.leader_term == self._manager.leader_term else None
 
 
-class _ReadStep(_PointStep):
+class _FastRead(_FastPoint):
     """SELECT of one row, in a block or outside."""
 
     __slots__ = ()
 
-    def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         if not self._stands() or not self._leadership.may_serve:
             return None
         block = self._session.block
@@ -402,7 +402,7 @@ class _ReadStep(_PointStep):
         return projected
 
 
-class _WriteStep(_PointStep):
+class _FastWrite(_FastPoint):
     """INSERT, UPDATE or DELETE of one row, in a block or committing by itself."""
 
     __slots__ = ("_is_temporary", "_makers", "_tags", "_taken", "_waiting", "_written")
@@ -427,7 +427,7 @@ class _WriteStep(_PointStep):
         if not plan.bound.has_returning:
             self.columns = None
 
-    def run_with(self, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         if not self._stands() or not self._leadership.may_serve:
             return None
         session = self._session
@@ -458,7 +458,7 @@ class _WriteStep(_PointStep):
         self._note(count)
         return True
 
-    def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> StepOutcome:
+    def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Wait for a row that another transaction has locked; ``finish`` goes on with it."""
         taken, manager = self._taken, self._manager
         # Who sees an old snapshot mostly fails then, which the ordinary path words.
@@ -477,7 +477,7 @@ class _WriteStep(_PointStep):
         self._session.is_running = True
         return waiter
 
-    def finish(self, failure: BaseException | None = None) -> StepOutcome:
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
         """Complete a commit, or write the row that was waited for."""
         if self._waiting is None:
             return super().finish(failure)
@@ -502,7 +502,7 @@ class _WriteStep(_PointStep):
     def _write(
         self, transaction: Transaction, parameters: tuple[Datum, ...], now: int
     ) -> int | None:
-        """Return how many rows were written, None when nothing was and the step declines."""
+        """Return how many rows were written, None when nothing was and the fast path declines."""
         self._taken = None
         if not self._manager.locks.try_acquire(transaction, self._table_id, ROW_EXCLUSIVE):
             return None
@@ -535,7 +535,7 @@ class _WriteStep(_PointStep):
         raise NotImplementedError
 
 
-class _InsertStep(_WriteStep):
+class _FastInsert(_FastWrite):
     __slots__ = ()
 
     @gives_up()
@@ -547,7 +547,7 @@ class _InsertStep(_WriteStep):
         return row if store.insert_row(self._codec, self._makers, row) else None
 
 
-class _ChangeStep(_WriteStep):
+class _FastChange(_FastWrite):
     """UPDATE and DELETE."""
 
     __slots__ = ()

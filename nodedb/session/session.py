@@ -24,8 +24,8 @@ from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, dec
 from nodedb.ddl.temporary import drop_temporary
 from nodedb.execution import admission, cursors, preparing, restart
 from nodedb.gateway.plan_cache import is_dml
-from nodedb.session import express, placing, reading, running
-from nodedb.session.fast_path import Step, step_of
+from nodedb.session import fast_path_async, placing, reading, running
+from nodedb.session.fast_path import FastStatement, fast_path_of
 from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
 from nodedb.statements.utility import columns_of
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from nodedb.context.forwarding import Forwarding
     from sql.types.base import Datum, SqlType
 
-_STEP_STATEMENTS: Final = (Begin, Commit, Rollback)
+_FAST_PATH_STATEMENTS: Final = (Begin, Commit, Rollback)
 _STATUSES: Final = {"idle": b"I", "implicit": b"I", "open": b"T", "failed": b"E"}
 
 
@@ -175,9 +175,9 @@ class Session:
             self.request.log.note_simple(text, parsed)
         return parsed
 
-    def query_step(self, text: str) -> tuple[Step, tuple[Datum, ...]] | None:
-        """Return the step of a simple query that has run before, and its literals."""
-        return self._simple.step(text)
+    def query_fast_path(self, text: str) -> tuple[FastStatement, tuple[Datum, ...]] | None:
+        """Return the fast path of a simple query that has run before, and its literals."""
+        return self._simple.fast_path(text)
 
     async def execute_simple(self, statement: ParsedSimple, *, is_last: bool) -> Result:
         """Run one statement of a simple query."""
@@ -194,7 +194,7 @@ class Session:
             prepared = PreparedStatement("", statement.text, statement.statement, ())
             prepared.fixed_parameters = True
             portal = Portal("", prepared, (), ())
-            if is_last and not multiple and isinstance(statement.statement, _STEP_STATEMENTS):
+            if is_last and not multiple and isinstance(statement.statement, _FAST_PATH_STATEMENTS):
                 self._simple.remember(prepared)
             if is_dml(statement.statement) and block.state != "failed":
                 preparing.plan(session, prepared)
@@ -236,9 +236,9 @@ class Session:
 
         result.finish = finish_and_commit
 
-    # Steps
+    # Fast paths
 
-    def step(self, name: str) -> Step | None:
+    def fast_path(self, name: str) -> FastStatement | None:
         """Return what runs a prepared statement in one plain call, None if it takes more."""
         session = self.context
         prepared = session.prepared.get(name)
@@ -250,20 +250,20 @@ class Session:
             )
         ):
             return None
-        step = step_of(session, prepared)
-        if step is not None:
-            # A Parse before it has begun a request, which a step does not end.
+        fast_path = fast_path_of(session, prepared)
+        if fast_path is not None:
+            # A Parse before it has begun a request, which the fast path does not end.
             session.is_running = False
-        return step
+        return fast_path
 
-    async def execute_in_one_step(
+    async def execute_without_portal(
         self, statement: str, values: Sequence[bytes | None], formats: Sequence[int]
-    ) -> express.ExpressAnswer | None:
+    ) -> fast_path_async.FastPathAnswer | None:
         """Bind, execute and sync a point statement, BEGIN or COMMIT, that may have to wait.
 
         None when it is something else.
         """
-        return await express.run_step(self.context, self.request, statement, values, formats)
+        return await fast_path_async.execute(self.context, self.request, statement, values, formats)
 
     # Extended protocol
 

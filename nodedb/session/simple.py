@@ -1,4 +1,4 @@
-"""Simple queries: texts that differ only in their literals share a plan, and run in one step.
+"""Simple queries: texts that differ only in their literals share a plan and a fast path.
 
 A text is normalised first: its literals become parameters. What has run once that way is remembered
 by its template, so that the next such text is neither parsed nor planned.
@@ -12,7 +12,7 @@ from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement
 from nodedb.execution import preparing
 from nodedb.gateway.plan_cache import is_dml
 from nodedb.session import reading
-from nodedb.session.fast_path import Step, step_of
+from nodedb.session.fast_path import FastStatement, fast_path_of
 from sql.errors import SqlError
 from sql.parser import parse_statements
 from sql.parser.normalize import normalize_literals
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 CHARACTERS_MAX: Final = 16 * 1024
 LITERALS_MAX: Final = 64
-STEPS_MAX: Final = 256
+FAST_PATHS_MAX: Final = 256
 _LITERAL_TYPES: Final[dict[str, SqlType | None]] = {
     "int4": INT4,
     "int8": INT8,
@@ -50,20 +50,20 @@ def _needs_column(prepared: PreparedStatement) -> bool:
 class SimpleQueries:
     """Those of one session."""
 
-    __slots__ = ("_normalized_steps", "_request", "_session", "_steps")
+    __slots__ = ("_fast_paths", "_normalized_fast_paths", "_request", "_session")
 
     def __init__(self, session: SessionContext, request: Request) -> None:
         self._session = session
         self._request = request
-        self._steps: dict[str, Step] = {}
-        self._normalized_steps: dict[
-            tuple[str, tuple[str, ...]], tuple[Step, PreparedStatement]
+        self._fast_paths: dict[str, FastStatement] = {}
+        self._normalized_fast_paths: dict[
+            tuple[str, tuple[str, ...]], tuple[FastStatement, PreparedStatement]
         ] = {}
 
     def forget(self) -> None:
-        """Drop all steps."""
-        self._steps.clear()
-        self._normalized_steps.clear()
+        """Drop all fast paths."""
+        self._fast_paths.clear()
+        self._normalized_fast_paths.clear()
 
     def parse(self, text: str) -> list[ParsedSimple]:
         """Return the statements of a simple query."""
@@ -125,48 +125,48 @@ class SimpleQueries:
         self._request.statistics_text = template
         return ParsedSimple(prepared.statement, text, Portal("", prepared, values, ()))
 
-    def step(self, text: str) -> tuple[Step, tuple[Datum, ...]] | None:
-        """Return the step of a simple query that has run before, and its literals."""
+    def fast_path(self, text: str) -> tuple[FastStatement, tuple[Datum, ...]] | None:
+        """Return the fast path of a simple query that has run before, and its literals."""
         if len(text) > CHARACTERS_MAX:
             return None
-        step = self._steps.get(text)
-        if step is not None:
-            return step, ()
+        fast_path = self._fast_paths.get(text)
+        if fast_path is not None:
+            return fast_path, ()
         shapes = self._session.node.plans.number_shapes
         numbered = shapes.find(text)
         if numbered is not None:
-            known = self._normalized_steps.get(numbered[0])
+            known = self._normalized_fast_paths.get(numbered[0])
             return None if known is None else (known[0], numbered[1])
         found = normalize_literals(text)
         if found is None:
             return None
         template, literals = found
         key = template, tuple([kind for kind, _ in literals])
-        known = self._normalized_steps.get(key)
+        known = self._normalized_fast_paths.get(key)
         if known is None:
             return None
         shapes.learn(text, key)
-        step, prepared = known
+        fast_path, prepared = known
         parameters = self._values(literals, prepared)
-        return None if parameters is None else (step, parameters)
+        return None if parameters is None else (fast_path, parameters)
 
     def remember(self, prepared: PreparedStatement) -> None:
-        """Keep the step of a simple query without literals: BEGIN, COMMIT."""
-        step = step_of(self._session, prepared)
-        if step is not None:
-            if len(self._steps) >= STEPS_MAX:
-                self._steps.clear()
-            self._steps[prepared.text] = step
+        """Keep the fast path of a simple query without literals: BEGIN, COMMIT."""
+        fast_path = fast_path_of(self._session, prepared)
+        if fast_path is not None:
+            if len(self._fast_paths) >= FAST_PATHS_MAX:
+                self._fast_paths.clear()
+            self._fast_paths[prepared.text] = fast_path
 
     def _remember_normalized(
         self, template: str, kinds: tuple[str, ...], prepared: PreparedStatement
     ) -> None:
-        """Keep the step of a normalised simple query."""
-        step = step_of(self._session, prepared)
-        if step is not None:
-            if len(self._normalized_steps) >= STEPS_MAX:
-                self._normalized_steps.clear()
-            self._normalized_steps[template, kinds] = step, prepared
+        """Keep the fast path of a normalised simple query."""
+        fast_path = fast_path_of(self._session, prepared)
+        if fast_path is not None:
+            if len(self._normalized_fast_paths) >= FAST_PATHS_MAX:
+                self._normalized_fast_paths.clear()
+            self._normalized_fast_paths[template, kinds] = fast_path, prepared
 
     def _values(
         self, literals: Sequence[tuple[str, str]], prepared: PreparedStatement

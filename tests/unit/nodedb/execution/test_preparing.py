@@ -79,10 +79,10 @@ def test_parameters_inside_utility_statements_have_types(user: User) -> None:
 
 
 def test_a_simple_query_is_recognised_by_its_text_without_literals(user: User) -> None:
-    assert user.session.query_step("SELECT b FROM t WHERE a = 5") is None
+    assert user.session.query_fast_path("SELECT b FROM t WHERE a = 5") is None
     user.run("SELECT b FROM t WHERE a = 1")
     user.run("SELECT b FROM t WHERE a = 1")
-    found = user.session.query_step("SELECT b FROM t WHERE a = 5")
+    found = user.session.query_fast_path("SELECT b FROM t WHERE a = 5")
     assert found is not None
     assert found[1] == (5,)
     assert found[0].run_with(found[1]) is True

@@ -61,7 +61,7 @@ def test_each_session_once_whoever_works_for_it(world: World, calls: Calls) -> N
 
 
 @pytest.mark.parametrize("at", [1, 2])
-def test_a_client_is_idle_after_a_statement_that_took_one_step(
+def test_a_client_is_idle_after_a_statement_that_took_the_fast_path(
     world: World, calls: Calls, at: int
 ) -> None:
     """Drivers send Parse each time; the second time its plan is known."""
@@ -170,7 +170,7 @@ def test_statistics_of_databases_add_up(world: World, calls: Calls) -> None:
 
 
 def test_requests_by_vshard_add_up(world: World, calls: Calls) -> None:
-    """By whatever way a row is reached: simple, prepared, in one step, forwarded."""
+    """By whatever way a row is reached: simple, prepared, on the fast path, forwarded."""
     text = (
         "SELECT vshard_id, requests_total, qps > 0, p99_latency_ms IS NOT NULL "
         "FROM nodedb_internal.ranges WHERE requests_total > 0"

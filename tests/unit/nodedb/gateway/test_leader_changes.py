@@ -436,7 +436,7 @@ def test_a_lease_that_lapses_for_a_moment(world: World) -> None:
     assert client.take() == ["T", "D 3", "C SELECT 1", "Z T"]
 
 
-def test_a_step_declines_without_a_lease(world: World) -> None:
+def test_a_fast_path_declines_without_a_lease(world: World) -> None:
     client = world.client(1)
     for _ in range(3):
         assert client.rows("SELECT b FROM t WHERE a = 1") == ["x"]

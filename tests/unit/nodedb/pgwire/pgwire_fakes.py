@@ -112,8 +112,8 @@ def columns_of(text: str) -> tuple[ResultColumn, ...] | None:
     return None
 
 
-class FakeStep:
-    """A step that answers as it is told.
+class FakeFastPath:
+    """A fast path that answers as it is told.
 
     The answer ``declines``, or waits for the session's gate when ``commits``; what the gate failed
     with is what finishing raises.
@@ -127,7 +127,7 @@ class FakeStep:
         self.tag = answer.tag
 
     def run(self, values: Any, formats: Any) -> Any:
-        self._session.log.append(f"step {list(values)} {list(formats)}")
+        self._session.log.append(f"fast path {list(values)} {list(formats)}")
         return self.run_with(())
 
     def run_with(self, parameters: Any) -> Any:
@@ -166,7 +166,7 @@ class FakeSession:
         self.forwarding = None
         self.is_recorded = False
         self.at_once: dict[str, Any] = {}
-        self.in_one_step: dict[str, Any] = {}
+        self.without_portal: dict[str, Any] = {}
 
     ends_on_error = False
 
@@ -197,21 +197,21 @@ class FakeSession:
     def has_asynchronous(self) -> bool:
         return bool(self.notices or self.notifications or self.changes)
 
-    def step(self, name: str) -> Any:
-        """Return the step of a statement named in ``at_once``."""
+    def fast_path(self, name: str) -> Any:
+        """Return the fast path of a statement named in ``at_once``."""
         answer = self.at_once.get(name)
-        return None if answer is None else FakeStep(self, answer)
+        return None if answer is None else FakeFastPath(self, answer)
 
-    def query_step(self, text: str) -> Any:
-        step = self.step(text)
-        return None if step is None else (step, ())
+    def query_fast_path(self, text: str) -> Any:
+        fast_path = self.fast_path(text)
+        return None if fast_path is None else (fast_path, ())
 
-    async def execute_in_one_step(self, statement: str, values: Any, formats: Any) -> Any:
-        """Answer the statements named in ``in_one_step``; an exception there is raised."""
+    async def execute_without_portal(self, statement: str, values: Any, formats: Any) -> Any:
+        """Answer the statements named in ``without_portal``; an exception there is raised."""
         del values, formats
-        answer = self.in_one_step.get(statement)
+        answer = self.without_portal.get(statement)
         if answer is not None:
-            self.log.append(f"one step {statement}")
+            self.log.append(f"without portal {statement}")
         if isinstance(answer, Exception):
             raise answer
         if answer is not None and "waits" in statement:

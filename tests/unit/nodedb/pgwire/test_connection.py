@@ -494,7 +494,7 @@ def test_a_simple_query_answered_at_once() -> None:
 
 
 @pytest.mark.parametrize("with_describe", [True, False])
-@pytest.mark.parametrize("source", ["at_once", "in_one_step"])
+@pytest.mark.parametrize("source", ["at_once", "without_portal"])
 @pytest.mark.parametrize("answer", [SEVEN, WRITTEN])
 def test_a_prepared_execution_answered_at_once(
     source: str, answer: AtOnce, with_describe: bool
@@ -507,7 +507,7 @@ def test_a_prepared_execution_answered_at_once(
     rows = ["DataRow"] * len(answer.rows)
     expected = ["BindComplete", *shape, *rows, "CommandComplete", "ReadyForQuery"]
     assert [line.split()[0] for line in lines] == [*expected, "CommandComplete", "ReadyForQuery"]
-    ran = "step [] []" if source == "at_once" else "one step p"
+    ran = "fast path [] []" if source == "at_once" else "without portal p"
     assert harness.session.log == [ran, "simple tag NEXT last", "sync"]
 
 
@@ -522,7 +522,7 @@ def test_a_prepared_execution_answered_at_once(
 def test_the_short_cut_is_not_taken(messages: bytes) -> None:
     """These go the ordinary way, where the statement is not known; nothing was executed before."""
     harness = Harness().login()
-    harness.session.at_once["p"] = harness.session.in_one_step["p"] = SEVEN
+    harness.session.at_once["p"] = harness.session.without_portal["p"] = SEVEN
     lines = harness.send(messages + execute() + SYNC)
     assert "C='26000'" in lines[0]
     assert lines[1:] == ["ReadyForQuery I"]
@@ -530,7 +530,7 @@ def test_the_short_cut_is_not_taken(messages: bytes) -> None:
 
 def test_an_error_of_the_short_cut_skips_to_sync() -> None:
     harness = Harness().login()
-    harness.session.in_one_step["p"] = SerializationFailure("could not serialize access")
+    harness.session.without_portal["p"] = SerializationFailure("could not serialize access")
     lines = harness.send(bind("p") + describe_request("P") + execute() + SYNC + query("tag NEXT"))
     assert "C='40001'" in lines[0]
     assert lines[1:] == ["ReadyForQuery I", "CommandComplete NEXT", "ReadyForQuery I"]
@@ -539,7 +539,7 @@ def test_an_error_of_the_short_cut_skips_to_sync() -> None:
 def test_input_that_comes_while_the_short_cut_waits() -> None:
     """The messages it stepped over are not taken for new ones, whatever is fed meanwhile."""
     harness = Harness().login()
-    harness.session.in_one_step["waits"] = WRITTEN
+    harness.session.without_portal["waits"] = WRITTEN
     assert harness.send(bind("waits") + execute() + SYNC + query("tag A")[:7]) == []
     assert harness.send(query("tag A")[7:] + query("tag B")) == []
     harness.session.gate.set_result(None)
@@ -596,10 +596,10 @@ def test_a_known_packet_is_answered_without_the_coroutine() -> None:
         assert harness.send(execution("p", parameters=parameters)) == first
     assert fed.count == 0
     assert harness.session.log[1:] == [
-        "step [b'1'] []",
-        "step [b'12345'] []",
-        "step [b''] []",
-        "step [None] []",
+        "fast path [b'1'] []",
+        "fast path [b'12345'] []",
+        "fast path [b''] []",
+        "fast path [None] []",
     ]
 
 
@@ -641,14 +641,14 @@ def test_a_packet_whose_parameter_lies_about_its_length(length: int) -> None:
     assert expected[0].startswith("ErrorResponse")
 
 
-def test_a_step_that_declines_goes_the_ordinary_way() -> None:
+def test_a_fast_path_that_declines_goes_the_ordinary_way() -> None:
     harness = Harness().login()
     harness.session.at_once["p"] = SEVEN
     harness.send(execution("p"))
     harness.session.at_once["p"] = SEVEN._replace(declines=True)
-    known = harness.connection._templates[b"p"].step
-    known._answer = SEVEN._replace(declines=True)  # type: ignore[attr-defined]  # a FakeStep
-    harness.session.in_one_step["p"] = WRITTEN
+    known = harness.connection._templates[b"p"].fast_path
+    known._answer = SEVEN._replace(declines=True)  # type: ignore[attr-defined]  # a FakeFastPath
+    harness.session.without_portal["p"] = WRITTEN
     assert "CommandComplete INSERT 0 1" in harness.send(execution("p"))
 
 
@@ -725,7 +725,7 @@ def test_a_packet_amid_a_copy_is_no_statement() -> None:
     steps = len(harness.session.log)
     lines = harness.send(execution("p"))
     assert lines[0].startswith("ErrorResponse")
-    assert not [entry for entry in harness.session.log[steps:] if entry.startswith("step")]
+    assert not [entry for entry in harness.session.log[steps:] if entry.startswith("fast path")]
 
 
 def test_a_packet_is_skipped_after_an_error_up_to_sync() -> None:
@@ -736,7 +736,7 @@ def test_a_packet_is_skipped_after_an_error_up_to_sync() -> None:
     assert first_words(harness.send(execution("p"))) == ["ReadyForQuery"]
 
 
-def test_notices_of_a_step_come_before_ready() -> None:
+def test_notices_of_a_fast_path_come_before_ready() -> None:
     harness = Harness().login()
     harness.session.at_once["p"] = SEVEN
     harness.send(execution("p"))

@@ -1,6 +1,6 @@
-"""Statements that run in one step answer like those that go the long way.
+"""Statements that run on the fast path answer like those that go the long way.
 
-One session may take the short cut. The other has a statement_timeout, for which every step
+One session may take the short cut. The other has a statement_timeout, for which the fast path
 declines. Both run the same random statements on tables of their own, from the same packets that
 libpq sends for a prepared execution, or as simple queries.
 """
@@ -147,7 +147,7 @@ def test_both_ways_give_the_same_answers(node: NodeProcess, seed: int) -> None:
         session.execute("DROP SCHEMA short, long CASCADE")
 
 
-def test_a_step_that_meets_a_lock_waits_for_it(node: NodeProcess) -> None:
+def test_a_fast_path_that_meets_a_lock_waits_for_it(node: NodeProcess) -> None:
     with node.connect() as holder, node.connect() as waiter, node.connect() as watcher:
         holder.execute("CREATE TABLE c (id int PRIMARY KEY, n int)")
         holder.execute("INSERT INTO c VALUES (1, 0)")
@@ -182,7 +182,7 @@ def test_a_statement_closed_and_prepared_anew_is_the_new_one(node: NodeProcess) 
             )
 
 
-def test_a_step_follows_the_catalog_and_the_role(node: NodeProcess) -> None:
+def test_a_fast_path_follows_the_catalog_and_the_role(node: NodeProcess) -> None:
     with node.connect() as session, node.connect() as other:
         session.execute("CREATE TABLE c (id int PRIMARY KEY, n int)")
         session.execute("INSERT INTO c VALUES (1, 7)")

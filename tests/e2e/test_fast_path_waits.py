@@ -1,4 +1,4 @@
-"""A statement that waits for a row in one step ends like one that goes the long way.
+"""A statement that waits for a row on the fast path ends like one that goes the long way.
 
 Each event is played twice: to a session that may take the short cut, and to one whose
 statement_timeout keeps it from that.
@@ -152,7 +152,7 @@ def test_only_the_row_that_was_waited_for_is_returned(
 
 
 def test_rows_are_written_in_the_order_of_arrival(node: NodeProcess) -> None:
-    """Each waits in one step, again behind who came before it, and none of them is lost."""
+    """Each waits on the fast path, again behind who came before it, and none of them is lost."""
     with node.connect() as watcher, node.connect() as holder:
         watcher.execute("DROP TABLE IF EXISTS c")
         watcher.execute("CREATE TABLE c (id int PRIMARY KEY, n int)")

@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-_STEP_STATES: Final = ("idle", "open")
+_FAST_PATH_STATES: Final = ("idle", "open")
 
 
-class ExpressAnswer(NamedTuple):
+class FastPathAnswer(NamedTuple):
     """Columns (None for no rows; the same object each time), rows and command tag."""
 
     columns: tuple[ResultColumn, ...] | None
@@ -36,13 +36,13 @@ class ExpressAnswer(NamedTuple):
     tag: str
 
 
-async def run_step(
+async def execute(
     session: Session,
     request: Request,
     name: str,
     values: Sequence[bytes | None],
     formats: Sequence[int],
-) -> ExpressAnswer | None:
+) -> FastPathAnswer | None:
     """Bind, execute and sync one statement: a point read or write, BEGIN or COMMIT.
 
     The same as the ordinary path without its portal; None before anything has happened when the
@@ -51,7 +51,7 @@ async def run_step(
     """
     prepared = session.prepared.get(name)
     state: str = session.block.state
-    if prepared is None or state not in _STEP_STATES:
+    if prepared is None or state not in _FAST_PATH_STATES:
         return None
     settings = session.settings
     if settings.statement_timeout_ms or settings.injects_errors or settings.logs_statements:
@@ -86,12 +86,12 @@ async def run_step(
     if session.block.state == "implicit" and session.block.completes is None:
         await commit(session)
     request.end()
-    return ExpressAnswer(result.columns, result.rows, result.tag)
+    return FastPathAnswer(result.columns, result.rows, result.tag)
 
 
 async def _control(
     session: Session, request: Request, prepared: PreparedStatement
-) -> ExpressAnswer | None:
+) -> FastPathAnswer | None:
     """Run BEGIN or COMMIT in their plain forms."""
     statement = prepared.statement
     if isinstance(statement, Begin) and session.block.state == "idle":
@@ -103,4 +103,4 @@ async def _control(
     else:
         return None
     request.end()
-    return ExpressAnswer(None, (), result.tag)
+    return FastPathAnswer(None, (), result.tag)
