@@ -305,10 +305,10 @@ class TransactionBlock:
         """
         transaction, settings = self.transaction, self._settings
         if transaction is not None:
-            is_past = self.read_timestamp > 0
-            transaction.is_snapshot = settings.is_snapshot or is_past
+            is_as_of = self.read_timestamp > 0
+            transaction.is_snapshot = settings.is_snapshot or is_as_of
             transaction.is_validated = (
-                settings.is_serializable and not settings.is_read_only and not is_past
+                settings.is_serializable and not settings.is_read_only and not is_as_of
             )
 
     def ensure_overlay(self) -> CatalogOverlay:

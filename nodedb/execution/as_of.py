@@ -59,15 +59,15 @@ def wanted(session: SessionContext, statement: Statement | None) -> AsOf | Bound
     if not text:
         return None
     now_us = session.node.clock.wall_us()
-    past = read_time(text, now_us, session.settings.format)
-    if isinstance(past, BoundedStaleness):
-        return past
+    as_of = read_time(text, now_us, session.settings.format)
+    if isinstance(as_of, BoundedStaleness):
+        return as_of
     cluster = session.node.metadata.cluster
     line = time_line_of(cluster)
     ahead_ms = physical_ms(cluster.timestamp_window) - line.at(now_us // 1000)
     if ahead_ms > CLOCKS_AGREE_MS and not session.leadership.leader_term:
         return AsOf(FOR_THE_LEADER)  # By its clock, not by this node's, which differs.
-    return AsOf(line.timestamp(past.timestamp))
+    return AsOf(line.timestamp(as_of.timestamp))
 
 
 async def enter(session: SessionContext, statement: Statement | None) -> None:
@@ -75,8 +75,8 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
 
     Errors: 22023 bad, or in the future; 25001 too late in its block; 0A000.
     """
-    past = wanted(session, statement)
-    if past is None:
+    as_of = wanted(session, statement)
+    if as_of is None:
         return
     is_query = not isinstance(statement, (u.Begin, u.SetTransaction))
     block = session.block
@@ -89,12 +89,12 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
         raise ActiveSqlTransaction(
             "SET TRANSACTION AS OF SYSTEM TIME must be called before any query"
         )
-    if isinstance(past, BoundedStaleness) and not is_query:
+    if isinstance(as_of, BoundedStaleness) and not is_query:
         raise FeatureNotSupported("with_max_staleness can only be used with a single SELECT")
-    if isinstance(past, AsOf) and not session.is_stale_read:
+    if isinstance(as_of, AsOf) and not session.is_stale_read:
         await admission.wait_until_served(session)
-        await _settle(session, past.timestamp)
-        block.read_at(past.timestamp)
+        await _settle(session, as_of.timestamp)
+        block.read_at(as_of.timestamp)
     if is_query:
         block.ensure_transaction(session.query_start)
         forbid_writes(session)

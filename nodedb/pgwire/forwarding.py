@@ -243,7 +243,7 @@ class Forwarder:
     def _choose(self, batch: Batch) -> Choice | None:
         leader_address = self._session.leadership.leader_address
         has_leader = leader_address not in (None, self._silent_address)
-        return local_reads.choose_past(self._session, batch, has_leader=has_leader)
+        return local_reads.choose_as_of(self._session, batch, has_leader=has_leader)
 
     # Forwarding a batch
 

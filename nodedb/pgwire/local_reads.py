@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.follower_read import Refusal, Strong
 from nodedb.execution.as_of import text_of
-from nodedb.execution.as_of import wanted as wanted_past
+from nodedb.execution.as_of import wanted as wanted_as_of
 from nodedb.gateway.placement import Placement
 from sql.ast.query import Select, SetOperation, Values
 from sql.errors import InvalidParameterValue
@@ -58,7 +58,7 @@ class StaleBatches:
         return True
 
 
-def choose_past(session: Session, batch: Batch, *, has_leader: bool) -> Choice | None:
+def choose_as_of(session: Session, batch: Batch, *, has_leader: bool) -> Choice | None:
     """Look for a timestamp at which this node may answer; None: the past will not do.
 
     One query, or a block of them that cannot write: its beginning decides for all.
@@ -67,7 +67,7 @@ def choose_past(session: Session, batch: Batch, *, has_leader: bool) -> Choice |
     if batch.placement is not Placement.ROWS or statements is None or len(statements) != 1:
         return None
     try:
-        wanted: ReadLevel | AsOf | None = wanted_past(session, statements[0])
+        wanted: ReadLevel | AsOf | None = wanted_as_of(session, statements[0])
     except InvalidParameterValue:
         return None  # The leader says so.
     if wanted is None:

@@ -69,7 +69,7 @@ async def execute_utility(  # one case per statement
     match statement:
         case u.Begin():
             if as_of.text_of(session, statement):
-                return await transactions.begin_in_past(session, statement)
+                return await transactions.begin_as_of(session, statement)
             return transactions.begin(session, statement)
         case u.Commit():
             return await transactions.commit(session, statement)
@@ -90,7 +90,7 @@ async def execute_utility(  # one case per statement
             )
         case u.SetTransaction():
             if as_of.text_of(session, statement):
-                return await transactions.set_transaction_in_past(session, statement)
+                return await transactions.set_transaction_as_of(session, statement)
             return transactions.set_transaction(session, statement)
         case u.SetConstraints():
             return await constraints.set_constraints(session, statement)

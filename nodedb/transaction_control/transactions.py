@@ -44,7 +44,7 @@ def begin(session: SessionContext, statement: u.Begin) -> Result:
     return Result("START TRANSACTION" if statement.start else "BEGIN")
 
 
-async def begin_in_past(session: SessionContext, statement: u.Begin) -> Result:
+async def begin_as_of(session: SessionContext, statement: u.Begin) -> Result:
     """BEGIN AS OF SYSTEM TIME, or as its session says: the block cannot write."""
     if session.block.state in ("open", "failed"):
         return begin(session, statement)
@@ -54,7 +54,7 @@ async def begin_in_past(session: SessionContext, statement: u.Begin) -> Result:
     return result
 
 
-async def set_transaction_in_past(session: SessionContext, statement: u.SetTransaction) -> Result:
+async def set_transaction_as_of(session: SessionContext, statement: u.SetTransaction) -> Result:
     """SET TRANSACTION AS OF SYSTEM TIME."""
     if session.block.state != "open":
         return set_transaction(session, statement)

@@ -147,7 +147,7 @@ def test_refusals(
     assert rows(connection, "SELECT count(*) FROM aged") == [(3,)]
 
 
-def test_definitions_of_the_past_are_not_there(
+def test_definitions_as_of_an_earlier_time_are_not_there(
     connection: psycopg.Connection, marks: dict[str, str]
 ) -> None:
     """PROTOCOL rule 49: refused, and not answered with today's columns, storage or index."""

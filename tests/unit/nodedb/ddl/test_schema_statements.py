@@ -100,7 +100,7 @@ def test_sessions_see_what_others_do(user: User) -> None:
     assert str(waiting.error) == "canceling statement due to user request"
 
 
-def test_a_statement_may_read_the_past(user: User) -> None:
+def test_a_statement_may_read_as_of_a_time(user: User) -> None:
     user.pass_time(10)
     user.run("UPDATE t SET b = 'new' WHERE a = 1")
     assert user.run("SELECT b FROM t AS OF SYSTEM TIME '-5s' WHERE a = 1") == [("10",)]
