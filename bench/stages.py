@@ -29,7 +29,7 @@ import uvloop
 from bench.servers import find_program
 from nodedb.config import NodeConfig
 from nodedb.config.node_config import Address
-from nodedb.node import Node
+from nodedb.node import NodeServer
 from nodedb.supervisor import LoopSchedule
 
 SAMPLE_SECONDS: Final = 0.001
@@ -137,7 +137,7 @@ async def measure(folder: Path, options: argparse.Namespace) -> None:
     config = NodeConfig(
         store=folder / "store", sql_addr=free, http_addr=free, rpc_addr=free, insecure=True
     )
-    node = Node(config)
+    node = NodeServer(config)
     await node._start(LoopSchedule(asyncio.get_running_loop()))
     found = _PORT.search(node._ready_line())
     assert found is not None

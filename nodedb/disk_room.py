@@ -57,7 +57,7 @@ pages that are not quite full.
 """
 
 
-class Level(enum.Enum):
+class RoomLevel(enum.Enum):
     """How much room there is; the value is the word shown to operators."""
 
     AMPLE = "ample"
@@ -90,7 +90,7 @@ class RoomKeeper:
         schedule: Schedule,
         config: NodeConfig,
     ) -> None:
-        self.level = Level.AMPLE
+        self.level = RoomLevel.AMPLE
         self.room = Room(0, 0, 0, 0, 0, is_scarce=False)
         self._member: Leading | None = None
         self._collections: Sequence[Collected] = ()
@@ -125,7 +125,7 @@ class RoomKeeper:
         if level is not self.level:
             self._enter(level)
         for collection in self._collections:
-            collection.hurry(self.level is not Level.AMPLE)
+            collection.hurry(self.level is not RoomLevel.AMPLE)
         self._schedule.later(LOOK_SECONDS, self._look)
 
     def _shrink(self) -> None:
@@ -176,35 +176,35 @@ class RoomKeeper:
         room = self._engine.room()
         if not room.is_scarce:
             return uncommitted_bytes >= COMMIT_BYTES
-        if self._level_of(room.left_bytes) is Level.FULL:
+        if self._level_of(room.left_bytes) is RoomLevel.FULL:
             return True  # After each turn that applies anything.
         free = room.disk_free_bytes + room.reusable_bytes
         if free > 2 * room.file_bytes:
             return uncommitted_bytes >= COMMIT_BYTES
         return uncommitted_bytes >= max(min(free // PAGES_FACTOR, COMMIT_BYTES), COMMIT_BYTES_MIN)
 
-    def _level_of(self, left: int) -> Level:
+    def _level_of(self, left: int) -> RoomLevel:
         """Return the level; a little more room is needed to leave one than to enter it."""
         slack = self._low_bytes // 8
-        if left < (slack if self.level is Level.FULL else 0):
-            return Level.FULL
-        if left < self._low_bytes + (0 if self.level is Level.AMPLE else slack):
-            return Level.LOW
-        return Level.AMPLE
+        if left < (slack if self.level is RoomLevel.FULL else 0):
+            return RoomLevel.FULL
+        if left < self._low_bytes + (0 if self.level is RoomLevel.AMPLE else slack):
+            return RoomLevel.LOW
+        return RoomLevel.AMPLE
 
-    def _enter(self, level: Level) -> None:
+    def _enter(self, level: RoomLevel) -> None:
         before, self.level = self.level, level
-        is_ample = level is Level.AMPLE
+        is_ample = level is RoomLevel.AMPLE
         self._replicator.log_room.kept_bytes_max = KEPT_LOG_BYTES_MAX if is_ample else 0
         self._wal.limit_spares(SPARE_SEGMENTS_MAX if is_ample else 1)
         path, left = self._engine.path, max(self.room.left_bytes, 0) >> 20
-        if level is Level.FULL:
+        if level is RoomLevel.FULL:
             _LOGGER.error(
                 'no room is left in "%s": statements that add rows get 53100 until space is freed; '
                 "DELETE, TRUNCATE and DROP work",
                 path,
             )
-        elif level is Level.LOW and before is Level.AMPLE:
+        elif level is RoomLevel.LOW and before is RoomLevel.AMPLE:
             _LOGGER.warning('room is getting short in "%s": %d MiB are left', path, left)
         else:
             _LOGGER.info('there is room again in "%s": %d MiB', path, left)

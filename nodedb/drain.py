@@ -33,7 +33,7 @@ POLL_SECONDS: Final = 0.02
 """How often a draining node looks whether a phase is over."""
 
 
-class Phase(enum.Enum):
+class DrainPhase(enum.Enum):
     """Where a drain stands; the value is the word shown to operators."""
 
     SERVING = "serving"
@@ -44,7 +44,7 @@ class Phase(enum.Enum):
     DRAINED = "drained"
 
 
-_ORDER: Final = tuple(Phase)
+_ORDER: Final = tuple(DrainPhase)
 
 
 class Effect(enum.Enum):
@@ -72,7 +72,7 @@ class DrainSettings:
     leases_seconds: float = 5.0
 
 
-class Observed(NamedTuple):
+class DrainObstacles(NamedTuple):
     """What still stands in the way: client connections, and groups led here that others may lead.
 
     A group without another voter is not counted: there is nobody to hand it to.
@@ -89,7 +89,7 @@ class DrainProgress(NamedTuple):
     latest; both 0 while serving. ``reason`` says who asked, "" while serving.
     """
 
-    phase: Phase
+    phase: DrainPhase
     reason: str
     elapsed_seconds: float
     phase_seconds_left: float
@@ -99,19 +99,19 @@ class DrainProgress(NamedTuple):
     @property
     def is_draining(self) -> bool:
         """True from the begin on, to the end."""
-        return self.phase is not Phase.SERVING
+        return self.phase is not DrainPhase.SERVING
 
 
 class DrainCore:
-    """The automaton. Invariant: the phase only advances, in the order of ``Phase``."""
+    """The automaton. Invariant: the phase only advances, in the order of ``DrainPhase``."""
 
     def __init__(self, settings: DrainSettings) -> None:
         self._settings = settings
-        self.phase = Phase.SERVING
+        self.phase = DrainPhase.SERVING
         self.reason = ""
         self._started = 0.0
         self._deadline = 0.0
-        self._observed = Observed(0, 0)
+        self._observed = DrainObstacles(0, 0)
 
     def configure(self, settings: DrainSettings) -> None:
         """Take other waits for the phases to come."""
@@ -119,71 +119,71 @@ class DrainCore:
 
     def start(self, reason: str, now: float) -> list[Effect]:
         """Begin; the second time it does nothing."""
-        if self.phase is not Phase.SERVING:
+        if self.phase is not DrainPhase.SERVING:
             return []
         self.reason = reason
         self._started = now
-        return self._enter(Phase.UNREADY, now)
+        return self._enter(DrainPhase.UNREADY, now)
 
-    def step(self, observed: Observed, now: float) -> list[Effect]:
+    def step(self, observed: DrainObstacles, now: float) -> list[Effect]:
         """Look again; returns what to do now."""
         self._observed = observed
         effects: list[Effect] = []
         while self._is_over(observed, now):
             effects += self._leave(observed)
             effects += self._enter(_ORDER[_ORDER.index(self.phase) + 1], now)
-        if self.phase is Phase.LEASES and not effects:
+        if self.phase is DrainPhase.LEASES and not effects:
             # A transfer that was refused or lost is asked for again.
             effects.append(Effect.HAND_OVER_LEASES)
         return effects
 
     def stop_now(self) -> None:
         """Skip everything: the node may not acknowledge anything more."""
-        self.phase = Phase.DRAINED
+        self.phase = DrainPhase.DRAINED
 
     def progress(self, now: float) -> DrainProgress:
         """Return where it stands."""
-        if self.phase is Phase.SERVING:
+        if self.phase is DrainPhase.SERVING:
             return DrainProgress(self.phase, "", 0.0, 0.0, *self._observed)
-        left = 0.0 if self.phase is Phase.DRAINED else max(self._deadline - now, 0.0)
+        left = 0.0 if self.phase is DrainPhase.DRAINED else max(self._deadline - now, 0.0)
         return DrainProgress(self.phase, self.reason, now - self._started, left, *self._observed)
 
-    def _is_over(self, observed: Observed, now: float) -> bool:
+    def _is_over(self, observed: DrainObstacles, now: float) -> bool:
         is_late = now >= self._deadline
         match self.phase:
-            case Phase.SERVING | Phase.DRAINED:
+            case DrainPhase.SERVING | DrainPhase.DRAINED:
                 return False
-            case Phase.UNREADY:
+            case DrainPhase.UNREADY:
                 return is_late
-            case Phase.CONNECTIONS | Phase.TRANSACTIONS:
+            case DrainPhase.CONNECTIONS | DrainPhase.TRANSACTIONS:
                 return is_late or not observed.connection_count
-            case Phase.LEASES:
+            case DrainPhase.LEASES:
                 return is_late or not observed.lease_count
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def _leave(self, observed: Observed) -> list[Effect]:
-        is_cut = self.phase is Phase.TRANSACTIONS and observed.connection_count > 0
+    def _leave(self, observed: DrainObstacles) -> list[Effect]:
+        is_cut = self.phase is DrainPhase.TRANSACTIONS and observed.connection_count > 0
         return [Effect.END_SESSIONS_NOW] if is_cut else []
 
-    def _enter(self, phase: Phase, now: float) -> list[Effect]:
+    def _enter(self, phase: DrainPhase, now: float) -> list[Effect]:
         assert _ORDER.index(phase) == _ORDER.index(self.phase) + 1, (self.phase, phase)
         self.phase = phase
         settings = self._settings
         match phase:
-            case Phase.UNREADY:
+            case DrainPhase.UNREADY:
                 self._deadline = now + settings.unready_seconds
                 return [Effect.BECOME_UNREADY]
-            case Phase.CONNECTIONS:
+            case DrainPhase.CONNECTIONS:
                 self._deadline = now + settings.connections_seconds
                 return [Effect.STOP_LISTENING]
-            case Phase.TRANSACTIONS:
+            case DrainPhase.TRANSACTIONS:
                 self._deadline = now + settings.transactions_seconds
                 return [Effect.END_SESSIONS_WHEN_IDLE]
-            case Phase.LEASES:
+            case DrainPhase.LEASES:
                 self._deadline = now + settings.leases_seconds
                 return [Effect.HAND_OVER_LEASES]
-            case Phase.DRAINED | Phase.SERVING:
+            case DrainPhase.DRAINED | DrainPhase.SERVING:
                 return []
             case _ as unreachable:
                 assert_never(unreachable)
@@ -292,12 +292,12 @@ class Drain:
     @property
     def is_draining(self) -> bool:
         """True from the begin on."""
-        return self._core.phase is not Phase.SERVING
+        return self._core.phase is not DrainPhase.SERVING
 
     @property
     def is_drained(self) -> bool:
         """True at the end: nothing is left but to stop."""
-        return self._core.phase is Phase.DRAINED
+        return self._core.phase is DrainPhase.DRAINED
 
     def configure(self, settings: DrainSettings) -> None:
         """Take other waits for the phases to come."""
@@ -336,7 +336,7 @@ class Drain:
 
     def _look(self) -> None:
         target = self._target
-        observed = Observed(target.connection_count(), target.lease_count())
+        observed = DrainObstacles(target.connection_count(), target.lease_count())
         self._carry_out(self._core.step(observed, self._clock.monotonic()))
 
     def _carry_out(self, effects: list[Effect]) -> None:

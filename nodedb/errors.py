@@ -3,7 +3,7 @@
 And one that is the retry loop's: ``LeaderChanged``.
 
 They never leave ``state_machine.apply`` as an answer: whoever meets one stops the replica (or, for
-``DiskFull`` and ``MapFull`` met before anything was proposed, refuses the statement). Which
+``StorageFull`` and ``MapFull`` met before anything was proposed, refuses the statement). Which
 SQLSTATE a client sees (58030, XX001, 53100) is decided where errors are turned into messages.
 """
 
@@ -63,7 +63,7 @@ class StoreMismatch(StorageError):
     """The store belongs to another cluster, or its manifest cannot be read."""
 
 
-class DiskFull(StorageError):
+class StorageFull(StorageError):
     """No room on the disk for what must be written; nothing of it was acknowledged.
 
     Raised by the log before anything was written: the same flush may be tried again.

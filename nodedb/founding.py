@@ -18,7 +18,7 @@ from cluster.ids import METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.catalog import Identity
 from cluster.metadata.command import (
     Batch,
-    CatalogChange,
+    CatalogCommand,
     ClusterVersionBump,
     FoundCluster,
     GroupReplicas,
@@ -46,14 +46,14 @@ if TYPE_CHECKING:
     from nodedb.config import NodeConfig
     from nodedb.member.joining import Entrance
     from nodedb.storage.engine import Engine
-    from nodedb.storage.store import Store
+    from nodedb.storage.store import StoreDirectory
     from nodedb.storage.wal import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb")
 
 
 def standalone_identity(
-    config: NodeConfig, store: Store, engine: Engine, wal: Wal
+    config: NodeConfig, store: StoreDirectory, engine: Engine, wal: Wal
 ) -> Identity | None:
     """Return who a store was until now that a node has used by itself; None for any other.
 
@@ -107,7 +107,7 @@ def first_command(
     if not metadata.catalog.schema_version:
         password = first_password(config)
         secret = "" if password is None else make_scram_secret(password)
-        catalog = (CatalogChange(bootstrap_catalog(secret).encode()),)
+        catalog = (CatalogCommand(bootstrap_catalog(secret).encode()),)
     if entrance is None or started is None:
         return catalog[0]
     node = started.topology.nodes[0]

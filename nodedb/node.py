@@ -46,7 +46,7 @@ from nodedb.console.console import Console
 from nodedb.descriptors import take_budget
 from nodedb.disk_room import RoomKeeper
 from nodedb.drain import Drain, DrainSettings
-from nodedb.errors import DiskFull, StorageError
+from nodedb.errors import StorageError, StorageFull
 from nodedb.faults import NodeFaults
 from nodedb.founding import first_command, needs_founding, standalone_identity
 from nodedb.http.phases import StartPhases
@@ -62,7 +62,7 @@ from nodedb.member.data_groups import DataGroups
 from nodedb.member.joining import Entrance
 from nodedb.member.key_change import change_key, is_new_key
 from nodedb.member.links import RaftLinks
-from nodedb.member.member import Member
+from nodedb.member.member import ClusterMember
 from nodedb.member.processor import ProcessorWatch
 from nodedb.member.timekeeping import Timekeeping
 from nodedb.memory import (
@@ -99,7 +99,7 @@ from nodedb.storage.local_socket import remove_local_socket
 from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.snapshot_receive import DIRECTORY_NAME, SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal
 from nodedb.supervisor import LoopSchedule, loop_result
 from nodedb.temporary_files import TemporaryFiles
@@ -132,7 +132,7 @@ START_FAILURES: Final = (
 """What ends a start, or a node, with a sentence for the operator."""
 
 
-class Node:
+class NodeServer:
     """A running node. ``run`` returns the exit status."""
 
     def __init__(
@@ -152,7 +152,7 @@ class Node:
         self._reloads = Reloads()
         self._drain = Drain(_drain_settings(config), self, self._clock)
         self._faults = NodeFaults(self._clock) if config.fault_injection else None
-        self._member: Member | None = None
+        self._member: ClusterMember | None = None
         self._activity: Activity | None = None
         self._entrance: Entrance | None = None
         self._started: Started | None = None
@@ -367,7 +367,7 @@ class Node:
         assert self._links is not None
         sessions = self.sessions
         directory = os.path.join(self.store.path, DIRECTORY_NAME)
-        member = self._member = Member(
+        member = self._member = ClusterMember(
             config=self._config,
             entrance=self._entrance,
             started=self._started,
@@ -465,7 +465,7 @@ class Node:
 
     def _open_storage(self, pass_place: PassPlace | None) -> None:
         config = self._config
-        self.store = Store(str(config.store))
+        self.store = StoreDirectory(str(config.store))
         self._closers.append(self.store.close)
         engine_applied: list[LmdbEngine] = []
         directory: LogDirectory = self.store.log_directory()
@@ -499,7 +499,7 @@ class Node:
         if self._fatal is not None:
             raise self._fatal
         if waiter.error is not None:
-            raise DiskFull(f"the first catalog cannot be written: {waiter.error}")
+            raise StorageFull(f"the first catalog cannot be written: {waiter.error}")
         if self._standalone is not None:
             # The log of a node by itself may have entries that are too long for peers: those who
             # join get a snapshot.

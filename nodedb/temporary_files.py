@@ -70,7 +70,7 @@ class TemporaryFiles:
         self.written_bytes += byte_count
 
 
-class Limits(Protocol):
+class SessionLimits(Protocol):
     """The settings of a session."""
 
     temporary_bytes_max: int
@@ -82,7 +82,7 @@ class SessionFiles:
 
     __slots__ = ("files", "settings", "used_bytes")
 
-    def __init__(self, files: TemporaryFiles, settings: Limits) -> None:
+    def __init__(self, files: TemporaryFiles, settings: SessionLimits) -> None:
         self.files = files
         self.settings = settings
         self.used_bytes = 0

@@ -5,8 +5,8 @@ be there. A client's request is a span at the node it is connected to; where ano
 that one's span is its child, and so is each request to a data group's leader. Sampling, headers and
 TLS are set by the standard variables (``OTEL_TRACES_SAMPLER``, ``OTEL_EXPORTER_OTLP_HEADERS`` ...).
 
-Whoever may be traced holds a ``Span`` or None, so that nothing is paid without traces but a look at
-that. Spans leave by a thread of the SDK. Statements leave without their literals.
+Whoever may be traced holds a ``TraceSpan`` or None, so that nothing is paid without traces but a
+look at that. Spans leave by a thread of the SDK. Statements leave without their literals.
 
 Source: OpenTelemetry specification, "Semantic conventions for database client spans"; W3C Trace
 Context for what nodes tell each other.
@@ -33,7 +33,7 @@ class TracingUnavailable(ValueError):
     """Traces are asked for, and the packages for them are not installed."""
 
 
-class Span:
+class TraceSpan:
     """One piece of work that takes time; to be ended once."""
 
     __slots__ = ("_span", "_tracer", "text")
@@ -49,7 +49,7 @@ class Span:
         """What another node needs to make children of it."""
         return self._tracer.export(self._span)
 
-    def child(self, name: str, attributes: dict[str, str | int]) -> Span | None:
+    def child(self, name: str, attributes: dict[str, str | int]) -> TraceSpan | None:
         """Begin a part of it."""
         return self._tracer.begin(name, self._span, attributes)
 
@@ -102,7 +102,7 @@ class Tracer:
         """Return the time as spans have it."""
         return self._clock.wall_us() * 1000
 
-    def begin_request(self, text: str, context: str) -> Span | None:
+    def begin_request(self, text: str, context: str) -> TraceSpan | None:
         """Begin the span of a client's request; ``context`` is that of the node it came by.
 
         None where it is not to be traced.
@@ -124,13 +124,13 @@ class Tracer:
             span.text = text
         return span
 
-    def begin(self, name: str, parent: Any, attributes: dict[str, str | int]) -> Span | None:
+    def begin(self, name: str, parent: Any, attributes: dict[str, str | int]) -> TraceSpan | None:
         """Begin a span below another one, or a trace; None where it is not to be traced."""
         context = None if parent is None else self._api.set_span_in_context(parent)
         span = self._tracer.start_span(
             name, context, attributes=attributes, start_time=self.now_ns()
         )
-        return Span(self, span) if span.is_recording() else None
+        return TraceSpan(self, span) if span.is_recording() else None
 
     def export(self, span: Any) -> str:
         """Return a span's W3C ``traceparent``."""

@@ -1,7 +1,7 @@
 """Closed timestamps, and the reads that other replicas than the leader serve under them."""
 
 from cluster.follower_read.closing import GroupCloser
-from cluster.follower_read.gate import Choice, Refusal, choose, choose_at
+from cluster.follower_read.gate import Choice, ReadRefusal, choose, choose_at
 from cluster.follower_read.level import (
     BoundedStaleness,
     Eventual,
@@ -26,7 +26,7 @@ __all__ = [
     "OracleSamples",
     "Pair",
     "ReadLevel",
-    "Refusal",
+    "ReadRefusal",
     "Strong",
     "choose",
     "choose_at",

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
 
-class Refusal(StrEnum):
+class ReadRefusal(StrEnum):
     """Why a read is for the leader."""
 
     NONE = ""
@@ -38,7 +38,7 @@ class Choice(NamedTuple):
 
     timestamp: int
     age: float = 0.0
-    refusal: Refusal = Refusal.NONE
+    refusal: ReadRefusal = ReadRefusal.NONE
 
 
 def choose(level: ReadLevel, closed: Collection[int], *, age: float, seen: int) -> Choice:
@@ -49,21 +49,21 @@ def choose(level: ReadLevel, closed: Collection[int], *, age: float, seen: int) 
     """
     timestamp = min(closed, default=0)
     if isinstance(level, Strong):
-        return Choice(0, refusal=Refusal.STRONG)
+        return Choice(0, refusal=ReadRefusal.STRONG)
     if not timestamp:
-        return Choice(0, refusal=Refusal.NOTHING_CLOSED)
+        return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)
     if timestamp < seen:
-        return Choice(0, refusal=Refusal.BEHIND_SESSION)
+        return Choice(0, refusal=ReadRefusal.BEHIND_SESSION)
     match level:
         case Eventual():
             return Choice(timestamp, age)
         case BoundedStaleness(seconds):
             is_fresh = age <= seconds
-            return Choice(timestamp, age) if is_fresh else Choice(0, refusal=Refusal.TOO_OLD)
+            return Choice(timestamp, age) if is_fresh else Choice(0, refusal=ReadRefusal.TOO_OLD)
 
 
 def choose_at(timestamp: int, closed: Collection[int], *, age: float) -> Choice:
     """Tell whether a read as of a given timestamp can be answered here."""
     if not 0 < timestamp <= min(closed, default=0):
-        return Choice(0, refusal=Refusal.NOTHING_CLOSED)
+        return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)
     return Choice(timestamp, age)

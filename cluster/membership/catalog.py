@@ -39,7 +39,7 @@ class Topology(msgspec.Struct, frozen=True, gc=False):
         return next((node for node in self.nodes if node.node_id == node_id), None)
 
 
-class Routing(msgspec.Struct, frozen=True, gc=False):
+class RoutingSnapshot(msgspec.Struct, frozen=True, gc=False):
     """The groups and their vshards as of a metadata index."""
 
     version: int
@@ -52,7 +52,7 @@ class SavedMembership(NamedTuple):
 
     identity: Identity | None = None
     topology: Topology | None = None
-    routing: Routing | None = None
+    routing: RoutingSnapshot | None = None
 
     @property
     def is_complete(self) -> bool:
@@ -72,12 +72,12 @@ class MembershipCatalog(Protocol):
     def save_topology(self, topology: Topology) -> None:
         """Replace the topology."""
 
-    def save_routing(self, routing: Routing) -> None:
+    def save_routing(self, routing: RoutingSnapshot) -> None:
         """Replace the routing."""
 
 
 def record_membership(
-    catalog: MembershipCatalog, identity: Identity, topology: Topology, routing: Routing
+    catalog: MembershipCatalog, identity: Identity, topology: Topology, routing: RoutingSnapshot
 ) -> None:
     """Write a new membership, in the order that a crash at any point survives."""
     catalog.save_identity(identity)
@@ -85,13 +85,13 @@ def record_membership(
     catalog.save_routing(routing)
 
 
-def membership_of_response(response: JoinResponse) -> tuple[Identity, Topology, Routing]:
+def membership_of_response(response: JoinResponse) -> tuple[Identity, Topology, RoutingSnapshot]:
     """Return what a successful answer makes of the node that asked."""
     assert response.success, response.error
     return (
         Identity(response.cluster_id, response.node_id, is_founder=False),
         Topology(response.topology_version, response.nodes),
-        Routing(response.routing_version, response.vshard_to_group, response.groups),
+        RoutingSnapshot(response.routing_version, response.vshard_to_group, response.groups),
     )
 
 
@@ -111,7 +111,7 @@ def fault_of_response(response: JoinResponse) -> str:
 
 def founding_records(
     identity: Identity, self_node: MemberNode, group_ids: tuple[int, ...]
-) -> tuple[Topology, Routing]:
+) -> tuple[Topology, RoutingSnapshot]:
     """Return topology and routing of a cluster of one: this node votes alone in every group.
 
     ``group_ids`` are the metadata group and the data groups; all vshards are in the first of the
@@ -122,4 +122,4 @@ def founding_records(
         MemberGroup(group_id, identity.node_id, (identity.node_id,), ()) for group_id in group_ids
     )
     node = msgspec.structs.replace(self_node, node_id=identity.node_id, raft_groups=group_ids)
-    return Topology(0, (node,)), Routing(0, (first_data_group,) * VSHARD_COUNT, groups)
+    return Topology(0, (node,)), RoutingSnapshot(0, (first_data_group,) * VSHARD_COUNT, groups)

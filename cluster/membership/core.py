@@ -47,7 +47,7 @@ from cluster.membership.address import sort_key
 from cluster.membership.alone import own_rows_sentence
 from cluster.membership.catalog import (
     Identity,
-    Routing,
+    RoutingSnapshot,
     SavedMembership,
     Topology,
     fault_of_response,
@@ -91,7 +91,7 @@ class Restart(NamedTuple):
 
     identity: Identity
     topology: Topology
-    routing: Routing
+    routing: RoutingSnapshot
 
 
 class Found(NamedTuple):
@@ -125,7 +125,7 @@ class Started(NamedTuple):
     kind: Literal["restart", "found", "join"]
     identity: Identity
     topology: Topology
-    routing: Routing
+    routing: RoutingSnapshot
 
 
 class StartFailed(Exception):

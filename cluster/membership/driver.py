@@ -17,7 +17,7 @@ import msgspec
 
 from cluster.membership.catalog import (
     Identity,
-    Routing,
+    RoutingSnapshot,
     SavedMembership,
     Topology,
     founding_records,
@@ -245,7 +245,7 @@ class MembershipDriver:
         kind: Literal["found", "join"],
         identity: Identity,
         topology: Topology,
-        routing: Routing,
+        routing: RoutingSnapshot,
     ) -> Started:
         record_membership(self._catalog, identity, topology, routing)
         return Started(kind, identity, topology, routing)

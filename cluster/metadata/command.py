@@ -1,7 +1,7 @@
 """Commands of the metadata group's log. Payloads of other packages are opaque bytes here.
 
 Shape on the log: ``version:1 | MessagePack of the tagged command``, each command an array that
-begins with its tag. Version 1 had the tags 1 to 3 and a ``CatalogChange`` without fence; what it
+begins with its tag. Version 1 had the tags 1 to 3 and a ``CatalogCommand`` without fence; what it
 wrote is read for ever. A payload of another version, with an unknown tag, or with more members than
 we know, is an ``UnknownCommand``: the replica stops, for a guess would part it from the others.
 
@@ -40,7 +40,7 @@ class TimestampWindow(_Strict, frozen=True, tag=1):
     until: int
 
 
-class CatalogChange(_Strict, frozen=True, tag=2):
+class CatalogCommand(_Strict, frozen=True, tag=2):
     """A change of descriptors; only ``nodedb.catalog`` reads the payload.
 
     ``fence`` is the term of data group 1 under which it was made (0: not checked). A
@@ -53,7 +53,7 @@ class CatalogChange(_Strict, frozen=True, tag=2):
     transaction_id: int = 0
 
 
-class CatalogChangeWithRows(CatalogChange, frozen=True, tag=26):
+class CatalogChangeWithRows(CatalogCommand, frozen=True, tag=26):
     """The same, of a transaction that has rows in several groups, visible at one timestamp."""
 
     commit_timestamp: int = 0
@@ -309,7 +309,7 @@ class JoinTokenTransition(_Strict, frozen=True, tag=23):
 # Rows
 
 
-class Fence(_Strict, frozen=True, tag=24):
+class CatalogFence(_Strict, frozen=True, tag=24):
     """A node leads data group 1 in a term: catalog changes of earlier terms are void."""
 
     term: int
@@ -324,7 +324,7 @@ class ForgetDecisions(_Strict, frozen=True, tag=25):
 
 Command = Union[
     TimestampWindow,
-    CatalogChange,
+    CatalogCommand,
     CatalogChangeWithRows,
     Batch,
     NodeJoin,
@@ -350,7 +350,7 @@ Command = Union[
     DescriptorDrainEnd,
     CaTrustChange,
     JoinTokenTransition,
-    Fence,
+    CatalogFence,
     ForgetDecisions,
 ]
 _decoder: Final[msgspec.msgpack.Decoder[Command]] = msgspec.msgpack.Decoder(Command)

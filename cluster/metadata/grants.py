@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.data import DrainRecord, LeaseRecord
 from cluster.metadata.oracle import pack_timestamp
-from cluster.metadata.outcome import APPLIED, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused
 
 if TYPE_CHECKING:
     from cluster.metadata.command import (
@@ -33,7 +33,7 @@ def grant(data: ClusterData, command: DescriptorLeaseGrant) -> Outcome:
     """Give a node a lease, or renew it. Refused while the version is being drained."""
     node = data.nodes.get(command.node_id)
     if node is None or node.state == "decommissioned":
-        return Refused(f"node {command.node_id} is no member: it gets no lease", "unknown")
+        return CommandRefused(f"node {command.node_id} is no member: it gets no lease", "unknown")
     wrong = _wrong_times(command.at, command.expires_at, LEASE_SECONDS_MAX, "lease")
     if wrong is not None:
         return wrong
@@ -43,7 +43,7 @@ def grant(data: ClusterData, command: DescriptorLeaseGrant) -> Outcome:
         and command.version <= drain.up_to_version
         and command.at < drain.expires_at
     ):
-        return Refused(
+        return CommandRefused(
             f"descriptor {command.descriptor_id} is being changed: no lease on version "
             f"{command.version}",
             "draining",
@@ -83,11 +83,11 @@ def end_drain(data: ClusterData, command: DescriptorDrainEnd) -> Outcome:
     return APPLIED
 
 
-def _wrong_times(at: int, expires_at: int, seconds_max: int, what: str) -> Refused | None:
+def _wrong_times(at: int, expires_at: int, seconds_max: int, what: str) -> CommandRefused | None:
     if expires_at <= at:
-        return Refused(f"the {what} would have expired already", "limit")
+        return CommandRefused(f"the {what} would have expired already", "limit")
     if expires_at - at > pack_timestamp(seconds_max * 1000):
-        return Refused(f"a {what} lasts at most {seconds_max} s", "limit")
+        return CommandRefused(f"a {what} lasts at most {seconds_max} s", "limit")
     return None
 
 

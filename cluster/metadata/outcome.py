@@ -20,12 +20,12 @@ class Applied(NamedTuple):
     payloads: tuple[bytes, ...] = ()
 
 
-class Refused(NamedTuple):
+class CommandRefused(NamedTuple):
     """Nothing changed, and why: a sentence for whoever asked for it."""
 
     reason: str
     code: RefusalCode
 
 
-Outcome = Applied | Refused
+Outcome = Applied | CommandRefused
 APPLIED: Final = Applied()

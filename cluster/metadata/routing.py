@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.metadata.data import GroupRecord, MovedVshard, as_record, joined_ranges
 from cluster.metadata.oracle import pack_timestamp
-from cluster.metadata.outcome import APPLIED, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused
 
 if TYPE_CHECKING:
     from cluster.metadata.command import (
@@ -35,16 +35,18 @@ def set_groups(data: ClusterData, command: SetGroups, index: int) -> Outcome:
     for replicas in command.groups:
         group_id = replicas.group_id
         if group_id < 0:
-            return Refused(f"invalid group {group_id}", "limit")
+            return CommandRefused(f"invalid group {group_id}", "limit")
         if not replicas.voters:
-            return Refused(f"group {group_id} needs a voter", "replicas")
+            return CommandRefused(f"group {group_id} needs a voter", "replicas")
         both = set(replicas.voters) & set(replicas.learners)
         if both:
-            return Refused(f"node {min(both)} cannot be voter and learner of one group", "conflict")
+            return CommandRefused(
+                f"node {min(both)} cannot be voter and learner of one group", "conflict"
+            )
         for node_id in sorted({*replicas.voters, *replicas.learners}):
             node = data.nodes.get(node_id)
             if node is None or node.state == "decommissioned":
-                return Refused(
+                return CommandRefused(
                     f"node {node_id} is no member: group {group_id} cannot be on it", "unknown"
                 )
         changed[group_id] = as_record(replicas, changed.get(group_id))
@@ -58,15 +60,15 @@ def found_group(data: ClusterData, command: FoundGroup, index: int) -> Outcome:
     """Add a data group; its voters are active."""
     group_id, voters = command.group_id, tuple(sorted(set(command.voters)))
     if group_id in data.groups:
-        return Refused(f"group {group_id} exists already", "conflict")
+        return CommandRefused(f"group {group_id} exists already", "conflict")
     if not FIRST_DATA_GROUP < group_id <= VSHARD_COUNT:
-        return Refused(f"data groups are numbered from 1 to {VSHARD_COUNT}", "limit")
+        return CommandRefused(f"data groups are numbered from 1 to {VSHARD_COUNT}", "limit")
     if not voters:
-        return Refused(f"group {group_id} needs a voter", "replicas")
+        return CommandRefused(f"group {group_id} needs a voter", "replicas")
     for node_id in voters:
         node = data.nodes.get(node_id)
         if node is None or node.state != "active":
-            return Refused(f"node {node_id} is not active: it cannot found a group", "state")
+            return CommandRefused(f"node {node_id} is not active: it cannot found a group", "state")
     data.groups[group_id] = GroupRecord(group_id, voters, (), founders=voters)
     data.routing_version = index
     return APPLIED
@@ -77,11 +79,11 @@ def reassign_vshards(data: ClusterData, command: ReassignVshards, index: int) ->
     groups = data.vshard_groups()
     for given in command.ranges:
         if not 0 <= given.start < given.end <= VSHARD_COUNT:
-            return Refused(f"invalid range of vshards {given.start} to {given.end}", "limit")
+            return CommandRefused(f"invalid range of vshards {given.start} to {given.end}", "limit")
         if given.group_id == METADATA_GROUP:
-            return Refused("the metadata group holds no vshards", "conflict")
+            return CommandRefused("the metadata group holds no vshards", "conflict")
         if given.group_id not in data.groups:
-            return Refused(f"group {given.group_id} does not exist", "unknown")
+            return CommandRefused(f"group {given.group_id} does not exist", "unknown")
         groups[given.start : given.end] = [given.group_id] * (given.end - given.start)
     ranges = joined_ranges(groups)
     if ranges != data.vshards:
@@ -125,13 +127,15 @@ def move_vshards(data: ClusterData, command: MoveVshards, index: int) -> Outcome
     return APPLIED
 
 
-def _check_places(data: ClusterData, group_id: int, vshards: tuple[int, ...]) -> Refused | None:
+def _check_places(
+    data: ClusterData, group_id: int, vshards: tuple[int, ...]
+) -> CommandRefused | None:
     if group_id == METADATA_GROUP:
-        return Refused("the metadata group holds no vshards", "conflict")
+        return CommandRefused("the metadata group holds no vshards", "conflict")
     if group_id not in data.groups:
-        return Refused(f"group {group_id} does not exist", "unknown")
+        return CommandRefused(f"group {group_id} does not exist", "unknown")
     if any(not 0 <= vshard < VSHARD_COUNT for vshard in vshards):
-        return Refused(f"vshards are numbered from 0 to {VSHARD_COUNT - 1}", "limit")
+        return CommandRefused(f"vshards are numbered from 0 to {VSHARD_COUNT - 1}", "limit")
     return None
 
 
@@ -139,13 +143,15 @@ def remove_member(data: ClusterData, command: RemoveMember, index: int) -> Outco
     """Take a node off a group's list; the last voter stays."""
     group = data.groups.get(command.group_id)
     if group is None:
-        return Refused(f"group {command.group_id} does not exist", "unknown")
+        return CommandRefused(f"group {command.group_id} does not exist", "unknown")
     node_id = command.node_id
     if node_id not in group.replicas:
         return APPLIED
     voters = tuple(voter for voter in group.voters if voter != node_id)
     if not voters:
-        return Refused(f"node {node_id} is the last voter of group {group.group_id}", "replicas")
+        return CommandRefused(
+            f"node {node_id} is the last voter of group {group.group_id}", "replicas"
+        )
     data.groups[group.group_id] = replace(
         group,
         voters=voters,
@@ -160,9 +166,11 @@ def prefer_leader(data: ClusterData, command: LeadershipTransfer, index: int) ->
     """Note which voter should lead a group."""
     group = data.groups.get(command.group_id)
     if group is None:
-        return Refused(f"group {command.group_id} does not exist", "unknown")
+        return CommandRefused(f"group {command.group_id} does not exist", "unknown")
     if command.node_id and command.node_id not in group.voters:
-        return Refused(f"node {command.node_id} is no voter of group {command.group_id}", "unknown")
+        return CommandRefused(
+            f"node {command.node_id} is no voter of group {command.group_id}", "unknown"
+        )
     if command.node_id != group.preferred_leader:
         data.groups[group.group_id] = replace(group, preferred_leader=command.node_id)
         data.routing_version = index

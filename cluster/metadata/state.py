@@ -23,8 +23,9 @@ from typing import Final, assert_never
 from cluster.metadata import grants, routing, topology, trust
 from cluster.metadata.command import (
     Batch,
-    CatalogChange,
     CatalogChangeWithRows,
+    CatalogCommand,
+    CatalogFence,
     CaTrustChange,
     ClusterVersionBump,
     Command,
@@ -32,7 +33,6 @@ from cluster.metadata.command import (
     DescriptorDrainStart,
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
-    Fence,
     FinishDecommission,
     ForgetDecisions,
     FoundCluster,
@@ -55,7 +55,7 @@ from cluster.metadata.command import (
     flatten,
 )
 from cluster.metadata.data import ClusterData
-from cluster.metadata.outcome import APPLIED, Applied, Outcome, Refused
+from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
 
 SETTING_BYTES_MAX: Final = 1024
 SETTINGS_MAX: Final = 10_000
@@ -80,7 +80,7 @@ class ClusterState(ClusterData):
         payloads: list[bytes] = []
         for member in flatten(command):
             outcome = self._apply_one(member, index)
-            if isinstance(outcome, Refused):
+            if isinstance(outcome, CommandRefused):
                 self.rollback(mark)
                 return outcome
             payloads.extend(outcome.payloads)
@@ -90,7 +90,7 @@ class ClusterState(ClusterData):
         match command:
             case TimestampWindow():
                 return _raise_window(self, command)
-            case CatalogChange():
+            case CatalogCommand():
                 return _change_catalog(self, command, index)
             case NodeJoin():
                 return topology.join(self, command, index)
@@ -138,7 +138,7 @@ class ClusterState(ClusterData):
                 return trust.change_ca(self, command, index)
             case JoinTokenTransition():
                 return trust.change_token(self, command, index)
-            case Fence():
+            case CatalogFence():
                 return _fence(self, command)
             case ForgetDecisions():
                 return _forget_decisions(self, command)
@@ -160,7 +160,7 @@ def _raise_window(data: ClusterData, command: TimestampWindow) -> Outcome:
     return APPLIED
 
 
-def _change_catalog(data: ClusterData, command: CatalogChange, index: int) -> Outcome:
+def _change_catalog(data: ClusterData, command: CatalogCommand, index: int) -> Outcome:
     """Decide whether a change takes effect; the host has checked it against its own catalog."""
     transaction_id = command.transaction_id
     if transaction_id and transaction_id in data.decisions:
@@ -174,12 +174,12 @@ def _change_catalog(data: ClusterData, command: CatalogChange, index: int) -> Ou
     return Applied((command.payload,))
 
 
-def _behind_fence(data: ClusterData, fence: int) -> Refused | None:
+def _behind_fence(data: ClusterData, fence: int) -> CommandRefused | None:
     """Refuse what an earlier leader of the data has decided, however late it comes."""
     newest, _ = data.fence
     if not fence or fence >= newest:
         return None
-    return Refused(
+    return CommandRefused(
         f"the change was made under term {fence} of the data group, which is in term "
         f"{newest} by now",
         "fenced",
@@ -195,14 +195,14 @@ def _move_vshards(data: ClusterData, command: MoveVshards, index: int) -> Outcom
     return outcome
 
 
-def _fence(data: ClusterData, command: Fence) -> Outcome:
+def _fence(data: ClusterData, command: CatalogFence) -> Outcome:
     """Raise the fence. One leader per term: a second one's claim on a term is refused."""
     new = (command.term, command.node_id)
     if new == data.fence:
         return APPLIED
     term, node_id = data.fence
     if command.term <= term:
-        return Refused(
+        return CommandRefused(
             f"node {command.node_id} does not lead the data group in term {command.term}: "
             f"node {node_id} does in term {term}",
             "fenced",
@@ -219,7 +219,9 @@ def _forget_decisions(data: ClusterData, command: ForgetDecisions) -> Outcome:
 
 def _found(data: ClusterData, command: FoundCluster) -> Outcome:
     if data.cluster_id and data.cluster_id != command.cluster_id:
-        return Refused(f"this is cluster {data.cluster_id}, not {command.cluster_id}", "conflict")
+        return CommandRefused(
+            f"this is cluster {data.cluster_id}, not {command.cluster_id}", "conflict"
+        )
     data.cluster_id = command.cluster_id
     return APPLIED
 
@@ -230,18 +232,20 @@ def _bump_version(data: ClusterData, command: ClusterVersionBump) -> Outcome:
     if wanted <= data.cluster_version:
         return APPLIED if wanted == data.cluster_version else _version_is_newer(data, wanted)
     if command.from_version != data.cluster_version:
-        return Refused(
+        return CommandRefused(
             f"the cluster version is {data.cluster_version}, not {command.from_version}", "conflict"
         )
     for node_id, node in sorted(data.nodes.items()):
         if node.wire_version < wanted and node.state != "decommissioned":
-            return Refused(f"node {node_id} speaks wire version {node.wire_version} only", "state")
+            return CommandRefused(
+                f"node {node_id} speaks wire version {node.wire_version} only", "state"
+            )
     data.cluster_version = wanted
     return APPLIED
 
 
-def _version_is_newer(data: ClusterData, wanted: int) -> Refused:
-    return Refused(
+def _version_is_newer(data: ClusterData, wanted: int) -> CommandRefused:
+    return CommandRefused(
         f"the cluster version is {data.cluster_version} already: {wanted} is behind it", "conflict"
     )
 
@@ -252,16 +256,16 @@ def _set(data: ClusterData, command: Setting, index: int) -> Outcome:
     A store without members is that of a node by itself, whatever its id.
     """
     if command.node_id and data.nodes and command.node_id not in data.nodes:
-        return Refused(f"node {command.node_id} does not exist", "unknown")
+        return CommandRefused(f"node {command.node_id} does not exist", "unknown")
     key = (command.node_id, command.name)
     if command.value is None:
         if data.settings.pop(key, None) is not None:
             data.settings_version = index
         return APPLIED
     if len(command.name) + len(command.value) > SETTING_BYTES_MAX:
-        return Refused(f"the setting is longer than {SETTING_BYTES_MAX} characters", "limit")
+        return CommandRefused(f"the setting is longer than {SETTING_BYTES_MAX} characters", "limit")
     if key not in data.settings and len(data.settings) >= SETTINGS_MAX:
-        return Refused(f"there are {SETTINGS_MAX} settings already", "limit")
+        return CommandRefused(f"there are {SETTINGS_MAX} settings already", "limit")
     if data.settings.get(key) != command.value:
         data.settings[key] = command.value
         data.settings_version = index

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.data import NodeRecord
-from cluster.metadata.outcome import APPLIED, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused
 
 if TYPE_CHECKING:
     from cluster.metadata.command import (
@@ -41,12 +41,12 @@ def join(data: ClusterData, command: NodeJoin, index: int) -> Outcome:
     """Admit a node as learner; a repeated join of the same store is as good as an update."""
     node_id = command.node_id
     if node_id <= 0:
-        return Refused(f"invalid node_id {node_id}: it must be above 0", "limit")
+        return CommandRefused(f"invalid node_id {node_id}: it must be above 0", "limit")
     known = data.nodes.get(node_id)
     if known is not None:
         return _rejoin(data, known, command, index)
     if node_id in data.removed:
-        return Refused(
+        return CommandRefused(
             f"node_id {node_id} was removed from the cluster; "
             "start the node with an empty store and another node_id",
             "conflict",
@@ -63,7 +63,7 @@ def join(data: ClusterData, command: NodeJoin, index: int) -> Outcome:
 def _rejoin(data: ClusterData, known: NodeRecord, command: NodeJoin, index: int) -> Outcome:
     node_id = command.node_id
     if known.rpc_address != command.rpc_address:
-        return Refused(
+        return CommandRefused(
             f"node_id {node_id} already registered with different address {known.rpc_address} "
             f"(request: {command.rpc_address})",
             "conflict",
@@ -84,15 +84,15 @@ def _renew(
 ) -> Outcome:
     node_id = command.node_id
     if known.store_id != command.store_id:
-        return Refused(
+        return CommandRefused(
             f"node_id {node_id} is registered with store {known.store_id}, not with store "
             f"{command.store_id}: a store that lost its data must join under another node_id",
             "conflict",
         )
     if known.state == "decommissioned":
-        return Refused(f"node_id {node_id} was decommissioned", "state")
+        return CommandRefused(f"node_id {node_id} was decommissioned", "state")
     if command.incarnation < known.incarnation:
-        return Refused(
+        return CommandRefused(
             f"node_id {node_id} has started again since: incarnation {command.incarnation} is "
             f"below {known.incarnation}",
             "conflict",
@@ -115,7 +115,7 @@ def promote(data: ClusterData, command: PromoteToActive, index: int) -> Outcome:
     if known.state == "active":
         return APPLIED
     if known.state != "learner":
-        return Refused(
+        return CommandRefused(
             f"node {known.node_id} is {known.state}: only recommissioning makes it active again",
             "state",
         )
@@ -131,7 +131,7 @@ def start_decommission(data: ClusterData, command: StartDecommission, index: int
     return APPLIED if known.state == "draining" else _become(data, known, "draining", index)
 
 
-def check_decommission(data: ClusterData, command: StartDecommission) -> Refused | None:
+def check_decommission(data: ClusterData, command: StartDecommission) -> CommandRefused | None:
     """Say why a node cannot go now, naming every group that needs it; None if it can."""
     known = data.nodes.get(command.node_id)
     if known is None:
@@ -139,17 +139,17 @@ def check_decommission(data: ClusterData, command: StartDecommission) -> Refused
     if known.state == "draining":
         return None
     if known.state == "decommissioned":
-        return Refused(f"node {known.node_id} is already decommissioned", "state")
+        return CommandRefused(f"node {known.node_id} is already decommissioned", "state")
     others = sum(
         node.state == "active" for node in data.nodes.values() if node.node_id != known.node_id
     )
     if not others:
-        return Refused(f"node {known.node_id} is the only active node", "replicas")
+        return CommandRefused(f"node {known.node_id} is the only active node", "replicas")
     # Those of a lost node have fewer as it is.
     short = [] if command.lost else _short_groups(data, known)
     if not short:
         return None
-    return Refused(
+    return CommandRefused(
         f"decommissioning node {known.node_id} would leave {', '.join(short)}: add a node first",
         "replicas",
     )
@@ -195,7 +195,7 @@ def finish_decommission(data: ClusterData, command: FinishDecommission, index: i
     if known.state == "decommissioned":
         return APPLIED
     if known.state != "draining":
-        return Refused(f"node {known.node_id} is {known.state}, not draining", "state")
+        return CommandRefused(f"node {known.node_id} is {known.state}, not draining", "state")
     held = _still_held(data, known.node_id)
     return held if held is not None else _become(data, known, "decommissioned", index)
 
@@ -208,7 +208,7 @@ def recommission(data: ClusterData, command: Recommission, index: int) -> Outcom
     if known.state == "active":
         return APPLIED
     if known.state != "draining":
-        return Refused(f"node {known.node_id} is {known.state}, not draining", "state")
+        return CommandRefused(f"node {known.node_id} is {known.state}, not draining", "state")
     return _become(data, known, "active", index)
 
 
@@ -219,7 +219,7 @@ def leave(data: ClusterData, command: NodeLeave, index: int) -> Outcome:
     if known is None:
         return APPLIED if node_id in data.removed else _no_such_node(data, node_id)
     if known.state in ("active", "draining") and not command.lost:
-        return Refused(f"node {node_id} is {known.state}: decommission it first", "state")
+        return CommandRefused(f"node {node_id} is {known.state}: decommission it first", "state")
     held = _still_held(data, node_id)
     if held is not None:
         return held
@@ -260,19 +260,19 @@ def _become(data: ClusterData, known: NodeRecord, state: NodeState, index: int) 
     return APPLIED
 
 
-def _taken_addresses(data: ClusterData, command: NodeJoin | NodeUpdate) -> Refused | None:
+def _taken_addresses(data: ClusterData, command: NodeJoin | NodeUpdate) -> CommandRefused | None:
     """Refuse the rpc address, or the store, of another member."""
     for node_id, node in sorted(data.nodes.items()):
         if node_id == command.node_id or node.state == "decommissioned":
             continue
         if node.rpc_address == command.rpc_address:
-            return Refused(
+            return CommandRefused(
                 f"address {command.rpc_address} already registered with different node_id "
                 f"{node_id} (request: {command.node_id})",
                 "conflict",
             )
         if command.store_id and node.store_id == command.store_id:
-            return Refused(
+            return CommandRefused(
                 f"store {command.store_id} already registered with different node_id {node_id} "
                 f"(request: {command.node_id}): was it copied?",
                 "conflict",
@@ -280,15 +280,15 @@ def _taken_addresses(data: ClusterData, command: NodeJoin | NodeUpdate) -> Refus
     return None
 
 
-def _still_held(data: ClusterData, node_id: int) -> Refused | None:
+def _still_held(data: ClusterData, node_id: int) -> CommandRefused | None:
     held = data.groups_of_node(node_id)
     if not held:
         return None
     names = ", ".join(str(group_id) for group_id in held)
-    return Refused(f"node {node_id} still has replicas of groups {names}", "replicas")
+    return CommandRefused(f"node {node_id} still has replicas of groups {names}", "replicas")
 
 
-def _no_such_node(data: ClusterData, node_id: int) -> Refused:
+def _no_such_node(data: ClusterData, node_id: int) -> CommandRefused:
     if node_id in data.removed:
-        return Refused(f"node {node_id} was removed from the cluster", "unknown")
-    return Refused(f"node {node_id} does not exist", "unknown")
+        return CommandRefused(f"node {node_id} was removed from the cluster", "unknown")
+    return CommandRefused(f"node {node_id} does not exist", "unknown")

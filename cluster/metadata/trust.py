@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from cluster.metadata.data import TokenRecord, fingerprint
 from cluster.metadata.oracle import pack_timestamp
-from cluster.metadata.outcome import APPLIED, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused
 
 if TYPE_CHECKING:
     from cluster.metadata.command import CaTrustChange, JoinTokenTransition
@@ -30,7 +30,7 @@ def change_ca(data: ClusterData, command: CaTrustChange, index: int) -> Outcome:
     """Trust one more authority, then one less; somebody stays trusted."""
     added, removed = command.add_certificate, command.remove_fingerprint
     if len(added) > CERTIFICATE_BYTES_MAX:
-        return Refused(
+        return CommandRefused(
             f"a certificate of {len(added)} bytes is longer than {CERTIFICATE_BYTES_MAX}", "limit"
         )
     certificates = dict(data.ca_certificates)
@@ -38,10 +38,10 @@ def change_ca(data: ClusterData, command: CaTrustChange, index: int) -> Outcome:
         certificates[fingerprint(added)] = added
     if removed:
         if removed not in certificates:
-            return Refused(f"no CA certificate has the fingerprint {removed}", "unknown")
+            return CommandRefused(f"no CA certificate has the fingerprint {removed}", "unknown")
         del certificates[removed]
         if not certificates:
-            return Refused("the last CA certificate cannot be removed", "replicas")
+            return CommandRefused("the last CA certificate cannot be removed", "replicas")
     if certificates != data.ca_certificates:
         data.ca_certificates = certificates
         data.trust_version = index
@@ -54,7 +54,7 @@ def change_token(data: ClusterData, command: JoinTokenTransition, index: int) ->
     if command.transition == "register":
         return _register(data, command, known, index)
     if known is None:
-        return Refused("the join token is not one of this cluster's", "token")
+        return CommandRefused("the join token is not one of this cluster's", "token")
     match command.transition:
         case "begin":
             return _begin(data, command, known, index)
@@ -80,9 +80,11 @@ def _register(
     if known is not None:
         # Two nodes may have made the same token: only the order that came twice is done already.
         same = (known.changed_at, known.expires_at) == (command.at, command.expires_at)
-        return APPLIED if same else Refused("the join token is already registered", "conflict")
+        return (
+            APPLIED if same else CommandRefused("the join token is already registered", "conflict")
+        )
     if command.expires_at <= command.at:
-        return Refused("the join token would have expired already", "token")
+        return CommandRefused("the join token would have expired already", "token")
     if len(data.tokens) >= TOKENS_MAX:
         over = [
             token
@@ -90,7 +92,9 @@ def _register(
             if token.state not in ("issued", "in_flight") or token.expires_at <= command.at
         ]
         if not over:
-            return Refused(f"there are {TOKENS_MAX} join tokens that may still be used", "limit")
+            return CommandRefused(
+                f"there are {TOKENS_MAX} join tokens that may still be used", "limit"
+            )
         oldest = min(over, key=lambda token: (token.changed_at, token.token_hash))
         del data.tokens[oldest.token_hash]
     data.tokens[command.token_hash] = TokenRecord(
@@ -106,14 +110,14 @@ def _begin(
     if known.state not in ("issued", "in_flight"):
         return _wrong_state(known)
     if known.expires_at <= command.at:
-        return Refused("the join token has expired", "token")
+        return CommandRefused("the join token has expired", "token")
     if known.for_node and known.for_node != command.for_node:
-        return Refused(
+        return CommandRefused(
             f"the join token is for node {known.for_node}, not for node {command.for_node}", "token"
         )
     taken_until = known.changed_at + pack_timestamp(IN_FLIGHT_SECONDS * 1000)
     if known.state == "in_flight" and known.address != command.address and command.at < taken_until:
-        return Refused(f"the join token is being used by {known.address}", "token")
+        return CommandRefused(f"the join token is being used by {known.address}", "token")
     return _become(data, known, "in_flight", command.address, command.at, index)
 
 
@@ -125,7 +129,7 @@ def _consume(
     if known.state != "in_flight":
         return _wrong_state(known)
     if known.address != command.address:
-        return Refused(f"the join token is being used by {known.address}", "token")
+        return CommandRefused(f"the join token is being used by {known.address}", "token")
     return _become(data, known, "consumed", known.address, command.at, index)
 
 
@@ -146,5 +150,5 @@ _STATE_SENTENCES: Final[dict[TokenState, str]] = {
 }
 
 
-def _wrong_state(known: TokenRecord) -> Refused:
-    return Refused(_STATE_SENTENCES[known.state], "token")
+def _wrong_state(known: TokenRecord) -> CommandRefused:
+    return CommandRefused(_STATE_SENTENCES[known.state], "token")

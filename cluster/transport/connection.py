@@ -16,10 +16,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from cluster.transport.api import Peer
-    from cluster.transport.environment import Timer
+    from cluster.transport.environment import TransportTimer
     from cluster.transport.handshake import Hello
     from cluster.transport.link import Link
-    from cluster.transport.session import Session
+    from cluster.transport.session import PeerSession
 
 _LAST_WORDS_SECONDS = 1.0
 _RETIRED_SECONDS_MAX = 600.0
@@ -47,7 +47,7 @@ class Socket(Protocol):
         """Return how many bytes the system has not taken yet."""
 
 
-class Channel(NamedTuple):
+class ChannelSecurity(NamedTuple):
     """What TLS found out about a connection; the default is plain TCP."""
 
     binding: bytes = b""  # of the proofs to this connection
@@ -72,14 +72,14 @@ class Owner(Environment, Protocol):
     def note_refusal(self, address: str, node_id: int, by: str, reason: str) -> None:
         """Remember a refused handshake."""
 
-    def on_accepted(self, connection: Any, peer: Peer, target: str) -> Session:
+    def on_accepted(self, connection: Any, peer: Peer, target: str) -> PeerSession:
         """Take an accepted connection whose peer has proved itself; returns its session."""
 
     def on_end(self, connection: Any, reason: str) -> None:
         """Take the end of a connection, established or not."""
 
 
-class Connection:
+class PeerConnection:
     """State of one connection. ``session`` is None until the peer has proved itself.
 
     A dialled one has a ``link`` and a session that waits; ``on_outcome(error)`` is called once,
@@ -90,11 +90,11 @@ class Connection:
         self,
         owner: Owner,
         link: Link | None = None,
-        session: Session | None = None,
+        session: PeerSession | None = None,
         on_outcome: Callable[[Exception | None], None] = lambda _error: None,
     ) -> None:
         self.link = link
-        self.session: Session | None = None
+        self.session: PeerSession | None = None
         self.socket: Socket | None = None
         self.socket_address = "an unknown address"
         self.is_over = False
@@ -105,7 +105,7 @@ class Connection:
         self._decoder = f.FrameDecoder()
         self._handshake: Handshake | None = None
         self._sequence = 0
-        self._timer: Timer | None = None
+        self._timer: TransportTimer | None = None
         self._is_mute = False  # an injected fault swallows the handshake
         self._retired_intervals = 0
 
@@ -198,7 +198,7 @@ class Connection:
         """Begin to count the time of an accepted connection."""
         self._timer = self._owner.later(self._owner.settings.rpc_timeout_seconds, self._expire)
 
-    def begin_handshake(self, channel: Channel) -> None:
+    def begin_handshake(self, channel: ChannelSecurity) -> None:
         """Speak or listen, over TLS if ``channel`` tells of any."""
         owner = self._owner
         target = "" if self.link is None else self.link.address

@@ -26,7 +26,7 @@ from cluster.transport.address import join_address, split_address
 from cluster.transport.api import HandshakeRefusal, Peer, PeerHealth, PeerUnavailable
 from cluster.transport.certificate import CertificateInfo, is_node_certificate, spki_pin
 from cluster.transport.config import FRAME_BYTES_MAX, LocalIdentity, TransportSettings
-from cluster.transport.connection import Channel, Connection
+from cluster.transport.connection import ChannelSecurity, PeerConnection
 from cluster.transport.credentials.driver import load_credentials
 from cluster.transport.environment import Counters
 from cluster.transport.frame import ENVELOPE_VERSION, HELLO, REFUSED, encode_frame
@@ -41,7 +41,7 @@ from cluster.transport.handshake import (
 from cluster.transport.link import Link
 from cluster.transport.refusal import Refusals, tls_sentence
 from cluster.transport.runner import HandlerRun
-from cluster.transport.session import Session
+from cluster.transport.session import PeerSession
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -93,14 +93,14 @@ class TcpTransport:
         self.streams: dict[int, Callable[[Peer, bytes, Any], Awaitable[None]]] = {}
         self.loop: Any = None  # the event loop, from start on
         self.connections: dict[_SocketConnection, None] = {}  # a dict, because it keeps the order
-        self.accepted: dict[tuple[int, str, str], Connection] = {}
+        self.accepted: dict[tuple[int, str, str], PeerConnection] = {}
         self.credentials = self.read_credentials()
         self._pins: dict[int, str] = {}
         self._links: dict[str, Link] = {}
         self._refusals = Refusals()
         self._lost_handlers: list[Callable[[str], None]] = []
         self._acceptor = Acceptor(lambda: _SocketConnection(self))
-        self._entering: dict[Connection, None] = {}  # accepted, and nothing is proved yet
+        self._entering: dict[PeerConnection, None] = {}  # accepted, and nothing is proved yet
         self._tasks: set[asyncio.Task[Any]] = set()
         self._sweep_timer: asyncio.TimerHandle | None = None
         self._dial_count = 0
@@ -298,10 +298,10 @@ class TcpTransport:
         if link is not None and link.session is None:
             link.last_error = reason  # of one whom we refused when it dialled us
 
-    def on_accepted(self, connection: Connection, peer: Peer, target: str) -> Session:
+    def on_accepted(self, connection: PeerConnection, peer: Peer, target: str) -> PeerSession:
         """Take an accepted connection whose peer has proved itself; returns its session."""
         self._entering.pop(connection, None)
-        session = Session(self, peer.address or connection.socket_address, is_dialler=False)
+        session = PeerSession(self, peer.address or connection.socket_address, is_dialler=False)
         key = (peer.node_id, peer.address, target)
         other = self.accepted.get(key)
         if other is None or other.peer is None:
@@ -356,7 +356,7 @@ class TcpTransport:
             for handler in self._lost_handlers:
                 handler(session.address)
 
-    def enter(self, connection: Connection) -> None:
+    def enter(self, connection: PeerConnection) -> None:
         """Take an accepted connection, in the place of the oldest that has proved nothing.
 
         A node needs milliseconds for that: whoever has stood there longest is the least likely one.
@@ -371,7 +371,7 @@ class TcpTransport:
         link = self._links[address] = Link(address, self.settings)
         return link
 
-    def _session(self, address: str) -> Session:
+    def _session(self, address: str) -> PeerSession:
         """Return the connection, made or being made. Raises PeerUnavailable."""
         link = self._links.get(address) or self._link(address)
         if link.session is not None:
@@ -382,9 +382,9 @@ class TcpTransport:
             raise PeerUnavailable(f"{address}: circuit breaker is open: {link.last_error}")
         return self._dial(link)
 
-    def _dial(self, link: Link) -> Session:
+    def _dial(self, link: Link) -> PeerSession:
         assert self.loop is not None, "not started"
-        session = Session(
+        session = PeerSession(
             self, link.address, is_dialler=True, on_silent_call=lambda: self._on_silent_call(link)
         )
         self._dial_count += 1
@@ -397,7 +397,7 @@ class TcpTransport:
             self.spawn(self._connect(link, session, link.wait_seconds(self.now())))
         return session
 
-    async def _connect(self, link: Link, session: Session, wait_seconds: float) -> None:
+    async def _connect(self, link: Link, session: PeerSession, wait_seconds: float) -> None:
         """Make a session's connection, or let the session fail."""
         if wait_seconds:
             await asyncio.sleep(wait_seconds)
@@ -571,7 +571,7 @@ class _TlsSocket:
             self._below.write(self._outgoing.read())
 
 
-class _SocketConnection(Connection, asyncio.BufferedProtocol):
+class _SocketConnection(PeerConnection, asyncio.BufferedProtocol):
     """A connection and its socket."""
 
     _owner: TcpTransport
@@ -580,7 +580,7 @@ class _SocketConnection(Connection, asyncio.BufferedProtocol):
         self,
         owner: TcpTransport,
         link: Link | None = None,
-        session: Session | None = None,
+        session: PeerSession | None = None,
         on_outcome: Callable[[Exception | None], None] = lambda _error: None,
     ) -> None:
         super().__init__(owner, link, session, on_outcome)
@@ -603,7 +603,7 @@ class _SocketConnection(Connection, asyncio.BufferedProtocol):
             owner.enter(self)
         credentials = self._credentials
         if credentials is None:
-            self.begin_handshake(Channel())
+            self.begin_handshake(ChannelSecurity())
         elif self.link is None:
             self.socket = self._tls = _TlsSocket(stream, credentials.server, "")
         else:
@@ -667,14 +667,14 @@ class _SocketConnection(Connection, asyncio.BufferedProtocol):
         self.end(reason, ConnectionError(reason))
         self.fail(reason)
 
-    def _channel(self, tls: _TlsSocket) -> Channel:
+    def _channel(self, tls: _TlsSocket) -> ChannelSecurity:
         """Return what both sides know of the TLS session: whose certificates it was made with."""
         assert self._credentials is not None
         ours, theirs = self._credentials.der, tls.peer_der()
         binding = theirs + ours if self.link is None else ours + theirs  # dialler, accepter
         if not is_node_certificate(theirs):
-            return Channel(objection="the certificate shown is not that of a node")
-        return Channel(binding, spki_pin(theirs))
+            return ChannelSecurity(objection="the certificate shown is not that of a node")
+        return ChannelSecurity(binding, spki_pin(theirs))
 
 
 def _set_up(stream: asyncio.Transport) -> None:

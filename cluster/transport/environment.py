@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from cluster.transport.faults import FaultPolicy
 
 
-class Timer(Protocol):
+class TransportTimer(Protocol):
     """What ``later`` returns."""
 
     def cancel(self) -> object:
@@ -56,7 +56,7 @@ class Environment(Protocol):
     def now(self) -> float:
         """Return monotonic seconds."""
 
-    def later(self, seconds: float, callback: Callable[[], None], /) -> Timer:
+    def later(self, seconds: float, callback: Callable[[], None], /) -> TransportTimer:
         """Call back after a time."""
 
     def run(

@@ -12,7 +12,7 @@ from cluster.transport.breaker import Breaker
 
 if TYPE_CHECKING:
     from cluster.transport.config import TransportSettings
-    from cluster.transport.session import Session
+    from cluster.transport.session import PeerSession
 
 
 class Link:
@@ -38,7 +38,7 @@ class Link:
     def __init__(self, address: str, settings: TransportSettings) -> None:
         self.address = address
         self.breaker = Breaker(settings.breaker_failures_max, settings.breaker_open_seconds)
-        self.session: Session | None = None
+        self.session: PeerSession | None = None
         self.node_id = 0
         self.last_error = ""
         self.dropped_count = 0  # of connections that are over, and of messages without one
@@ -78,7 +78,7 @@ class Link:
         self._dial_at = now
         self.breaker.on_evidence(now)
 
-    def put_away(self) -> Session | None:
+    def put_away(self) -> PeerSession | None:
         """Let go of the connection; it goes on to its end by itself."""
         session, self.session = self.session, None
         if session is not None:

@@ -15,7 +15,7 @@ from cluster.transport.completion import Completion, Loop
 from cluster.transport.config import PART_BYTES_MAX, WINDOW_BYTES
 
 if TYPE_CHECKING:
-    from cluster.transport.environment import Timer
+    from cluster.transport.environment import TransportTimer
     from cluster.transport.stream import StreamEnd
 
 BULK_BYTES_MAX: Final = WINDOW_BYTES
@@ -30,7 +30,7 @@ class PendingCall:
         self.number = number
         self.method = method
         self.completion = completion
-        self.timer: Timer | None = None
+        self.timer: TransportTimer | None = None
         self.is_sent = False
         self.heard_at_send = 0  # how often anything had arrived when it left
 

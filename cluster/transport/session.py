@@ -43,7 +43,7 @@ Else two busy nodes would take turns: one works on all requests while the other 
 _failure_decoder: Final = msgspec.msgpack.Decoder(tuple[str, str])
 
 
-class Session:
+class PeerSession:
     """One connection's state; see the head of this module.
 
     ``on_silent_call`` is told when a call was given up during which nothing at all arrived.

@@ -153,7 +153,7 @@ class Author(NamedTuple):
 NOBODY: Final = Author()
 
 
-class Mark(NamedTuple):
+class OverlayMark(NamedTuple):
     """An overlay's state at a savepoint."""
 
     puts: dict[int, AnyDescriptor]
@@ -246,11 +246,13 @@ class CatalogOverlay:
         self._next_id = max(self._next_id, result + 1)
         return result
 
-    def mark(self) -> Mark:
+    def mark(self) -> OverlayMark:
         """Remember the current state for ``rollback``."""
-        return Mark(dict(self._puts), dict(self._deletes), self._next_id, len(self.statements))
+        return OverlayMark(
+            dict(self._puts), dict(self._deletes), self._next_id, len(self.statements)
+        )
 
-    def rollback(self, mark: Mark) -> None:
+    def rollback(self, mark: OverlayMark) -> None:
         """Return to the state at ``mark``, which stays usable."""
         self._puts = dict(mark.puts)
         self._deletes = dict(mark.deletes)
@@ -259,7 +261,9 @@ class CatalogOverlay:
         self._snapshot = None
         self._is_stale = False
 
-    def changed_since(self, mark: Mark) -> list[tuple[AnyDescriptor | None, AnyDescriptor | None]]:
+    def changed_since(
+        self, mark: OverlayMark
+    ) -> list[tuple[AnyDescriptor | None, AnyDescriptor | None]]:
         """Return (before, after) of what was put or deleted since a mark, in id order.
 
         ``before`` is the committed descriptor, None for a new one; ``after`` is None when deleted.

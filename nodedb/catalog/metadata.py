@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from cluster.metadata.command import Command, decode_command
-from cluster.metadata.outcome import APPLIED, Applied, Outcome, Refused
+from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
 from cluster.metadata.state import ClusterState
 from nodedb.catalog.audit import Audit
 from nodedb.catalog.changed import ChangeTimes
@@ -140,7 +140,7 @@ class MetadataState:
     def refusal(self, index: int) -> str:
         """Return why an entry was refused, "" if it was not or nobody remembers."""
         outcome = self._outcomes.get(index)
-        return outcome.reason if isinstance(outcome, Refused) else ""
+        return outcome.reason if isinstance(outcome, CommandRefused) else ""
 
     def apply_payload(self, payload: bytes, index: int) -> None:
         """Apply an entry as it stands in the log."""

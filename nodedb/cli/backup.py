@@ -17,7 +17,7 @@ from nodedb.cli.visible import visible
 if TYPE_CHECKING:
     import argparse
 
-    from nodedb.cli.backup_files import Manifest
+    from nodedb.cli.backup_files import BackupManifest
     from nodedb.cli.sql_client import SqlClient
 
 _SETTINGS: Final = (
@@ -56,7 +56,7 @@ def run(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def describe(manifest: Manifest) -> str:
+def describe(manifest: BackupManifest) -> str:
     """Return a backup's contents in a few words."""
     return (
         f"{len(manifest.databases)} databases, {len(manifest.tables)} tables, "
@@ -74,7 +74,7 @@ def connect(url: str) -> SqlClient:
     return client
 
 
-def _back_up(arguments: argparse.Namespace, directory: Path) -> Manifest:
+def _back_up(arguments: argparse.Namespace, directory: Path) -> BackupManifest:
     """Write a backup; from its beginning again when the cluster's leader was lost on the way."""
     from nodedb.cli.sql_client import SqlFailed  # noqa: PLC0415  needs pg8000
 
@@ -89,7 +89,7 @@ def _back_up(arguments: argparse.Namespace, directory: Path) -> Manifest:
     return _attempt(url, directory)
 
 
-def _attempt(url: str, directory: Path) -> Manifest:
+def _attempt(url: str, directory: Path) -> BackupManifest:
     from nodedb.cli.backup_files import BackupWriter  # noqa: PLC0415  only this command
     from nodedb.copy.backup_message import decode_backup  # noqa: PLC0415
 

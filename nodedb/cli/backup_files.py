@@ -70,7 +70,7 @@ class TableEntry(msgspec.Struct, frozen=True):
     sha256: str
 
 
-class Manifest(msgspec.Struct, frozen=True):
+class BackupManifest(msgspec.Struct, frozen=True):
     """What is in a backup. ``taken_at`` is ``timestamp`` for people."""
 
     format: int
@@ -99,7 +99,7 @@ class Manifest(msgspec.Struct, frozen=True):
 
 
 class _ManifestFile(msgspec.Struct, frozen=True):
-    manifest: Manifest
+    manifest: BackupManifest
     sha256: str
 
 
@@ -198,12 +198,12 @@ class BackupWriter:
         self._digest, self._byte_count = hashlib.sha256(), 0
         self._current = next(self._names, None)
 
-    def finish(self) -> Manifest:
+    def finish(self) -> BackupManifest:
         """Make the backup complete, and durable. Raises CommandFailed if the end is missing."""
         header = self._header
         if header is None or not self._is_ended:
             raise CommandFailed("the server sent no complete backup")
-        manifest = Manifest(
+        manifest = BackupManifest(
             format=header.format,
             release=header.release,
             taken_at=_moment(header.timestamp),
@@ -346,7 +346,7 @@ def _missing(rest: bytes) -> int:
     return LENGTH_BYTES + length - len(rest)
 
 
-def _read_manifest(directory: Path) -> Manifest:
+def _read_manifest(directory: Path) -> BackupManifest:
     path = directory / MANIFEST
     try:
         text = path.read_bytes()

@@ -28,7 +28,11 @@ _LIMIT_DEFAULT: Final = 100
 _READ_BYTES: Final = 16 * 1024 * 1024
 _WHAT_CHARACTERS_MAX: Final = 200
 _TEXT_CHARACTERS_MAX: Final = 60
-_PRINTED_AS: Final = {"leader_term": "tenure"}
+_PRINTED_AS: Final = {
+    "CatalogCommand": "CatalogChange",
+    "CatalogFence": "Fence",
+    "leader_term": "tenure",
+}
 """Names in the source that reports spell otherwise: they read the same in every release."""
 _DEPTH_MAX: Final = 3
 _CONF_CHANGE_BYTE: Final = 0xFF
@@ -180,7 +184,7 @@ def _conf_change(payload: bytes) -> str:
 def _command(payload: bytes) -> str:
     from cluster.metadata.command import (  # noqa: PLC0415
         Batch,
-        CatalogChange,
+        CatalogCommand,
         decode_command,
         flatten,
     )
@@ -190,7 +194,7 @@ def _command(payload: bytes) -> str:
     members = list(flatten(command)) if isinstance(command, Batch) else [command]
     texts = []
     for member in members:
-        if isinstance(member, CatalogChange):
+        if isinstance(member, CatalogCommand):
             change = decode_change(member.payload)
             statements = ", ".join(change.statements) or "no statement"
             texts.append(
@@ -228,7 +232,7 @@ def summary(value: Any, depth: int = 0) -> str:
             return f"{len(value)} items"
         return "[" + ", ".join(summary(item, depth + 1) for item in value) + "]"
     if isinstance(value, msgspec.Struct):
-        name = type(value).__name__
+        name = _PRINTED_AS.get(type(value).__name__, type(value).__name__)
         if depth > _DEPTH_MAX:
             return name
         fields = [

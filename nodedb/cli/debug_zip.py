@@ -19,7 +19,7 @@ from nodedb.cli.private_file import open_private
 if TYPE_CHECKING:
     import argparse
 
-    from nodedb.cli.http_client import Identity
+    from nodedb.cli.http_client import HttpCredentials
     from nodedb.cli.sql_client import SqlClient
 
 _STATEMENTS: Final = {
@@ -97,7 +97,7 @@ def _write_tables(
 
 
 def _write_node(
-    node: dict[str, str | None], archive: zipfile.ZipFile, asker: Identity, errors: list[str]
+    node: dict[str, str | None], archive: zipfile.ZipFile, asker: HttpCredentials, errors: list[str]
 ) -> None:
     """Write what a node's HTTP port tells."""
     from nodedb.cli.http_client import Unreachable, ask  # noqa: PLC0415

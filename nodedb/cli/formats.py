@@ -11,7 +11,7 @@ from sql.types.catalog import type_by_oid
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from nodedb.cli.sql_client import Column
+    from nodedb.cli.sql_client import ColumnHeading
 
 _BOOLEAN: Final = 16
 _JSON: Final = frozenset({114, 3802})
@@ -39,7 +39,7 @@ def _csv_field(text: str) -> str:
     return text
 
 
-def as_json(columns: Sequence[Column], rows: Iterable[Sequence[str | None]]) -> str:
+def as_json(columns: Sequence[ColumnHeading], rows: Iterable[Sequence[str | None]]) -> str:
     """Return an array of objects in ASCII; a name that comes again gets a number."""
     names = [json.dumps(name) for name in distinct([column.name for column in columns])]
     types = [column.type_oid for column in columns]

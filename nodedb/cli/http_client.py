@@ -54,7 +54,7 @@ class _SocketConnection(http.client.HTTPConnection):
         self.sock = channel
 
 
-class Identity(NamedTuple):
+class HttpCredentials(NamedTuple):
     """Who asks, for nodes that want to know: the admin token, or a superuser."""
 
     token: str = ""
@@ -67,7 +67,7 @@ def ask(
     *,
     method: str = "GET",
     body: object = None,
-    identity: Identity = Identity(),  # noqa: B008  immutable
+    identity: HttpCredentials = HttpCredentials(),  # noqa: B008  immutable
 ) -> HttpAnswer:
     """Send one request; where a node wants to know who asks, show it.
 

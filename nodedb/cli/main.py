@@ -128,7 +128,7 @@ def _start(arguments: argparse.Namespace) -> int:
     gc.disable()
     import uvloop  # noqa: PLC0415  not needed to print a usage message
 
-    from nodedb.node import START_FAILURES, Node  # noqa: PLC0415
+    from nodedb.node import START_FAILURES, NodeServer  # noqa: PLC0415
     from nodedb.reload import ReloadFailed  # noqa: PLC0415
 
     sys.setswitchinterval(SWITCH_INTERVAL_SECONDS)
@@ -141,7 +141,7 @@ def _start(arguments: argparse.Namespace) -> int:
         # The loop would keep a set of all asynchronous generators. Operators are such, several for
         # each statement, and closed by who opens them (``sql.executor.node``).
         sys.set_asyncgen_hooks(firstiter=None, finalizer=None)
-        return await Node(config, read_config=read_config_again).run(_announce)
+        return await NodeServer(config, read_config=read_config_again).run(_announce)
 
     try:
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:

@@ -104,7 +104,7 @@ _KIND_NAMES: Final = {
 }
 
 
-class UnknownCommand(Exception):
+class UnknownMetaCommand(Exception):
     """No such backslash command."""
 
 
@@ -121,7 +121,7 @@ class Listing(NamedTuple):
 
 
 def listings(command: str, pattern: str, run: Callable[[str], ResultSet]) -> list[Listing]:
-    """Return what a command shows. Raises UnknownCommand, NothingFound, SqlFailed."""
+    """Return what a command shows. Raises UnknownMetaCommand, NothingFound, SqlFailed."""
     name = command.rstrip("+S") or command
     if name == "d" and pattern:
         return _describe(pattern, run)
@@ -138,7 +138,7 @@ def listings(command: str, pattern: str, run: Callable[[str], ResultSet]) -> lis
         "du": ("List of roles", _ROLES),
     }.get(name)
     if found is None:
-        raise UnknownCommand(command)
+        raise UnknownMetaCommand(command)
     return [Listing(found[0], run(found[1]), "")]
 
 

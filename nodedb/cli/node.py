@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Callable, Iterator
 
-    from nodedb.cli.http_client import Identity
+    from nodedb.cli.http_client import HttpCredentials
     from nodedb.cli.sql_client import SqlClient
 
 _POLL_SECONDS: Final = 0.1
@@ -132,11 +132,11 @@ def admin_token(arguments: argparse.Namespace) -> str:
     return os.environ.get("NODEDB_HTTP_ADMIN_TOKEN", "")
 
 
-def identity(arguments: argparse.Namespace) -> Identity:
+def identity(arguments: argparse.Namespace) -> HttpCredentials:
     """Return who asks a node's HTTP port. Raises OSError."""
-    from nodedb.cli.http_client import Identity  # noqa: PLC0415  only commands over HTTP
+    from nodedb.cli.http_client import HttpCredentials  # noqa: PLC0415  only commands over HTTP
 
-    return Identity(admin_token(arguments), arguments.user or "")
+    return HttpCredentials(admin_token(arguments), arguments.user or "")
 
 
 # Status

@@ -21,7 +21,7 @@ from nodedb.cli.visible import visible
 if TYPE_CHECKING:
     import argparse
 
-    from nodedb.cli.backup_files import BackupReader, Manifest, TableEntry
+    from nodedb.cli.backup_files import BackupManifest, BackupReader, TableEntry
     from nodedb.cli.sql_client import SqlClient
     from nodedb.copy.backup_message import RestoreRequest
 
@@ -69,7 +69,7 @@ def run(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _chosen(manifest: Manifest, given: list[str] | None) -> dict[str, str] | None:
+def _chosen(manifest: BackupManifest, given: list[str] | None) -> dict[str, str] | None:
     """Read ``--database``. Raises CommandFailed for one that the backup lacks."""
     if given is None:
         return None

@@ -133,7 +133,7 @@ class Shell:
     def _run_listing(self, word: str, argument: str) -> bool:
         try:
             titled = meta_commands.listings(word, argument, self.client.run)
-        except meta_commands.UnknownCommand:
+        except meta_commands.UnknownMetaCommand:
             self._complain(f"invalid command \\{word}\nTry \\? for help.")
             return False
         except meta_commands.NothingFound as error:

@@ -51,7 +51,7 @@ class ConnectionFailed(Exception):
     """No server could be reached, or it went away; a sentence for the operator."""
 
 
-class Column(NamedTuple):
+class ColumnHeading(NamedTuple):
     """Name and type of a result's column."""
 
     name: str
@@ -61,7 +61,7 @@ class Column(NamedTuple):
 class ResultSet(NamedTuple):
     """What a statement answered; ``columns`` is None for one without rows."""
 
-    columns: list[Column] | None
+    columns: list[ColumnHeading] | None
     rows: list[list[str | None]]
     tag: str
 
@@ -129,7 +129,7 @@ class SqlClient:
             message = f"the connection to {self.host}:{self.port} was lost: {_reason(error)}"
             raise ConnectionFailed(message) from error
         columns = context.columns
-        found = columns and [Column(field["name"], field["type_oid"]) for field in columns]
+        found = columns and [ColumnHeading(field["name"], field["type_oid"]) for field in columns]
         return ResultSet(found if columns is not None else None, context.rows or [], context.tag)
 
     def take_notices(self) -> list[dict[str, str]]:

@@ -224,7 +224,7 @@ def _shown(scale: dict[str, int]) -> str:
 
 async def _run(arguments: argparse.Namespace, workload_type: type[Workload], hosts: Hosts) -> int:
     from nodedb.workload import record  # noqa: PLC0415
-    from nodedb.workload.run import Pace, Run  # noqa: PLC0415
+    from nodedb.workload.run import Run, RunPace  # noqa: PLC0415
     from nodedb.workload.workload import Options  # noqa: PLC0415
 
     options = Options(
@@ -235,7 +235,7 @@ async def _run(arguments: argparse.Namespace, workload_type: type[Workload], hos
         mix=getattr(arguments, "mix", ""),
         distribution=getattr(arguments, "distribution", ""),
     )
-    pace = Pace(arguments.duration, arguments.rate, arguments.timeout)
+    pace = RunPace(arguments.duration, arguments.rate, arguments.timeout)
     run_ = Run(workload_type, hosts, options, pace)
     loop = asyncio.get_running_loop()
 

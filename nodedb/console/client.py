@@ -54,7 +54,7 @@ _READERS: Final[dict[int, Callable[[str], Any]]] = {
 """How texts become JSON, by the OID of their type; all others stay texts."""
 
 
-class Answer(NamedTuple):
+class StatementAnswer(NamedTuple):
     """Rows of one statement, as JSON has them, and what was said beside them."""
 
     columns: list[str]
@@ -62,7 +62,7 @@ class Answer(NamedTuple):
     notices: list[str]
 
 
-class Usage:
+class ClientUsage:
     """What clients have cost together."""
 
     def __init__(self) -> None:
@@ -82,14 +82,14 @@ class StatementFailed(Exception):
         self.hint = hint
 
 
-class Client:
+class ConsoleClient:
     """One session of a role; use it as ``async with``. Implements ``ConnectionIo``."""
 
     def __init__(
         self,
         factory: SessionFactory,
         settings: PgWireSettings,
-        usage: Usage,
+        usage: ClientUsage,
         *,
         role: str,
         database: str,
@@ -103,7 +103,7 @@ class Client:
         self._buffer = bytearray()
         self._turn: asyncio.Future[None] | None = None
         self._failure: StatementFailed | None = None
-        self._answer = Answer([], [], [])
+        self._answer = StatementAnswer([], [], [])
         self._readers: list[Callable[[str], Any] | None] = []
         self._is_closed = False
         self._connection = Connection(self, settings, self._open, self._on_end)
@@ -129,11 +129,11 @@ class Client:
         else:
             self._connection.lost()
 
-    async def run(self, text: str) -> Answer:
+    async def run(self, text: str) -> StatementAnswer:
         """Run one statement; a text that holds several is refused. Raises StatementFailed."""
         if self._is_closed:
             raise StatementFailed("08006", "the session has ended")
-        self._answer, self._failure = Answer([], [], []), None
+        self._answer, self._failure = StatementAnswer([], [], []), None
         loop = asyncio.get_running_loop()
         self._turn = loop.create_future()
         body = b"\0" + text.encode() + b"\0\0\0"

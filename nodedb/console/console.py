@@ -17,7 +17,7 @@ from aiohttp import web
 
 from nodedb.console import rules, visits
 from nodedb.console.actions import ACTIONS, statement_of
-from nodedb.console.client import Client, StatementFailed, Usage
+from nodedb.console.client import ClientUsage, ConsoleClient, StatementFailed
 from nodedb.console.direct import MARK
 from nodedb.console.feed import Feed
 from nodedb.console.files import DOCUMENT, PAGES, files
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.clock import Clock
-    from nodedb.console.client import Answer
+    from nodedb.console.client import StatementAnswer
     from nodedb.console.sections import Section
     from nodedb.http.services import HttpServices
     from nodedb.pgwire.driver import PgWireServer
@@ -65,7 +65,7 @@ HEADERS: Final = {
 }
 
 
-class Refused(Exception):
+class ConsoleRefusal(Exception):
     """Ends a request with a status and a sentence."""
 
     def __init__(self, status: int, reason: str, headers: dict[str, str] | None = None) -> None:
@@ -82,7 +82,7 @@ class Console:
         self._clock = clock
         self._proof = secrets.token_urlsafe(32)
         """What visitors without a cookie prove themselves by."""
-        self._usage = Usage()
+        self._usage = ClientUsage()
         self._streams = 0
         self._is_open = False
         self._is_ending = asyncio.Event()
@@ -129,9 +129,9 @@ class Console:
         async def answer(request: web.Request) -> web.StreamResponse:
             try:
                 if not self._is_open:  # The node was told to stop before it had started.
-                    raise Refused(503, "the node does not serve")
+                    raise ConsoleRefusal(503, "the node does not serve")
                 return await handler(request)
-            except Refused as error:
+            except ConsoleRefusal as error:
                 response = _json({"error": str(error)})
                 response.set_status(error.status)
                 response.headers.update(error.headers or {})
@@ -189,7 +189,7 @@ class Console:
     def _require(self, request: web.Request) -> Visitor:
         visitor = self._find(request)
         if visitor is None:
-            raise Refused(401, "sign in first")
+            raise ConsoleRefusal(401, "sign in first")
         return visitor
 
     def _require_superuser(self, request: web.Request, *, proof: bool) -> Visitor:
@@ -198,9 +198,11 @@ class Console:
         if proof and not secrets.compare_digest(
             given.encode(errors="replace"), visitor.proof.encode()
         ):
-            raise Refused(403, f"needs the header {visits.PROOF_HEADER} of the console's pages")
+            raise ConsoleRefusal(
+                403, f"needs the header {visits.PROOF_HEADER} of the console's pages"
+            )
         if not self._is_superuser(visitor.role):
-            raise Refused(403, "only superusers may do that")
+            raise ConsoleRefusal(403, "only superusers may do that")
         return visitor
 
     def _is_superuser(self, role: str) -> bool:
@@ -235,9 +237,9 @@ class Console:
             name, challenge = self._sign_ins.begin(request.remote or "", role, first)
         except TooManyAttempts as error:
             seconds = str(int(error.seconds) + 1)
-            raise Refused(429, str(error), {"Retry-After": seconds}) from None
+            raise ConsoleRefusal(429, str(error), {"Retry-After": seconds}) from None
         except SignInRefused as error:
-            raise Refused(403, str(error)) from None
+            raise ConsoleRefusal(403, str(error)) from None
         return _json({"exchange": name, "message": challenge})
 
     async def _finish_sign_in(self, request: web.Request) -> web.Response:
@@ -246,7 +248,7 @@ class Console:
             token, signature = self._sign_ins.finish(request.remote or "", name, final)
         except SignInRefused as error:
             self._note_failure(request.remote or "", str(error))
-            raise Refused(403, str(error)) from None
+            raise ConsoleRefusal(403, str(error)) from None
         response = _json({"message": signature})
         response.set_cookie(
             visits.cookie_name(request.host),
@@ -261,16 +263,16 @@ class Console:
     async def _texts(self, request: web.Request, *names: str) -> list[str]:
         """Return texts of a JSON body. Another site's page cannot send one without asking first."""
         if not visits.is_own_page(request.host, request.headers):
-            raise Refused(403, "only the console's own pages may do that")
+            raise ConsoleRefusal(403, "only the console's own pages may do that")
         body = await _body(request)
         values = [body.get(name) for name in names]
         if not all(isinstance(value, str) for value in values):
-            raise Refused(400, f"expected texts: {', '.join(names)}")
+            raise ConsoleRefusal(400, f"expected texts: {', '.join(names)}")
         return [str(value) for value in values]
 
     async def _sign_out(self, request: web.Request) -> web.Response:
         if not visits.is_own_page(request.host, request.headers):
-            raise Refused(403, "only the console's own pages may do that")
+            raise ConsoleRefusal(403, "only the console's own pages may do that")
         name = visits.cookie_name(request.host)
         self._sign_ins.end(request.cookies.get(name, ""))
         response = _json({})
@@ -279,7 +281,7 @@ class Console:
 
     # Data
 
-    async def _ask_section(self, role: str, section: Section) -> Answer:
+    async def _ask_section(self, role: str, section: Section) -> StatementAnswer:
         """Return what a section shows to a role. Raises StatementFailed."""
         try:
             async with asyncio.timeout(SECTION_SECONDS), self._client(role) as client:
@@ -291,14 +293,14 @@ class Console:
         except TimeoutError:
             raise StatementFailed("57014", f"no answer in {SECTION_SECONDS:.0f} s") from None
 
-    def _client(self, role: str, peer: str = "", database: str = "") -> Client:
+    def _client(self, role: str, peer: str = "", database: str = "") -> ConsoleClient:
         """Return a session to be opened, by default of any database that can be connected to."""
         if not database:
             names = [
                 d.name for d in self._sessions.metadata.catalog.all(Database) if d.allow_connections
             ]
             database = DATABASE if DATABASE in names or not names else names[0]
-        return Client(
+        return ConsoleClient(
             self._sessions, self._sql.settings, self._usage, role=role, database=database, peer=peer
         )
 
@@ -306,7 +308,7 @@ class Console:
         visitor = self._require(request)
         name = request.match_info["name"]
         if name not in SECTIONS:
-            raise Refused(404, f"there is no section {name}")
+            raise ConsoleRefusal(404, f"there is no section {name}")
         return _json_body(await self._feed.get(visitor.role, name))
 
     async def _stream(self, request: web.Request) -> web.StreamResponse:
@@ -314,9 +316,9 @@ class Console:
         visitor = self._require(request)
         names = request.query.get("sections", "").split(",")
         if not all(name in SECTIONS for name in names) or len(set(names)) < len(names):
-            raise Refused(400, f"expected sections: some of {', '.join(SECTIONS)}")
+            raise ConsoleRefusal(400, f"expected sections: some of {', '.join(SECTIONS)}")
         if self._streams >= STREAMS_MAX:
-            raise Refused(503, f"{STREAMS_MAX} pages are open already", {"Retry-After": "5"})
+            raise ConsoleRefusal(503, f"{STREAMS_MAX} pages are open already", {"Retry-After": "5"})
         response = web.StreamResponse()
         response.content_type = "text/event-stream"
         self._streams += 1
@@ -373,9 +375,9 @@ class Console:
         try:
             number = int(text)
         except ValueError:
-            raise Refused(400, "expected the number of a statement") from None
+            raise ConsoleRefusal(400, "expected the number of a statement") from None
 
-        def connect(database: str) -> Client:
+        def connect(database: str) -> ConsoleClient:
             return self._client(visitor.role, database=database)
 
         try:
@@ -402,11 +404,11 @@ class Console:
         if action == "token":
             return await self._issue_token()
         if action not in ACTIONS:
-            raise Refused(404, f"there is no action {action}")
+            raise ConsoleRefusal(404, f"there is no action {action}")
         try:
             text = statement_of(action, await _body(request))
         except ValueError as error:
-            raise Refused(400, str(error)) from None
+            raise ConsoleRefusal(400, str(error)) from None
         try:
             async with (
                 asyncio.timeout(ACTION_SECONDS),
@@ -414,7 +416,9 @@ class Console:
             ):
                 answer = await client.run(text)
         except TimeoutError:
-            raise Refused(504, f"no answer in {ACTION_SECONDS:.0f} s: it may yet happen") from None
+            raise ConsoleRefusal(
+                504, f"no answer in {ACTION_SECONDS:.0f} s: it may yet happen"
+            ) from None
         except StatementFailed as error:
             said = " ".join(filter(None, (error.message, error.detail, error.hint)))
             return _json({"error": said})
@@ -440,11 +444,11 @@ async def _write(response: web.StreamResponse, data: bytes) -> None:
 async def _body(request: web.Request) -> dict[str, Any]:
     """Return a JSON object; none is an empty one."""
     if request.content_type != "application/json":
-        raise Refused(415, "expected application/json")
+        raise ConsoleRefusal(415, "expected application/json")
     try:
         return msgspec.json.decode(await request.read() or b"{}", type=dict[str, Any])
     except (msgspec.MsgspecError, UnicodeDecodeError):
-        raise Refused(400, "expected a JSON object") from None
+        raise ConsoleRefusal(400, "expected a JSON object") from None
 
 
 def _send(name: str, headers: dict[str, str]) -> web.Response:

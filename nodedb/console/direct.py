@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.console.client import Answer
+from nodedb.console.client import StatementAnswer
 from nodedb.supervisor import loop_result
 from nodedb.views.cluster_rows import show
 from sql.ast.utility import ShowCluster
@@ -38,24 +38,24 @@ _STATEMENT_COLUMNS: Final = (
 )
 
 
-async def vshards(session: Session) -> Answer:
+async def vshards(session: Session) -> StatementAnswer:
     """Answer SHOW RANGES. Raises SqlError."""
     result = await loop_result(show(session.context, ShowCluster("ranges")))
     notices = [notice.message for notice in session.take_notices()]
-    return Answer([column.name for column in result.columns], result.rows, notices)
+    return StatementAnswer([column.name for column in result.columns], result.rows, notices)
 
 
-async def statements(session: Session) -> Answer:
+async def statements(session: Session) -> StatementAnswer:
     """Return the rows of pg_stat_statements that took the longest together."""
     return _heaviest(session.context, "total_ms", 0.0)
 
 
-async def slowest(session: Session) -> Answer:
+async def slowest(session: Session) -> StatementAnswer:
     """Return the rows of pg_stat_statements that took 100 ms at least once."""
     return _heaviest(session.context, "max_ms", 100.0)
 
 
-def _heaviest(session: SessionContext, measure: Measure, least: float) -> Answer:
+def _heaviest(session: SessionContext, measure: Measure, least: float) -> StatementAnswer:
     statistics = session.node.statement_statistics
     catalog = session.node.metadata.catalog
     chosen = statistics.heaviest(ROWS_MAX, measure, least=least, without=MARK)
@@ -66,4 +66,4 @@ def _heaviest(session: SessionContext, measure: Measure, least: float) -> Answer
         names = [None if found is None else found.name for found in (role, database)]
         times = (mean, p99, longest, total)
         rows.append([str(number), calls, count, *times, *names, text[:TEXT_LENGTH_MAX]])
-    return Answer(list(_STATEMENT_COLUMNS), rows, [])
+    return StatementAnswer(list(_STATEMENT_COLUMNS), rows, [])

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.clock import Clock
-    from nodedb.console.client import Answer
+    from nodedb.console.client import StatementAnswer
     from nodedb.console.sections import Section
 
 FORGET_SECONDS: Final = 60.0
@@ -27,7 +27,7 @@ _EARLY: Final = 0.9
 _encode = msgspec.json.encode
 
 
-class Piece:
+class SectionView:
     """A section as one role sees it. ``body`` is another object only if it says something else."""
 
     __slots__ = ("body", "due", "lock", "used")
@@ -42,11 +42,13 @@ class Piece:
 class Feed:
     """The pieces of one node, by role and section."""
 
-    def __init__(self, ask: Callable[[str, Section], Awaitable[Answer]], clock: Clock) -> None:
+    def __init__(
+        self, ask: Callable[[str, Section], Awaitable[StatementAnswer]], clock: Clock
+    ) -> None:
         """``ask`` runs a section's statement as a role; it raises StatementFailed."""
         self._ask = ask
         self._now = clock.monotonic
-        self._pieces: dict[tuple[str, str], Piece] = {}
+        self._pieces: dict[tuple[str, str], SectionView] = {}
 
     async def get(self, role: str, name: str) -> bytes:
         """Return a section's JSON: columns, rows and notices, or the error."""
@@ -55,7 +57,7 @@ class Feed:
         piece = self._pieces.get(key)
         if piece is None:
             self._forget_unused(now)
-            piece = self._pieces[key] = Piece()
+            piece = self._pieces[key] = SectionView()
         piece.used = now
         section = SECTIONS[name]
         async with piece.lock:

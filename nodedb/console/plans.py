@@ -10,7 +10,7 @@ from nodedb.console.direct import MARK
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.console.client import Client
+    from nodedb.console.client import ConsoleClient
 
 _FIND: Final = (
     "SELECT s.query, d.datname FROM pg_stat_statements s JOIN pg_database d ON d.oid = s.dbid"
@@ -22,7 +22,7 @@ _COUNT: Final = (
 )
 
 
-async def plan_of(connect: Callable[[str], Client], query_id: int) -> list[str]:
+async def plan_of(connect: Callable[[str], ConsoleClient], query_id: int) -> list[str]:
     """Return the lines of EXPLAIN. Raises StatementFailed, also for a statement without a plan.
 
     The text is the server's own, and PREPARE takes only what has a plan: nothing else can be run

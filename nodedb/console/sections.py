@@ -13,7 +13,7 @@ from nodedb.console.direct import ROWS_MAX, TEXT_LENGTH_MAX
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.console.client import Answer
+    from nodedb.console.client import StatementAnswer
     from nodedb.session.session import Session
 
 
@@ -22,7 +22,7 @@ class Section(NamedTuple):
 
     text: str
     period_seconds: float = 1.0
-    read: Callable[[Session], Awaitable[Answer]] | None = None
+    read: Callable[[Session], Awaitable[StatementAnswer]] | None = None
 
 
 SECTIONS: Final[dict[str, Section]] = {

@@ -15,8 +15,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from nodedb.catalog.changes import Author, CatalogOverlay, IdAllocator
-from nodedb.catalog.changes import Mark as OverlayMark
+from nodedb.catalog.changes import Author, CatalogOverlay, IdAllocator, OverlayMark
 from nodedb.context.portals import Portals
 from nodedb.errors import LeaderChanged
 from nodedb.txn.prepared_rows import LONG_BYTES
@@ -27,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.catalog.metadata import MetadataState
-    from nodedb.kv.completions import Completion
+    from nodedb.kv.completions import CompletionRecord
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.store import StatementStore
     from nodedb.txn.transaction import Mark, Transaction
@@ -155,7 +154,7 @@ class TransactionBlock:
         self.has_snapshot = False
         """A statement of the transaction has read or written: its characteristics are settled."""
         self._commit_waiter: Waiter[int] | None = None
-        self.completes: Callable[[], Completion | None] | None = None
+        self.completes: Callable[[], CompletionRecord | None] | None = None
         """Set while a forwarded request runs that commits by itself, at the end of its batch.
 
         Gives what is recorded with the commit; None once it has been.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 
-class Client(NamedTuple):
+class ClientIdentity(NamedTuple):
     """What a client has proved when its session began, and where it is."""
 
     process_id: int

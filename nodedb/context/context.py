@@ -35,13 +35,13 @@ if TYPE_CHECKING:
 
     from nodedb.context.api import Notification
     from nodedb.context.block import Outcomes
-    from nodedb.context.client import Client
+    from nodedb.context.client import ClientIdentity
     from nodedb.context.forwarding import Forwarding
     from nodedb.context.node_services import FrontEnd
     from nodedb.context.prepared import OpenedPlan
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.plan_cache import PreparedPlan
-    from nodedb.tracing import Span
+    from nodedb.tracing import TraceSpan
     from nodedb.waiter import Waiter
     from sql.errors import SqlError
     from sql.functions.context import SessionServices
@@ -105,7 +105,7 @@ class SessionContext:
     def __init__(
         self,
         node: NodeContext,
-        client: Client,
+        client: ClientIdentity,
         defaults: dict[str, str],
         *,
         make_services: Callable[[SessionContext], SessionServices],
@@ -176,7 +176,7 @@ class SessionContext:
         self.is_running = False
         self.work_start = 0.0
         """When the statement began, on the monotonic clock."""
-        self.trace: Span | None = None
+        self.trace: TraceSpan | None = None
         """Of the client's request that is running, if it is traced."""
 
         # The running statement.

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.transport.methods import EXECUTE
 from nodedb.gateway.leadership import LeadershipWatch
-from nodedb.gateway.message import Prime, Request, encode_prime
+from nodedb.gateway.message import Prime, RequestName, encode_prime
 from nodedb.gateway.retry import Retry
 from nodedb.waiter import Waiter
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from cluster.transport.api import Stream, Transport
     from nodedb.catalog.metadata import MetadataState
     from nodedb.clock import Clock
-    from nodedb.context.client import Client
+    from nodedb.context.client import ClientIdentity
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.message import SessionState
     from nodedb.schedule import Schedule
@@ -59,7 +59,7 @@ class Forwarding:
         self._next_key = 0
         metadata.on_catalog_change.append(lambda _: self._wake_all())
 
-    def open(self, address: str, client: Client, state: SessionState) -> Awaitable[Stream]:
+    def open(self, address: str, client: ClientIdentity, state: SessionState) -> Awaitable[Stream]:
         """Open a stream to an executor that goes on with a session's state."""
         prime = Prime(
             client.process_id,
@@ -72,10 +72,10 @@ class Forwarding:
         )
         return self.transport.open_stream(address, EXECUTE, encode_prime(prime))
 
-    def new_request(self, last_timestamp: int) -> Request:
+    def new_request(self, last_timestamp: int) -> RequestName:
         """Name a batch that has not been sent yet; ``last_timestamp`` is of this node's replica."""
         self._request_count += 1
-        return Request(self._origin, self._request_count, max(last_timestamp, self._timestamp))
+        return RequestName(self._origin, self._request_count, max(last_timestamp, self._timestamp))
 
     def note_timestamp(self, timestamp: int) -> None:
         """Note what has been committed before any request to come."""

@@ -20,7 +20,7 @@ from nodedb.context.cluster_view import SoloClusterView
 from nodedb.context.forwarding import Forwarding
 from nodedb.context.notifications import ChannelUser, NotificationHub
 from nodedb.context.statement_statistics import StatementStatistics
-from nodedb.context.vshard_load import VshardLoad
+from nodedb.context.vshard_load import VshardCounters
 from nodedb.gateway.leadership import AlwaysLeader
 from nodedb.gateway.plan_cache import PlanCache
 from nodedb.gateway.process_ids import ProcessIds, node_of
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
     from nodedb.catalog.session_catalog import VirtualTables
     from nodedb.clock import Clock
-    from nodedb.context.client import Client
+    from nodedb.context.client import ClientIdentity
     from nodedb.context.cluster_view import ClusterView
     from nodedb.context.reports import Colleagues
     from nodedb.gateway.leadership import Leadership
@@ -91,7 +91,7 @@ class StoreRoom(Protocol):
 class ListedSession(ChannelUser, Protocol):
     """What it takes to find the session that works for a client, and to cancel its statement."""
 
-    client: Client
+    client: ClientIdentity
     executor: FrontEnd | None
     is_running: bool
 
@@ -207,7 +207,7 @@ class NodeServices(Generic[SessionT]):
         """Have a command applied by the metadata group; gives its index, once applied here."""
         self.is_draining = False
         self.latency = Latency()
-        self.load = VshardLoad(self.latency, clock, schedule)
+        self.load = VshardCounters(self.latency, clock, schedule)
         self.error_count = 0
         self.restart_count = 0
         self.front_end: FrontEnd | None = None

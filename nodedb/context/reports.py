@@ -21,7 +21,7 @@ SLICE_SESSIONS: Final = 200
 Subject = Literal["sessions", "databases", "load", "written"]
 
 
-class Activity(NamedTuple):
+class ActivityRow(NamedTuple):
     """A row of pg_stat_activity; the fields are its columns."""
 
     datid: int
@@ -56,8 +56,8 @@ class SessionsReport(msgspec.Struct, frozen=True, array_like=True):
     """
 
     node_id: int
-    own: list[Activity]
-    served: list[Activity]
+    own: list[ActivityRow]
+    served: list[ActivityRow]
     left_out: int
     """How many there are beyond ``SESSIONS_MAX``."""
 
@@ -94,7 +94,7 @@ class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     """Of one core, lately."""
 
 
-class Answer(NamedTuple):
+class PeerAnswer(NamedTuple):
     """What another node has answered; ``payload`` None: nothing, for the reason given."""
 
     node_id: int
@@ -106,7 +106,7 @@ class Answer(NamedTuple):
 class Colleagues(Protocol):
     """The other nodes of the cluster."""
 
-    async def ask(self, subject: Subject, interrupts: Interrupts) -> list[Answer]:
+    async def ask(self, subject: Subject, interrupts: Interrupts) -> list[PeerAnswer]:
         """Ask all of them at once; an answer for each, after ``DEADLINE_SECONDS`` at the latest."""
 
 

@@ -43,7 +43,7 @@ class Actor(Protocol):
         """Return the catalog as its role sees it."""
 
 
-class Entry:
+class StatementCounts:
     """One statement's counts. ``is_dropped``: it is counted no more, ask for another."""
 
     __slots__ = (
@@ -101,10 +101,10 @@ class StatementStatistics:
     """Counts per (role, database, text)."""
 
     def __init__(self) -> None:
-        self._entries: dict[Key, Entry] = {}
+        self._entries: dict[Key, StatementCounts] = {}
         self._texts_length = 0
 
-    def entry(self, session: Actor, text: str) -> Entry:
+    def entry(self, session: Actor, text: str) -> StatementCounts:
         """Return the counts of a text as this session runs it."""
         if len(text) > TEXT_LENGTH_MAX:
             text = text[:TEXT_LENGTH_MAX]
@@ -118,7 +118,7 @@ class StatementStatistics:
             if len(self._entries) >= ENTRIES_MAX or self._texts_length >= TEXTS_LENGTH_MAX:
                 self._shrink()
             self._texts_length += len(text)
-            entry = self._entries[key] = Entry()
+            entry = self._entries[key] = StatementCounts()
         return entry
 
     def _shrink(self) -> None:
@@ -137,7 +137,7 @@ class StatementStatistics:
 
     def heaviest(
         self, count: int, measure: Measure, *, least: float = 0.0, without: str = ""
-    ) -> list[tuple[Key, Entry]]:
+    ) -> list[tuple[Key, StatementCounts]]:
         """Return the ``count`` entries with the most of a measure, as far as it is ``least``.
 
         Those whose text begins with ``without`` are left out of them.
@@ -152,7 +152,9 @@ class StatementStatistics:
             if value(entry) >= bound and not (without and key[2].startswith(without))
         ]
 
-    def rows(self, session: Actor, entries: Iterable[tuple[Key, Entry]] | None = None) -> list[Row]:
+    def rows(
+        self, session: Actor, entries: Iterable[tuple[Key, StatementCounts]] | None = None
+    ) -> list[Row]:
         """Return the view's rows, or some; other roles' texts are hidden from ordinary roles."""
         catalog = session.catalog()
         may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)

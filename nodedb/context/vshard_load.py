@@ -35,7 +35,7 @@ STRIDE: Final = 16
 _EXACT_MAX: Final = EXACT_PER_SECOND * PERIOD_SECONDS
 
 
-class VshardLoad:
+class VshardCounters:
     """One node's counts, by vshard and bucket of ``nodedb.latency``; they only grow."""
 
     __slots__ = (

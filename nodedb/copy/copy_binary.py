@@ -11,7 +11,7 @@ import struct
 from collections.abc import Sequence
 from typing import Final
 
-from nodedb.copy.copy_format import Fault
+from nodedb.copy.copy_format import RowFault
 from sql.errors import BadCopyFileFormat, ProgramLimitExceeded, SqlError
 
 BinaryRow = tuple[bytes | None, ...]
@@ -35,7 +35,7 @@ class BinaryCopyDecoder:
     """
 
     def __init__(self, column_names: Sequence[str], relation: str) -> None:
-        self.fault: Fault | None = None
+        self.fault: RowFault | None = None
         """What is wrong with the data behind the last row."""
         self.short_row: BinaryRow = ()
         """The fields that the row at fault had before that, which may be at fault too."""
@@ -83,7 +83,7 @@ class BinaryCopyDecoder:
             if self._is_ended and self._offset < len(self._buffer):
                 raise self._error("received copy data after EOF marker")
         except SqlError as error:
-            self.fault = Fault(error, self.line_number + 1)
+            self.fault = RowFault(error, self.line_number + 1)
         self._row_count = len(rows)
         return rows
 
@@ -91,10 +91,10 @@ class BinaryCopyDecoder:
         """Check that the data ended at a row: there are no more."""
         self._row_count = 0
         if self._is_header_due:
-            self.fault = Fault(BadCopyFileFormat("COPY file signature not recognized"), 1)
+            self.fault = RowFault(BadCopyFileFormat("COPY file signature not recognized"), 1)
         elif self._chunks or self._offset < len(self._buffer):
             error = self._error("unexpected EOF in COPY data", self.short_row)
-            self.fault = Fault(error, self.line_number + 1)
+            self.fault = RowFault(error, self.line_number + 1)
         return []
 
     def _take_header(self) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from nodedb.copy.copy_columns import FieldInput, column_input
-from nodedb.copy.copy_format import Fault, shortened
+from nodedb.copy.copy_format import RowFault, shortened
 from sql.errors import SqlError
 from sql.types.io import FormatContext, binary_input, text_input
 
@@ -41,7 +41,7 @@ class FieldReader:
 
     def read(
         self, rows: Sequence[Sequence[Any]], numbers: Sequence[int]
-    ) -> tuple[Sequence[Row], Fault | None]:
+    ) -> tuple[Sequence[Row], RowFault | None]:
         """Return the rows up to the first with a field at fault, and what is wrong with it."""
         if not rows or not self._inputs:
             return [()] * len(rows), None
@@ -59,7 +59,7 @@ class FieldReader:
             good.append(datums)
         return good, None
 
-    def read_one(self, row: Sequence[Any], number: int) -> tuple[Row, Fault | None]:
+    def read_one(self, row: Sequence[Any], number: int) -> tuple[Row, RowFault | None]:
         """Read a row's fields, of which the last may be missing."""
         datums: list[Datum] = []
         for at, (read, field) in enumerate(zip(self._fields, row, strict=False)):
@@ -69,7 +69,7 @@ class FieldReader:
                 shown = "" if self._binary else f': "{shortened(field)}"'
                 where = f"COPY {self._relation}, line {number}, column {self._columns[at].name}"
                 error.where = error.where or where + shown
-                return (), Fault(error, number, "" if self._binary else field, at)
+                return (), RowFault(error, number, "" if self._binary else field, at)
         return tuple(datums), None
 
 

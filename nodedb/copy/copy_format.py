@@ -64,7 +64,7 @@ def csv_options(
     return CopyOptions(column_names=column_names, delimiter=delimiter, null=null, relation=relation)
 
 
-class Fault(NamedTuple):
+class RowFault(NamedTuple):
     """What is wrong with a row: the error, the row's line number and how it stands there.
 
     ``column`` is the index of the column whose field is at fault, if it is a field.
@@ -101,7 +101,7 @@ class LineDecoder(abc.ABC):
         """The line numbers of the rows that the last call returned."""
         self.row_texts: Sequence[str] = ()
         """The same rows as they stood in the data, without line ends."""
-        self.fault: Fault | None = None
+        self.fault: RowFault | None = None
         """What is wrong with the data behind the last row."""
         self.short_row: TextRow = []
         """If the fault is a row that lacks fields: those that it has, which may be at fault too."""
@@ -160,7 +160,7 @@ class LineDecoder(abc.ABC):
         try:
             self._take_record(record, rows)
         except SqlError as error:
-            self.fault = Fault(error, self.line_number, record)
+            self.fault = RowFault(error, self.line_number, record)
 
     def _decode_bytes(self, data: bytes) -> tuple[str, SqlError | None]:
         """Return the text; up to the first line with bytes that are none, and their error."""
@@ -185,7 +185,7 @@ class LineDecoder(abc.ABC):
             return
         self.line_number += not self._is_amid_record
         fault.where = self._where()
-        self.fault = Fault(fault, self.line_number)
+        self.fault = RowFault(fault, self.line_number)
 
     def _keep(self, data: bytes) -> None:
         if not data:
@@ -198,7 +198,7 @@ class LineDecoder(abc.ABC):
                 f"COPY line exceeds the limit of {self.options.line_bytes_max} bytes",
                 where=f"COPY {self.options.relation}, line {number}",
             )
-            self.fault = Fault(error, number)
+            self.fault = RowFault(error, number)
 
     def _detect_line_end(self, chunk: bytes) -> bool:
         """Learn the line end from all data so far; on False the chunk is kept for later."""
@@ -235,7 +235,7 @@ class LineDecoder(abc.ABC):
                 if self._is_ended or self.fault is not None:
                     break
         except SqlError as error:
-            self.fault = Fault(error, self.line_number)
+            self.fault = RowFault(error, self.line_number)
         return rows
 
     def _decode_plain(self, text: str) -> list[TextRow]:
@@ -360,7 +360,7 @@ class LineDecoder(abc.ABC):
         else:
             message = f'missing data for column "{names[len(row)]}"'
             self.short_row = row
-        self.fault = Fault(BadCopyFileFormat(message, where=where), number, line)
+        self.fault = RowFault(BadCopyFileFormat(message, where=where), number, line)
 
     def _error(self, message: str, line: str | None = None, *, hint: str = "") -> BadCopyFileFormat:
         return BadCopyFileFormat(message, hint=hint, where=self._where(line))

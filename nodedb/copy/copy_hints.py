@@ -14,7 +14,7 @@ from sql.types.catalog import FLOAT4, FLOAT8, INT2, INT4, INT8, NUMERIC
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.copy.copy_format import CopyOptions, Fault
+    from nodedb.copy.copy_format import CopyOptions, RowFault
     from sql.catalog.descriptor import Column
 
 HEAD_BYTES: Final = 4096
@@ -30,7 +30,7 @@ _PLAIN_NUMBER: Final = re.compile(r"[-+]?\d+(?:\.\d*)?", re.ASCII)
 _BAD_BYTES: Final = frozenset(("22021", "22P05"))
 
 
-class Source(NamedTuple):
+class DataSample(NamedTuple):
     """What is known of the data: its first bytes, its format and the columns that it is for."""
 
     head: bytes
@@ -39,7 +39,7 @@ class Source(NamedTuple):
     columns: Sequence[Column]
 
 
-def hint(fault: Fault, source: Source) -> str:
+def hint(fault: RowFault, source: DataSample) -> str:
     """Return a sentence on the cause of a fault, "" if the data does not show any."""
     if fault.error.sqlstate in _BAD_BYTES:
         return "" if fault.text else _encoding(source)  # Bytes may be spelled by escapes.
@@ -57,7 +57,7 @@ def hint(fault: Fault, source: Source) -> str:
     )
 
 
-def _encoding(source: Source) -> str:
+def _encoding(source: DataSample) -> str:
     head = source.head
     if head.startswith((b"\xff\xfe", b"\xfe\xff")) or b"\0" in head[:2]:
         return "The data looks like UTF-16: save the file as UTF-8."
@@ -79,7 +79,7 @@ def _line(line: str, number: int) -> str:
     return ""
 
 
-def _delimiter(line: str, source: Source) -> str:
+def _delimiter(line: str, source: DataSample) -> str:
     """Tell that another delimiter would give the right number of fields."""
     count, given = len(source.columns), source.options.delimiter
     if count < 2 or len(_split(line, given)) == count:
@@ -101,7 +101,7 @@ def _split(line: str, delimiter: str) -> list[str]:
     return plain.split(delimiter)
 
 
-def _header(line: str, number: int, source: Source) -> str:
+def _header(line: str, number: int, source: DataSample) -> str:
     """Tell that a line holds the names of the columns, or of others."""
     names = [column.name for column in source.columns]
     fields = [_as_name(field) for field in _split(line, source.options.delimiter)]
@@ -130,7 +130,7 @@ def _byte_order_mark(line: str, number: int) -> str:
     return ""
 
 
-def _field(fault: Fault, source: Source) -> str:
+def _field(fault: RowFault, source: DataSample) -> str:
     """Tell what a number's field may lack."""
     if (
         fault.column is None

@@ -17,7 +17,7 @@ from __future__ import annotations
 from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from nodedb.copy.copy_format import Fault, shortened
+from nodedb.copy.copy_format import RowFault, shortened
 from nodedb.execution import admission
 from sql.ast.query import ColumnRef, Expression
 from sql.ast.walk import walk
@@ -122,7 +122,9 @@ class RowSink:
             else:
                 compute.call(context)
 
-    async def take(self, values: Sequence[Row], lines: Lines, fault: Fault | None) -> Fault | None:
+    async def take(
+        self, values: Sequence[Row], lines: Lines, fault: RowFault | None
+    ) -> RowFault | None:
         """Take rows of datums; ``fault`` is what is wrong with the row behind them, if anything.
 
         Returns what is wrong with the first row at fault. Raises UniqueViolation (23505) of a row
@@ -140,7 +142,7 @@ class RowSink:
 
     async def _complete(
         self, values: Sequence[Row], lines: Lines
-    ) -> tuple[Sequence[Row], Fault | None]:
+    ) -> tuple[Sequence[Row], RowFault | None]:
         """Return the whole rows: defaults are evaluated here, once for each row."""
         if self._is_whole:
             return values, None
@@ -161,7 +163,7 @@ class RowSink:
 
     async def _filter_rows(
         self, rows: Sequence[Row], lines: Lines
-    ) -> tuple[Sequence[Row], Lines, Fault | None]:
+    ) -> tuple[Sequence[Row], Lines, RowFault | None]:
         """Return the rows that WHERE lets in, verified."""
         try:
             return *await self._checked(rows, lines), None
@@ -262,14 +264,14 @@ class RowSink:
             error.schema = self._session.catalog().schema_name(self._table.schema_id)
         return error
 
-    def _located(self, error: SqlError, lines: Lines, at: int) -> Fault:
+    def _located(self, error: SqlError, lines: Lines, at: int) -> RowFault:
         """Let an error say which row it is about."""
         number, text = lines.numbers[at], lines.texts[at] if lines.texts else ""
         if not error.where and error.sqlstate[:2] not in _NOBODYS_FAULT:
             error.where = f"COPY {self._table.name}, line {number}"
             if lines.texts:
                 error.where += f': "{shortened(text)}"'
-        return Fault(error, number, text)
+        return RowFault(error, number, text)
 
 
 def _lacking_defaults(

@@ -17,8 +17,8 @@ from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.copy.backup import BACKUP, RESTORE, send_backup, send_digests
 from nodedb.copy.copy_binary import HEADER, TRAILER, BinaryCopyDecoder, binary_row
 from nodedb.copy.copy_fields import FieldReader
-from nodedb.copy.copy_format import CsvCopyDecoder, Fault, TextCopyDecoder
-from nodedb.copy.copy_hints import HEAD_BYTES, Source, hint
+from nodedb.copy.copy_format import CsvCopyDecoder, RowFault, TextCopyDecoder
+from nodedb.copy.copy_hints import HEAD_BYTES, DataSample, hint
 from nodedb.copy.copy_options import ParsedOptions, parse_options
 from nodedb.copy.copy_rows import Lines, RowSink
 from nodedb.copy.copy_writing import (
@@ -259,13 +259,13 @@ class _CopyIn(CopyIn):
         if fault is not None:
             raise self._explained(fault)
 
-    def _explained(self, fault: Fault) -> SqlError:
+    def _explained(self, fault: RowFault) -> SqlError:
         """Return the error, with a hint on its cause if the data shows one."""
         error = fault.error
         if not self.format_binary and not error.hint:
             parsed = self._parsed
             is_csv = parsed.format == "csv"
-            error.hint = hint(fault, Source(self._head, is_csv, parsed.options, self._columns))
+            error.hint = hint(fault, DataSample(self._head, is_csv, parsed.options, self._columns))
         return error
 
     async def done(self) -> str:

@@ -15,7 +15,7 @@ import msgspec
 from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.execution import admission, planned, preparing
 from nodedb.schema_change.backfill import is_duplicated
-from nodedb.schema_change.progress import SCANNING_TABLE, Progress
+from nodedb.schema_change.progress import SCANNING_TABLE, BuildCounters
 from nodedb.storage.row_codec import row_codec
 from nodedb.txn.deferred import keys_to_check
 from sql.ast import query as q
@@ -177,7 +177,7 @@ async def backfill_index(
 ) -> None:
     """Make the entries of one index for all rows; ``command`` is for the progress view."""
     changes = session.node.schema_changes
-    progress = Progress(session.process_id, table.id, index.id, command)
+    progress = BuildCounters(session.process_id, table.id, index.id, command)
     changes.show(progress)
     try:
         await _backfill(session, table, index, progress)
@@ -186,7 +186,7 @@ async def backfill_index(
 
 
 async def _backfill(
-    session: SessionContext, table: Table, index: Index, progress: Progress
+    session: SessionContext, table: Table, index: Index, progress: BuildCounters
 ) -> None:
     cursor, context = await _scan(session, table)
     access = table_access(session.catalog(), table)

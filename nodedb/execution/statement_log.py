@@ -50,7 +50,7 @@ _PASSWORD_PARAMETER: Final = re.compile(
 def level_of(session: SessionContext, statement: Statement | None) -> int:
     """Return the first value of log_statement, by its number, that logs a statement."""
     match statement:
-        case u.Prepare():
+        case u.PrepareStatement():
             return level_of(session, statement.statement)
         case u.ExecutePrepared():
             prepared = session.prepared.get(statement.name)

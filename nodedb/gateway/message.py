@@ -152,7 +152,7 @@ class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Where the client has connected to."""
 
 
-class Request(msgspec.Struct, frozen=True, gc=False, array_like=True):
+class RequestName(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """What names a batch that commits by itself, however often it is sent.
 
     ``origin`` is the run of the gateway's node, ``number`` counts its requests. It can only have
@@ -179,7 +179,7 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     state: SessionState | None = None
     block: BlockState | None = None
     elapsed_ms: int = 0
-    request: Request | None = None
+    request: RequestName | None = None
     trace: str = ""
     """W3C ``traceparent`` of the client's request, where that is traced."""
 
@@ -214,7 +214,7 @@ class Notifications(msgspec.Struct, frozen=True, gc=False, array_like=True):
     notifications: tuple[tuple[int, str, str], ...]
 
 
-class Refusal(msgspec.Struct, frozen=True, gc=False, array_like=True):
+class RefusalHeader(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Header of REFUSED.
 
     ``is_open``: an earlier run of the request may be committed, or will be; ask again by its name.
@@ -226,12 +226,12 @@ class Refusal(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_unknown: bool = False
 
 
-Header = BatchBegin | BatchEnd | Cancel | Notifications | Refusal
+Header = BatchBegin | BatchEnd | Cancel | Notifications | RefusalHeader
 _HEADERS: Final[dict[int, msgspec.msgpack.Decoder[Header]]] = {
     BATCH: msgspec.msgpack.Decoder(BatchBegin),
     CANCEL: msgspec.msgpack.Decoder(Cancel),
     END: msgspec.msgpack.Decoder(BatchEnd),
-    REFUSED: msgspec.msgpack.Decoder(Refusal),
+    REFUSED: msgspec.msgpack.Decoder(RefusalHeader),
     NOTIFY: msgspec.msgpack.Decoder(Notifications),
 }
 _prime = msgspec.msgpack.Decoder(Prime)

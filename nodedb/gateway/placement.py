@@ -119,7 +119,7 @@ _WRITES: Final = (InsertPlan, UpdatePlan, DeletePlan, LockPlan)
 
 _HERE: Final = (
     u.Begin,
-    u.Commit,
+    u.CommitStatement,
     u.Rollback,
     u.SetTransaction,
     u.SetVariable,
@@ -160,7 +160,7 @@ _RECORDABLE: Final = (
     ddl.SetStatisticsTarget,
     ddl.Truncate,
 )
-_AT_LEADER: Final = (u.Listen, u.Unlisten, u.SetConstraints, u.LockTable)
+_AT_LEADER: Final = (u.Listen, u.Unlisten, u.SetConstraints, u.LockStatement)
 _SAVEPOINTS: Final = (u.Savepoint, u.ReleaseSavepoint, u.RollbackToSavepoint)
 
 
@@ -226,7 +226,7 @@ def place_statement(
         return Placement.HERE
     if isinstance(statement, _QUERIES):
         return place_query(statement)
-    if isinstance(statement, u.Prepare):
+    if isinstance(statement, u.PrepareStatement):
         place_query(statement.statement)  # Raises what PREPARE would.
         return Placement.HERE
     if isinstance(statement, u.ExecutePrepared):
@@ -271,6 +271,6 @@ def changes_transaction(statement: Statement | None) -> tuple[bool, bool]:
     """Tell whether a statement may begin a transaction block, and whether it may end one."""
     if isinstance(statement, u.Begin):
         return True, False
-    if isinstance(statement, (u.Commit, u.Rollback)):
+    if isinstance(statement, (u.CommitStatement, u.Rollback)):
         return statement.chain, True
     return False, isinstance(statement, u.PrepareTransaction)

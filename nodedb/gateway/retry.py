@@ -28,17 +28,17 @@ HERE: Final = ""
 _Answer = TypeVar("_Answer")
 
 
-class Timer(Protocol):
+class RetryTimer(Protocol):
     """A callback to come."""
 
     def cancel(self) -> None:
         """Do not call back."""
 
 
-class Schedule(Protocol):
+class RetrySchedule(Protocol):
     """The loop's timers."""
 
-    def later(self, seconds: float, callback: Callable[[], None]) -> Timer:
+    def later(self, seconds: float, callback: Callable[[], None]) -> RetryTimer:
         """Call after a delay."""
 
 
@@ -54,7 +54,7 @@ class Retry:
     """What the retries of one node have in common."""
 
     def __init__(
-        self, leadership: Leadership, watch: LeadershipWatch, schedule: Schedule, clock: Clock
+        self, leadership: Leadership, watch: LeadershipWatch, schedule: RetrySchedule, clock: Clock
     ) -> None:
         self._leadership = leadership
         self._watch = watch

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from cluster.follower_read import Choice, Eventual, Refusal, choose, choose_at
+from cluster.follower_read import Choice, Eventual, ReadRefusal, choose, choose_at
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Collection
@@ -82,7 +82,7 @@ class StaleReads:
         """Statements that have begun to write rows here, though another node coordinates."""
         self.served_count = 0
         """Reads, or blocks of them, that this node has answered from its replicas."""
-        self.forwarded: Counter[Refusal] = Counter()
+        self.forwarded: Counter[ReadRefusal] = Counter()
         """Those that went to the leader instead, by reason."""
         self._group = group
         self._metadata = metadata
@@ -106,14 +106,14 @@ class StaleReads:
         can be asked instead.
         """
         if not leadership.may_serve_stale:
-            return Choice(0, refusal=Refusal.NO_REPLICA)
+            return Choice(0, refusal=ReadRefusal.NO_REPLICA)
         choice = self._among_closed(wanted, seen)
         if choice.refusal and wanted == Eventual() and not has_leader:
             return self._applied(seen)
         if choice.timestamp and self._metadata.changed.newest_of(relations) > choice.timestamp:
-            return Choice(0, refusal=Refusal.DEFINITIONS)
+            return Choice(0, refusal=ReadRefusal.DEFINITIONS)
         if choice.timestamp and choice.timestamp < self._group.watermark:
-            return Choice(0, refusal=Refusal.TOO_OLD)
+            return Choice(0, refusal=ReadRefusal.TOO_OLD)
         return choice
 
     async def reach_newest(
@@ -145,12 +145,12 @@ class StaleReads:
     def _among_closed(self, wanted: ReadLevel | AsOf, seen: int) -> Choice:
         source = self.source
         if source is None:
-            return Choice(0, refusal=Refusal.NOTHING_CLOSED)
+            return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)
         source.want()
         if not source.is_following:
             # What it knows may be hours old. The leader's answer is not, and the next read's
             # timestamp is on its way meanwhile.
-            return Choice(0, refusal=Refusal.NOTHING_CLOSED)
+            return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)
         closed = source.usable()
         age = source.age(min(closed, default=0))
         if isinstance(wanted, AsOf):
@@ -165,7 +165,7 @@ class StaleReads:
         if group.records.is_used or self._metadata.cluster.has_several_groups:
             timestamp = closed
         if group.prepared or not timestamp:
-            return Choice(0, refusal=Refusal.NOTHING_CLOSED)
+            return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)
         if timestamp < seen:
-            return Choice(0, refusal=Refusal.BEHIND_SESSION)
+            return Choice(0, refusal=ReadRefusal.BEHIND_SESSION)
         return Choice(timestamp, float("inf"))

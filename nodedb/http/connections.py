@@ -21,7 +21,7 @@ CONNECTIONS_MAX: Final = 256
 _SWEEP_SECONDS: Final = 1.0
 
 
-class Limits(NamedTuple):
+class ClientTimeouts(NamedTuple):
     """How long a client may take."""
 
     head_seconds: float = 10.0
@@ -34,7 +34,7 @@ class Limits(NamedTuple):
     """Without taking anything of an answer."""
 
 
-class Connection(asyncio.Protocol):
+class HttpConnection(asyncio.Protocol):
     """One client. ``asyncio.Protocol`` towards the transport, and its caller towards ``inner``."""
 
     def __init__(self, owner: Connections, inner: asyncio.Protocol) -> None:
@@ -56,7 +56,7 @@ class Connection(asyncio.Protocol):
         self.is_busy = False
         self.waiting_since = self._owner.now()
 
-    def is_overdue(self, now: float, limits: Limits) -> bool:
+    def is_overdue(self, now: float, limits: ClientTimeouts) -> bool:
         """Tell whether the client has taken longer than it may."""
         if self._blocked_since is not None and now - self._blocked_since > limits.answer_seconds:
             return True
@@ -109,7 +109,7 @@ class Connection(asyncio.Protocol):
 def answering(request: web.Request) -> Iterator[None]:
     """Say for the length of a block that a request's client waits for us."""
     connection = None if request.transport is None else request.transport.get_protocol()
-    if not isinstance(connection, Connection):
+    if not isinstance(connection, HttpConnection):
         yield  # Its client has gone.
         return
     connection.begin_request()
@@ -123,20 +123,20 @@ class Connections:
     """All connections of a port; called for the protocol of a new one."""
 
     def __init__(
-        self, make_inner: Callable[[], asyncio.Protocol], limits: Limits, size_max: int
+        self, make_inner: Callable[[], asyncio.Protocol], limits: ClientTimeouts, size_max: int
     ) -> None:
         self._make_inner = make_inner
         self._limits = limits
         self._size_max = size_max
-        self._open: dict[Connection, None] = {}
+        self._open: dict[HttpConnection, None] = {}
         self._timer: asyncio.TimerHandle | None = None
         self.now = asyncio.get_running_loop().time
 
-    def __call__(self) -> Connection:
+    def __call__(self) -> HttpConnection:
         """Return a new connection's protocol."""
-        return Connection(self, self._make_inner())
+        return HttpConnection(self, self._make_inner())
 
-    def add(self, connection: Connection) -> None:
+    def add(self, connection: HttpConnection) -> None:
         """Count a connection, and make room for it."""
         if len(self._open) >= self._size_max:
             waiting = [one for one in self._open if not one.is_busy]
@@ -149,7 +149,7 @@ class Connections:
         if self._timer is None:
             self._wait()
 
-    def remove(self, connection: Connection) -> None:
+    def remove(self, connection: HttpConnection) -> None:
         """Forget a connection that has ended."""
         self._open.pop(connection, None)
 

@@ -29,20 +29,20 @@ Direction = Literal["in", "out", "both"]
 _Peer = Annotated[str, msgspec.Meta(min_length=1)]
 
 
-class Link(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class LinkFault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The traffic with a peer in one direction or both."""
 
     peer: _Peer
     direction: Direction = "both"
 
 
-class DelayedLink(Link, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class DelayedLink(LinkFault, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """What it carries arrives ``seconds`` later."""
 
     seconds: Annotated[float, msgspec.Meta(ge=0, le=600)]
 
 
-class LossyLink(Link, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class LossyLink(LinkFault, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A message is lost with this ``probability``."""
 
     probability: Annotated[float, msgspec.Meta(ge=0, le=1)]
@@ -65,7 +65,7 @@ class Death(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
 class Faults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """All faults of a node; the default is none."""
 
-    cut: tuple[Link, ...] = ()
+    cut: tuple[LinkFault, ...] = ()
     delay: tuple[DelayedLink, ...] = ()
     drop: tuple[LossyLink, ...] = ()
     clock_offset_ms: int = 0

@@ -20,7 +20,7 @@ _UNAVAILABLE: Final = 503
 DECOMMISSIONED: Final = "decommissioned"
 
 
-class Answer(NamedTuple):
+class HealthAnswer(NamedTuple):
     """An HTTP status and the JSON body that goes with it."""
 
     status: int
@@ -47,30 +47,30 @@ def is_decommissioned(view: ClusterView | None) -> bool:
     )
 
 
-def healthz(services: HttpServices) -> Answer:
+def healthz(services: HttpServices) -> HealthAnswer:
     """200 from the ready line on; 503 while starting, draining or decommissioned."""
     lifecycle = lifecycle_of(services)
     if lifecycle in {"draining", DECOMMISSIONED}:
         body = {"status": "draining", "lifecycle": lifecycle, "node_id": services.node_id()}
-        return Answer(_UNAVAILABLE, body)
+        return HealthAnswer(_UNAVAILABLE, body)
     return starting(services.phases)
 
 
-def starting(phases: StartPhases) -> Answer:
+def starting(phases: StartPhases) -> HealthAnswer:
     """Tell how far the start has come."""
     if phases.error:
-        return Answer(_UNAVAILABLE, {"status": "failed", "error": phases.error})
+        return HealthAnswer(_UNAVAILABLE, {"status": "failed", "error": phases.error})
     if not phases.is_over:
-        return Answer(_UNAVAILABLE, {"status": "starting", "phase": phases.current})
-    return Answer(_OK, {"status": "ok", "phase": phases.current})
+        return HealthAnswer(_UNAVAILABLE, {"status": "starting", "phase": phases.current})
+    return HealthAnswer(_OK, {"status": "ok", "phase": phases.current})
 
 
-def live() -> Answer:
+def live() -> HealthAnswer:
     """200 while the process answers."""
-    return Answer(_OK, {"status": "alive"})
+    return HealthAnswer(_OK, {"status": "alive"})
 
 
-def ready(services: HttpServices) -> Answer:
+def ready(services: HttpServices) -> HealthAnswer:
     """200 only when the start is over, no drain has begun, all subsystems run and have a quorum."""
     view = services.cluster
     subsystems = view.subsystems() if view is not None else []
@@ -87,7 +87,7 @@ def ready(services: HttpServices) -> Answer:
         ],
         "reasons": reasons,
     }
-    return Answer(_UNAVAILABLE if reasons else _OK, body)
+    return HealthAnswer(_UNAVAILABLE if reasons else _OK, body)
 
 
 def _why_not_ready(services: HttpServices) -> list[str]:
@@ -106,7 +106,7 @@ def _why_not_ready(services: HttpServices) -> list[str]:
     return reasons
 
 
-def health(services: HttpServices) -> Answer:
+def health(services: HttpServices) -> HealthAnswer:
     """All of it in short; 503 unless the node serves."""
     lifecycle = lifecycle_of(services)
     is_serving = lifecycle == "ready"
@@ -122,7 +122,7 @@ def health(services: HttpServices) -> Answer:
         "cluster_version": {"nodes": len(view.nodes()) if view is not None else 0}
         | services.version_range(),
     }
-    return Answer(_OK if is_serving else _UNAVAILABLE, body)
+    return HealthAnswer(_OK if is_serving else _UNAVAILABLE, body)
 
 
 def drain(progress: DrainProgress, node_id: int) -> Body:

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from cluster.transport.faults import FaultPolicy
-    from nodedb.http.faults import Link
+    from nodedb.http.faults import LinkFault
 
 _HEAL: Final = FaultCommand("heal", EVERY_PEER, 0.0, DIRECTIONS)
 
@@ -68,7 +68,7 @@ def commands_of(faults: Faults) -> list[FaultCommand]:
     return commands
 
 
-def _directions(link: Link) -> tuple[str, ...]:
+def _directions(link: LinkFault) -> tuple[str, ...]:
     return DIRECTIONS if link.direction == "both" else (link.direction,)
 
 

@@ -15,7 +15,7 @@ from aiohttp import web
 
 from nodedb.http import access, admin_socket, debug, health
 from nodedb.http.administrators import Administrators, is_by_socket
-from nodedb.http.connections import CONNECTIONS_MAX, Connections, Limits, answering
+from nodedb.http.connections import CONNECTIONS_MAX, ClientTimeouts, Connections, answering
 from nodedb.http.faults import decode_faults
 from nodedb.http.requests import REQUEST_BYTES_MAX, BadRequest, PortLogger, read_whole
 from nodedb.http.services import HttpServices, MoveRefused, TokenRefused
@@ -46,7 +46,7 @@ class HttpPort:
         self,
         services: HttpServices,
         install: Callable[[web.Application], object] | None = None,
-        limits: Limits = Limits(),  # noqa: B008  immutable
+        limits: ClientTimeouts = ClientTimeouts(),  # noqa: B008  immutable
         connections_max: int = CONNECTIONS_MAX,
     ) -> None:
         """``install`` adds the paths of somebody else, which answer once the node serves."""
@@ -326,7 +326,7 @@ class HttpPort:
         )
 
 
-def _answer(answer: health.Answer) -> web.Response:
+def _answer(answer: health.HealthAnswer) -> web.Response:
     return web.json_response(answer.body, status=answer.status)
 
 

@@ -19,7 +19,7 @@ from nodedb.http.health import live, starting
 from nodedb.http.phases import StartPhases
 
 if TYPE_CHECKING:
-    from nodedb.http.health import Answer
+    from nodedb.http.health import HealthAnswer
 
 _REQUEST_BYTES_MAX: Final = 8192
 _CLIENT_SECONDS: Final = 5.0
@@ -128,7 +128,7 @@ class StartingResponder:
         client.channel.close()
 
 
-def _response(answer: Answer) -> bytes:
+def _response(answer: HealthAnswer) -> bytes:
     body = json.dumps(answer.body).encode()
     return (
         b"HTTP/1.1 %d %s\r\nContent-Type: application/json; charset=utf-8\r\n"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.membership.tokens import create_token, registration
 from cluster.metadata.oracle import COUNTER_MASK
-from cluster.metadata.outcome import Refused
+from cluster.metadata.outcome import CommandRefused
 from cluster.transport.api import TransportError
 from nodedb.http.services import IssuedToken, TokenRefused
 from sql.errors import SqlError
@@ -54,7 +54,7 @@ class TokenIssuer:
             expiry = math.ceil(now_ms / 1000 + seconds) + spread
             text = create_token(self._secret, for_node=for_node, expires_at_seconds=expiry)
             outcome = await self._register(text, now_ms)
-            if not isinstance(outcome, Refused):
+            if not isinstance(outcome, CommandRefused):
                 return IssuedToken(text, for_node, float(expiry))
             reason = outcome.reason
             if outcome.code != "conflict":

@@ -1,9 +1,10 @@
 """What has become of clients' requests, so that one may be sent again without being done twice.
 
 A request is a batch that one node forwards to another and that commits by itself. The entry that
-commits it carries its ``Completion``: who asked, and what the answer is. Whoever leads next finds
-it there, in a log that it shares with the leader that was lost, and answers from it before anything
-is executed or validated (PROTOCOL rule 17). What it does not find surely was not committed.
+commits it carries its ``CompletionRecord``: who asked, and what the answer is. Whoever leads next
+finds it there, in a log that it shares with the leader that was lost, and answers from it before
+anything is executed or validated (PROTOCOL rule 17). What it does not find surely was not
+committed.
 
 The table is memory only: it is made of the entries a replica applies, so it lacks what was applied
 before the node started, or lies in a snapshot it was given. ``covers`` tells which requests it can
@@ -27,7 +28,7 @@ _RECORD_BYTES: Final = 200
 """What a record takes beside its answer, roughly."""
 
 
-class Completion(NamedTuple):
+class CompletionRecord(NamedTuple):
     """The record of a request: ``answer`` is what its gateway makes of it, b"" if it was too long.
 
     ``origin`` is the run of the gateway's node, ``number`` counts its requests.
@@ -64,7 +65,7 @@ class CompletionTable:
         self._known_since = timestamp
         self.has_all_of_log = False
 
-    def add(self, completion: Completion, timestamp: int) -> None:
+    def add(self, completion: CompletionRecord, timestamp: int) -> None:
         """Note a request that was committed at a timestamp, which grow."""
         self._found[completion.name] = timestamp, completion.answer
         self._byte_count += len(completion.answer) + _RECORD_BYTES
@@ -78,7 +79,7 @@ class CompletionTable:
             self._byte_count -= len(answer) + _RECORD_BYTES
             self._known_since = max(self._known_since, at)
 
-    def recall(self, older: list[tuple[Completion, int]], known_since: int) -> None:
+    def recall(self, older: list[tuple[CompletionRecord, int]], known_since: int) -> None:
         """Add requests from before, with timestamps; above ``known_since`` none is missing."""
         if known_since >= self._known_since:
             return
@@ -88,7 +89,7 @@ class CompletionTable:
             if completion.name not in newer:
                 self.add(completion, timestamp)
         for (origin, number), (timestamp, answer) in newer.items():
-            self.add(Completion(origin, number, answer), timestamp)
+            self.add(CompletionRecord(origin, number, answer), timestamp)
 
     def find(self, origin: int, number: int) -> bytes | None:
         """Return the answer of a request, None if none is known."""

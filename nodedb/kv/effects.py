@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Union
 
 import msgspec
 
-from nodedb.kv.completions import Completion
+from nodedb.kv.completions import CompletionRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -82,9 +82,9 @@ class Completed(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     effects: bytes
 
     @property
-    def completion(self) -> Completion:
+    def completion(self) -> CompletionRecord:
         """The record alone."""
-        return Completion(self.origin, self.number, self.answer)
+        return CompletionRecord(self.origin, self.number, self.answer)
 
 
 class Intent(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
@@ -234,11 +234,11 @@ class LongWrites(NamedTuple):
 class Completing(NamedTuple):
     """``Completed`` as its proposer holds it."""
 
-    completion: Completion
+    completion: CompletionRecord
     effects: RowWrites | LongWrites | ClearStorage
 
 
-def encode_completed(completion: Completion, effects: bytes) -> bytes:
+def encode_completed(completion: CompletionRecord, effects: bytes) -> bytes:
     """Return the log payload of effects, encoded already, with the record of their request."""
     return encode_effects(Completed(*completion, effects))
 

@@ -10,11 +10,11 @@ from sql import errors as sql_errors
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.errors import DiskFull
+    from nodedb.errors import StorageFull
     from nodedb.waiter import Waiter
 
 
-def refuse(waiters: Iterable[Waiter[int]], error: DiskFull) -> None:
+def refuse(waiters: Iterable[Waiter[int]], error: StorageFull) -> None:
     """Say that the disk had no room, so that surely nothing was written (53100)."""
     for waiter in waiters:
         waiter.set_error(

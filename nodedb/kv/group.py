@@ -30,7 +30,7 @@ from typing import TYPE_CHECKING, Final, cast
 import msgspec
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.completions import Completion, CompletionTable
+from nodedb.kv.completions import CompletionRecord, CompletionTable
 from nodedb.kv.effects import (
     ClearStorage,
     CollectGarbage,
@@ -274,7 +274,7 @@ class DataGroup:
         return None
 
     def _complete(
-        self, completion: Completion, slices: Iterator[int] | None
+        self, completion: CompletionRecord, slices: Iterator[int] | None
     ) -> Iterator[int] | None:
         """Remember a request, once all of its effects are there."""
         if slices is not None:
@@ -282,7 +282,7 @@ class DataGroup:
         self.completions.add(completion, self.last_timestamp)
         return None
 
-    def _complete_after(self, completion: Completion, slices: Iterator[int]) -> Iterator[int]:
+    def _complete_after(self, completion: CompletionRecord, slices: Iterator[int]) -> Iterator[int]:
         yield from slices
         self.completions.add(completion, self.last_timestamp)
 
@@ -304,7 +304,7 @@ class DataGroup:
         slices: Iterator[list[Write]] | None = None
         if timestamp and transaction_id in self.pieces.counts:
             slices = self.pieces.slices(transaction_id)
-        completion: Completion | None = None
+        completion: CompletionRecord | None = None
         for payload in prepared.effects if timestamp else ():
             effects = decode_effects(payload)
             if isinstance(effects, Completed):

@@ -3,7 +3,7 @@
 Finding and decoding rows takes most of a scan's time. The first scan of a key range is only noted,
 the second one keeps the rows that it makes, and later ones take them from here. The first write to
 the range forgets all of it, so what is kept is always the newest committed state: a reader whose
-snapshot is older than a batch reads the engine (``Batch.newest``). Writers pay for one look at
+snapshot is older than a batch reads the engine (``KeptBatch.newest``). Writers pay for one look at
 an empty dictionary where nothing is scanned.
 
 A scan takes the place of others only if those were not used since it was itself used last: tables
@@ -33,7 +33,7 @@ _IDLE_LOOKS: Final = 16
 _PREFIX_BYTES: Final = PREFIX.size
 
 
-class Batch(NamedTuple):
+class KeptBatch(NamedTuple):
     """Rows from one key to another: ``following`` is where the next ones begin, None at the end.
 
     ``newest`` is the latest commit timestamp among them.
@@ -51,13 +51,13 @@ class KeptScan:
 
     def __init__(self, kept: KeptRows, use: int) -> None:
         self._kept = kept
-        self.batches: dict[bytes, Batch] = {}
+        self.batches: dict[bytes, KeptBatch] = {}
         self.byte_count = 0
         self.is_growing = False
         """Whether the scan under way may add batches."""
         self.last_use = self.previous_use = use
 
-    def add(self, start: bytes, batch: Batch) -> None:
+    def add(self, start: bytes, batch: KeptBatch) -> None:
         """Keep rows if there is room."""
         is_one = batch.rows[0] is batch.rows[-1]
         size = len(batch.rows) * (8 if is_one else row_bytes(batch.rows))

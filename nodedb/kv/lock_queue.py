@@ -62,7 +62,7 @@ class LockRequest:
     __slots__ = ("is_upgrade", "lock", "mode", "owner", "purpose", "since_us", "ticket", "waiter")
 
     def __init__(
-        self, owner: LockOwner, lock: "Lock", mode: int, ticket: int, *, is_upgrade: bool
+        self, owner: LockOwner, lock: "QueuedLock", mode: int, ticket: int, *, is_upgrade: bool
     ) -> None:
         self.owner = owner
         self.lock = lock
@@ -74,7 +74,7 @@ class LockRequest:
         self.waiter: Waiter[None] = Waiter()
 
 
-class Lock:
+class QueuedLock:
     """Holders (owner to mode bits) and the queue of one contended or shared resource.
 
     ``modes`` covers every bit held, and maybe some that no longer are: releasing leaves it alone.

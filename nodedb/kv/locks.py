@@ -43,7 +43,7 @@ from nodedb.kv.lock_modes import (
     SHARE_ROW_EXCLUSIVE,
     SHARE_UPDATE_EXCLUSIVE,
 )
-from nodedb.kv.lock_queue import CatalogResource, Lock, LockNames, LockOwner, LockRequest
+from nodedb.kv.lock_queue import CatalogResource, LockNames, LockOwner, LockRequest, QueuedLock
 from nodedb.kv.lock_waits import deadlock_error
 from nodedb.waiter import Waiter
 from sql.errors import QueryCanceled
@@ -68,11 +68,11 @@ __all__ = [
     "SHARE_ROW_EXCLUSIVE",
     "SHARE_UPDATE_EXCLUSIVE",
     "CatalogResource",
-    "Lock",
     "LockNames",
     "LockOwner",
     "LockRequest",
     "LockTable",
+    "QueuedLock",
     "rows_in",
 ]
 
@@ -97,7 +97,7 @@ class _NoNames:
         return True
 
 
-class RowLock:
+class SoleRowLock:
     """What stands for each row that one owner alone has locked in one mode below ROW_UPDATE.
 
     One for all of them; under ROW_UPDATE the owner itself stands there.
@@ -110,7 +110,7 @@ class RowLock:
         self.mode = mode
 
 
-_NO_ROW: Final = RowLock(None, 0)
+_NO_ROW: Final = SoleRowLock(None, 0)
 
 
 class _Strengthened:
@@ -121,7 +121,7 @@ class _Strengthened:
 
     __slots__ = ("before", "lock")
 
-    def __init__(self, lock: Lock, before: int) -> None:
+    def __init__(self, lock: QueuedLock, before: int) -> None:
         self.lock = lock
         self.before = before
 
@@ -136,10 +136,10 @@ class LockTable:
     """All locks of one node's groups."""
 
     def __init__(self) -> None:
-        self._locks: dict[Hashable, LockOwner | RowLock | Lock] = {}
+        self._locks: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = {}
         self._row_lock = _NO_ROW
         """The newest one."""
-        self._queued: dict[Hashable, Lock] = {}
+        self._queued: dict[Hashable, QueuedLock] = {}
         self._waiting: dict[str, LockRequest] = {}
         self._next_ticket = 1
         self.names: LockNames = _NoNames()
@@ -156,18 +156,18 @@ class LockTable:
             elif mode < ROW_UPDATE:
                 row_lock = self._row_lock
                 if row_lock.owner is not owner or row_lock.mode != mode:
-                    row_lock = self._row_lock = RowLock(owner, mode)
+                    row_lock = self._row_lock = SoleRowLock(owner, mode)
                 locks[resource] = row_lock
             else:
-                lock = locks[resource] = Lock(resource)
+                lock = locks[resource] = QueuedLock(resource)
                 lock.holders[owner] = lock.modes = mode
             owner.held.append(resource)
             return True
         if current is owner:
             return True
-        if isinstance(current, Lock):
+        if isinstance(current, QueuedLock):
             lock = current
-        elif isinstance(current, RowLock) and current.owner is owner and current.mode == mode:
+        elif isinstance(current, SoleRowLock) and current.owner is owner and current.mode == mode:
             return True
         else:
             lock = self._inflate(resource, current)
@@ -193,10 +193,12 @@ class LockTable:
         current = self._locks.get(resource)
         if current is None:
             return True
-        if isinstance(current, RowLock):
+        if isinstance(current, SoleRowLock):
             return not current.mode & CONFLICTS[mode]
         return (
-            isinstance(current, Lock) and not current.modes & CONFLICTS[mode] and not current.queue
+            isinstance(current, QueuedLock)
+            and not current.modes & CONFLICTS[mode]
+            and not current.queue
         )
 
     def claim(self, owner: LockOwner, key: bytes) -> bool:
@@ -217,7 +219,7 @@ class LockTable:
         False, and none is taken, when one is locked or comes twice.
         """
         locks = self._locks
-        claimed: dict[Hashable, LockOwner | RowLock | Lock] = dict.fromkeys(keys, owner)
+        claimed: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = dict.fromkeys(keys, owner)
         if len(claimed) < len(keys) or not locks.keys().isdisjoint(claimed):
             return False
         locks.update(claimed)
@@ -227,14 +229,14 @@ class LockTable:
     def holds(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Tell whether the owner holds a table in a mode."""
         current = self._locks.get(resource)
-        return isinstance(current, Lock) and bool(current.holders.get(owner, 0) & mode)
+        return isinstance(current, QueuedLock) and bool(current.holders.get(owner, 0) & mode)
 
     def modes_of(self, owner: LockOwner, resource: Hashable) -> int:
         """Return the modes (bits) in which the owner holds a resource."""
         current = self._locks.get(resource)
-        if isinstance(current, Lock):
+        if isinstance(current, QueuedLock):
             return current.holders.get(owner, 0)
-        if isinstance(current, RowLock):
+        if isinstance(current, SoleRowLock):
             return current.mode if current.owner is owner else 0
         return ROW_UPDATE if current is owner else 0
 
@@ -243,7 +245,7 @@ class LockTable:
         current = self._locks.get(resource)
         if current is None:
             return []
-        if not isinstance(current, Lock):
+        if not isinstance(current, QueuedLock):
             holder, held = _alone(current)
             return [holder] if held & CONFLICTS[mode] else []
         return [holder for holder, held in current.holders.items() if held & CONFLICTS[mode]]
@@ -255,7 +257,7 @@ class LockTable:
             current = find(key)
             if current is None or current is owner:
                 continue
-            if not isinstance(current, Lock):
+            if not isinstance(current, QueuedLock):
                 holder, held = _alone(current)
                 if holder is not owner and held & conflicting:
                     return True
@@ -304,7 +306,7 @@ class LockTable:
             earlier.waiter.set_error(QueryCanceled("canceling statement due to lost connection"))
             self._grant_waiters(earlier.lock)
         current = self._locks[resource]
-        lock = current if isinstance(current, Lock) else self._inflate(resource, current)
+        lock = current if isinstance(current, QueuedLock) else self._inflate(resource, current)
         is_upgrade = lock.is_held_by(owner.deadlock_name)
         request = LockRequest(owner, lock, mode, self._next_ticket, is_upgrade=is_upgrade)
         request.purpose, request.since_us = purpose, now_us
@@ -343,17 +345,19 @@ class LockTable:
         is_bulk = len(held) > _BULK_KEYS
         if is_bulk:
             held = self._release_plain(owner, held)
-        contended: list[Lock] = []
+        contended: list[QueuedLock] = []
         for resource in held:
             current = locks.get(resource)
             if current is owner:
                 del locks[resource]
-            elif current.__class__ is RowLock:
+            elif current.__class__ is SoleRowLock:
                 if current.owner is owner:
                     del locks[resource]
                     self._row_lock = _NO_ROW  # It would keep its owner alive.
             elif (
-                current is not None and isinstance(current, Lock) and current.holders.pop(owner, 0)
+                current is not None
+                and isinstance(current, QueuedLock)
+                and current.holders.pop(owner, 0)
             ):
                 if current.queue:
                     contended.append(current)
@@ -372,7 +376,7 @@ class LockTable:
             part = held[start : start + _BULK_KEYS]
             found = list(map(locks.get, part))
             first = found[0]
-            is_ours = first is owner or (isinstance(first, RowLock) and first.owner is owner)
+            is_ours = first is owner or (isinstance(first, SoleRowLock) and first.owner is owner)
             if is_ours and found.count(first) == len(part):
                 self._row_lock = _NO_ROW
                 deque(map(locks.__delitem__, part), maxlen=0)
@@ -387,7 +391,7 @@ class LockTable:
         """
         released = owner.held[mark:]
         del owner.held[mark:]
-        weakened: list[Lock] = []
+        weakened: list[QueuedLock] = []
         for entry in reversed(released):
             if entry.__class__ is _Strengthened:
                 assert isinstance(entry, _Strengthened)
@@ -412,9 +416,9 @@ class LockTable:
     def release(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Release one mode on one resource (advisory unlock); False if it was not held."""
         current = self._locks.get(resource)
-        if isinstance(current, RowLock):
+        if isinstance(current, SoleRowLock):
             current = self._inflate(resource, current)
-        if not isinstance(current, Lock) or not current.holders.get(owner, 0) & mode:
+        if not isinstance(current, QueuedLock) or not current.holders.get(owner, 0) & mode:
             return False
         current.holders[owner] &= ~mode
         if not current.holders[owner]:
@@ -436,7 +440,7 @@ class LockTable:
     def entries(self) -> Iterator[tuple[Hashable, LockOwner, int, bool]]:
         """Yield (resource, owner, mode bits, granted) of all that is held or waited for."""
         for resource, current in self._locks.items():
-            if not isinstance(current, Lock):
+            if not isinstance(current, QueuedLock):
                 yield resource, *_alone(current), True
                 continue
             for holder, mode in current.holders.items():
@@ -456,15 +460,15 @@ class LockTable:
         """Return the number of resources that somebody holds or waits for."""
         return len(self._locks)
 
-    def _inflate(self, resource: Hashable, compact: LockOwner | RowLock) -> Lock:
+    def _inflate(self, resource: Hashable, compact: LockOwner | SoleRowLock) -> QueuedLock:
         """Turn the compact form of a row lock that somebody has alone into a Lock."""
-        lock = Lock(resource)
+        lock = QueuedLock(resource)
         holder, mode = _alone(compact)
         lock.holders[holder] = lock.modes = mode
         self._locks[resource] = lock
         return lock
 
-    def _grant(self, lock: Lock, owner: LockOwner, mode: int) -> None:
+    def _grant(self, lock: QueuedLock, owner: LockOwner, mode: int) -> None:
         held = lock.holders.get(owner, 0)
         owner.held.append(_Strengthened(lock, held) if held else lock.resource)
         lock.holders[owner] = held | mode
@@ -480,7 +484,7 @@ class LockTable:
         request.owner.waiting = None
         del self._waiting[request.owner.deadlock_name]
 
-    def _grant_waiters(self, lock: Lock) -> None:
+    def _grant_waiters(self, lock: QueuedLock) -> None:
         """Grant from the front while nothing earlier conflicts.
 
         Resume after the queue is consistent.
@@ -571,9 +575,9 @@ class LockTable:
         return None
 
 
-def _alone(compact: LockOwner | RowLock) -> tuple[LockOwner, int]:
+def _alone(compact: LockOwner | SoleRowLock) -> tuple[LockOwner, int]:
     """Return who has locked a row alone, and how."""
-    if isinstance(compact, RowLock):
+    if isinstance(compact, SoleRowLock):
         assert compact.owner is not None
         return compact.owner, compact.mode
     return compact, ROW_UPDATE

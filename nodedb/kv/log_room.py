@@ -12,7 +12,7 @@ import contextlib
 import sys
 from typing import TYPE_CHECKING, Final
 
-from nodedb.errors import DiskFull, MapFull
+from nodedb.errors import MapFull, StorageFull
 from sql import errors as sql_errors
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ class LogRoom:
         """
         try:
             return self._engine.ensure_room(byte_count)
-        except (DiskFull, MapFull) as error:
+        except (StorageFull, MapFull) as error:
             raise sql_errors.DiskFull(
                 "could not extend the store: no space left",
                 detail=f"Node {node_id}: {error}.",
@@ -110,7 +110,7 @@ class LogRoom:
 
         On a full disk the oldest one cannot be rewritten: the log stays long until there is room.
         """
-        with contextlib.suppress(DiskFull):
+        with contextlib.suppress(StorageFull):
             self._wal.recycle()
         self.limit_flushes()
 

@@ -69,7 +69,7 @@ class Filtering:
         return [items[at] for at in sorted(sorted_positions(keys, compiled.specs)[: self._first])]
 
 
-class Grouping:
+class PartialAggregation:
     """The groups of the rows that were added."""
 
     def __init__(self, pushdown: RowPushdown, arguments: Arguments) -> None:
@@ -111,9 +111,9 @@ class RowPushdown:
         """Return what drops rows, for one execution."""
         return Filtering(self, Arguments(values), first)
 
-    def grouping(self, values: bytes) -> Grouping:
+    def grouping(self, values: bytes) -> PartialAggregation:
         """Return what groups rows, for one execution."""
-        return Grouping(self, Arguments(values))
+        return PartialAggregation(self, Arguments(values))
 
 
 class PushdownCache:

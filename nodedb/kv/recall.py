@@ -14,7 +14,7 @@ from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.replica import CONF_CHANGE
 
 if TYPE_CHECKING:
-    from nodedb.kv.completions import Completion
+    from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.effects import Effects
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replica import ReplicaLog
@@ -56,12 +56,12 @@ def _timestamp(effects: Effects) -> int:
     return effects.commit_timestamp if isinstance(effects, RowWrites | FinishPrepared) else 0
 
 
-def _completions(found: list[Effects]) -> tuple[list[tuple[Completion, int]], int]:
+def _completions(found: list[Effects]) -> tuple[list[tuple[CompletionRecord, int]], int]:
     """Return requests with their timestamps, and from which one on none is missing."""
     known_since = _oldest(found)
     timestamp = 0
-    completions: list[tuple[Completion, int]] = []
-    prepared: dict[int, Completion | None] = {}
+    completions: list[tuple[CompletionRecord, int]] = []
+    prepared: dict[int, CompletionRecord | None] = {}
     for effects in found:
         timestamp = max(timestamp, _timestamp(effects))
         match effects:
@@ -78,7 +78,7 @@ def _completions(found: list[Effects]) -> tuple[list[tuple[Completion, int]], in
     return completions, known_since
 
 
-def _completion_among(prepared: PreparedRows) -> Completion | None:
+def _completion_among(prepared: PreparedRows) -> CompletionRecord | None:
     for payload in prepared.effects:
         effects = decode_effects(payload)
         if isinstance(effects, Completed):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.errors import DiskFull
+from nodedb.errors import StorageFull
 from nodedb.kv.fault_points import PassPlace, Place
 from nodedb.kv.replica import CONF_CHANGE, StateMachine
 
@@ -26,9 +26,9 @@ class Replayed(NamedTuple):
 
 
 def ensure_room(engine: Engine) -> None:
-    """Raise DiskFull where the node would only fail later, and less clearly."""
+    """Raise StorageFull where the node would only fail later, and less clearly."""
     if not engine.can_take(COMMIT_BYTES):
-        raise DiskFull(
+        raise StorageFull(
             "the store has no room to apply its log: free some disk space and start again; "
             "nothing is lost"
         )

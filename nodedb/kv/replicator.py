@@ -27,7 +27,7 @@ from cluster.multiraft.core import MultiRaft
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import Configuration
-from nodedb.errors import DiskFull, StorageError
+from nodedb.errors import StorageError, StorageFull
 from nodedb.kv.applier import DISK_RETRY_SECONDS, Applier
 from nodedb.kv.fates import leave_unknown, refuse, surely_not_applied, too_long
 from nodedb.kv.fault_points import PassPlace, pass_none
@@ -401,7 +401,7 @@ class Replicator:
         if proposals:
             self._pending = []
         wal = self._wal
-        full: DiskFull | None = None
+        full: StorageFull | None = None
         refused: list[Waiter[int]] = []
         try:
             mark = wal.mark()
@@ -409,7 +409,7 @@ class Replicator:
                 refused = self._append(proposals)
                 byte_count = wal.pending_bytes
                 wal.flush()
-            except DiskFull as error:
+            except StorageFull as error:
                 wal.discard(mark)
                 full = error
                 byte_count = 0
@@ -460,7 +460,7 @@ class Replicator:
             replica.proposed.append(Proposed(index, term, proposal.value, waiter, len(payload)))
         return refused
 
-    def _take_back(self, proposals: list[_Proposal], error: DiskFull) -> None:
+    def _take_back(self, proposals: list[_Proposal], error: StorageFull) -> None:
         """Refuse proposals that the disk has no room for; nothing of them is in the log.
 
         What peers' messages appended stays pending, unanswered, until there is room.

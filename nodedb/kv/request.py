@@ -21,7 +21,7 @@ from nodedb.kv.recent_writes import Range
 
 
 class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
-    """The payloads of keys as of a timestamp; the answer is ``Values``."""
+    """The payloads of keys as of a timestamp; the answer is ``Payloads``."""
 
     keys: tuple[bytes, ...]
     timestamp: int
@@ -282,7 +282,7 @@ Request = Union[
 ]
 
 
-class Values(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
+class Payloads(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
     """Payloads in the order of the keys; None: absent."""
 
     payloads: list[bytes | None]
@@ -380,7 +380,7 @@ NOT_PUSHED_DOWN: Final = "not sifted"
 TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 
-Answer = Union[Values, Items, Groups, Extracted, Locked, CaughtUp, Prepared, Ended, Done, Refused]
+Answer = Union[Payloads, Items, Groups, Extracted, Locked, CaughtUp, Prepared, Ended, Done, Refused]
 _encode = msgspec.msgpack.Encoder().encode
 _request: msgspec.msgpack.Decoder[Request] = msgspec.msgpack.Decoder(Request)
 _answer: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)
@@ -390,7 +390,7 @@ class Unanswered(Exception):
     """No answer has come: the request may have been carried out, or may still be."""
 
 
-class BadRequest(Exception):
+class UnknownRequest(Exception):
     """What came is none of ours, or of a newer version."""
 
 
@@ -400,16 +400,16 @@ def encode(message: Request | Answer) -> bytes:
 
 
 def decode_request(payload: bytes) -> Request:
-    """Read a request. Raises BadRequest."""
+    """Read a request. Raises UnknownRequest."""
     try:
         return _request.decode(payload)
     except msgspec.MsgspecError as error:
-        raise BadRequest(str(error)) from error
+        raise UnknownRequest(str(error)) from error
 
 
 def decode_answer(payload: bytes) -> Answer:
-    """Read an answer. Raises BadRequest."""
+    """Read an answer. Raises UnknownRequest."""
     try:
         return _answer.decode(payload)
     except msgspec.MsgspecError as error:
-        raise BadRequest(str(error)) from error
+        raise UnknownRequest(str(error)) from error

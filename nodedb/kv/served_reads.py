@@ -33,7 +33,7 @@ class ServedReads(ServedGroup):
     def _pushdowns(self) -> PushdownCache:
         return PushdownCache()
 
-    async def _read(self, request: r.Read) -> r.Values:
+    async def _read(self, request: r.Read) -> r.Payloads:
         timestamp = request.timestamp
         self._newest.observe(timestamp)
         await self._enter()
@@ -41,7 +41,7 @@ class ServedReads(ServedGroup):
         while (writer := self.pending.writer_of(request.keys, timestamp)) is not None:
             await self._wait_for(writer, deadline)
         read = self.group.read
-        return r.Values([read(key, timestamp) for key in request.keys])
+        return r.Payloads([read(key, timestamp) for key in request.keys])
 
     async def _look(self, request: r.Look) -> r.Locked:
         await self._enter()

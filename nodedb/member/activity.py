@@ -18,7 +18,7 @@ from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import PING, STATUS
 from nodedb.admin.backends import deliver_signal
 from nodedb.admin.range_rows import report_load
-from nodedb.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, Answer, Subject
+from nodedb.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Subject
 from nodedb.gateway.calls import begin_call
 from nodedb.gateway.signals import Signals
 from nodedb.views.activity_rows import report_sessions
@@ -58,7 +58,7 @@ class Activity:
         node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
         node.colleagues = self
 
-    async def ask(self, subject: Subject, interrupts: Interrupts) -> list[Answer]:
+    async def ask(self, subject: Subject, interrupts: Interrupts) -> list[PeerAnswer]:
         """Ask the other members; who has left in order has nothing to tell."""
         payload = subject.encode()
         calls = []
@@ -69,9 +69,9 @@ class Activity:
         for node_id, address, call_answer in calls:
             try:
                 report: bytes = await interrupts.wait(call_answer)
-                answers.append(Answer(node_id, address, report))
+                answers.append(PeerAnswer(node_id, address, report))
             except TransportError as error:
-                answers.append(Answer(node_id, address, None, str(error)))
+                answers.append(PeerAnswer(node_id, address, None, str(error)))
         return answers
 
     def _members(self) -> list[tuple[int, str]]:

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from cluster.transport.api import Peer
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.group import DataGroup
-    from nodedb.member.member import Member
+    from nodedb.member.member import ClusterMember
     from nodedb.schedule import Schedule
     from nodedb.txn.manager import TransactionManager
 
@@ -73,7 +73,7 @@ class DataGroups:
 
     def __init__(
         self,
-        member: Member,
+        member: ClusterMember,
         groups: dict[int, DataGroup],
         transactions: TransactionManager,
         metadata: MetadataState,
@@ -224,7 +224,7 @@ class DataGroups:
         try:
             group_id, leader_term, request = _ADDRESSED.decode(payload)
             answer = await self._answer(group_id, leader_term, r.decode_request(request))
-        except (r.Unanswered, r.BadRequest, msgspec.MsgspecError) as error:
+        except (r.Unanswered, r.UnknownRequest, msgspec.MsgspecError) as error:
             raise RemoteError("", str(error)) from error
         return r.encode(answer)
 

@@ -29,7 +29,7 @@ from cluster.follower_read import (
 )
 from cluster.follower_read.message import decode_message, encode_message
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.command import Batch, CatalogChange
+from cluster.metadata.command import Batch, CatalogCommand
 from cluster.transport.methods import CLOSED_TIMESTAMPS
 from nodedb.kv.closing import commit_bounds
 from nodedb.kv.group import DataGroup
@@ -264,5 +264,5 @@ class FollowerReads:
                 yield from router.local.leaders[group_id].bounds()
         elif router is not None and router.decisions.is_changing:
             yield 0  # Rows may get their timestamp before the entry that decides is proposed.
-        elif any(isinstance(command, (CatalogChange, Batch)) for command in in_flight):
+        elif any(isinstance(command, (CatalogCommand, Batch)) for command in in_flight):
             yield 0  # It has a timestamp already, which is not looked up: this takes but a moment.

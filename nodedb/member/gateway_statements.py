@@ -37,7 +37,7 @@ POLL_SECONDS: Final = 0.001
 _COUNT_BYTES: Final = 4
 
 
-class Entry(msgspec.Struct, frozen=True, gc=False, array_like=True):
+class EntryPermit(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Statements may begin at ``timestamp`` and those after it, as many as were asked for.
 
     Once this entry of the metadata group is applied. Timestamp 0: none may now.
@@ -48,9 +48,9 @@ class Entry(msgspec.Struct, frozen=True, gc=False, array_like=True):
     may_write: bool = False
 
 
-_NO_ENTRY: Final = Entry()
+_NO_ENTRY: Final = EntryPermit()
 _encode = msgspec.msgpack.Encoder().encode
-_entry: Final = msgspec.msgpack.Decoder(Entry)
+_entry: Final = msgspec.msgpack.Decoder(EntryPermit)
 
 
 class GatewayStatements:
@@ -118,7 +118,7 @@ class GatewayStatements:
             self._paused_until = self._now() + PAUSE_SECONDS
             self._requests.on_failure(number, lambda: r.Unanswered("nobody is let in"))
 
-    async def _ask_coordinator(self, count: int) -> Entry:
+    async def _ask_coordinator(self, count: int) -> EntryPermit:
         address = self._leadership.leader_address
         if address is None:
             return _NO_ENTRY
@@ -134,7 +134,7 @@ class GatewayStatements:
     async def _on_call(self, _peer: Peer, payload: bytes) -> bytes:
         return _encode(self._own_entry(int.from_bytes(payload, "big")))
 
-    def _own_entry(self, count: int) -> Entry:
+    def _own_entry(self, count: int) -> EntryPermit:
         """Let statements in at this very moment, if this node leads and nothing stands in the way.
 
         Not while rows are about to show whose definitions, or places, are not known yet: a gateway
@@ -145,4 +145,4 @@ class GatewayStatements:
             return _NO_ENTRY
         timestamp = router.running.timestamps.sample(count)
         index = self._replicator.applied_index(METADATA_GROUP)
-        return Entry(timestamp, index, router.gateway_transactions.are_welcome)
+        return EntryPermit(timestamp, index, router.gateway_transactions.are_welcome)

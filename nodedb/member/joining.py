@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from cluster.membership.core import Started
     from cluster.transport.faults import FaultPolicy
     from nodedb.config import NodeConfig
-    from nodedb.storage.store import Store
+    from nodedb.storage.store import StoreDirectory
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
 DEFAULT_GROUPS: Final = 1
@@ -50,7 +50,7 @@ class Entrance:
     def __init__(
         self,
         config: NodeConfig,
-        store: Store,
+        store: StoreDirectory,
         *,
         now: Callable[[], float],
         faults: FaultPolicy | None,

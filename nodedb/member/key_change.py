@@ -20,17 +20,19 @@ from sql.errors import SqlError
 if TYPE_CHECKING:
     from cluster.transport.credentials.driver import Credentials
     from nodedb.catalog.metadata import MetadataState
-    from nodedb.member.member import Member
+    from nodedb.member.member import ClusterMember
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
 
 
-def is_new_key(member: Member, credentials: Credentials) -> bool:
+def is_new_key(member: ClusterMember, credentials: Credentials) -> bool:
     """Tell whether the cluster expects another key of this node than that of the credentials."""
     return member.transport.spki_pin != credentials.certificates[0].spki_pin
 
 
-async def change_key(member: Member, metadata: MetadataState, credentials: Credentials) -> None:
+async def change_key(
+    member: ClusterMember, metadata: MetadataState, credentials: Credentials
+) -> None:
     """Have the cluster expect the new key, then show it."""
     record = metadata.cluster.nodes[member.node_id]
     known = {name: getattr(record, name) for name in NodeUpdate.__struct_fields__}

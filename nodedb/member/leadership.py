@@ -19,9 +19,9 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.command import Fence, encode_command
+from cluster.metadata.command import CatalogFence, encode_command
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
-from cluster.metadata.outcome import Refused
+from cluster.metadata.outcome import CommandRefused
 from nodedb.txn.catalog_commit import finish_orphans
 from nodedb.waiter import Interrupts, Runner, Waiter
 from sql.errors import SqlError
@@ -268,10 +268,10 @@ class DataLeadership:
     async def _become_leader(self, term: int) -> None:
         """Take over; returns without a leader's term when another node has meanwhile."""
         replicator, manager, metadata = self._replicator, self._transactions, self._metadata
-        fence = Fence(term, self._node_id)
+        fence = CatalogFence(term, self._node_id)
         index = await replicator.propose(METADATA_GROUP, encode_command(fence), fence)
         outcome = metadata.outcome(index)
-        refusal = outcome.reason if isinstance(outcome, Refused) else ""
+        refusal = outcome.reason if isinstance(outcome, CommandRefused) else ""
         if refusal or not self._leads_in(term):
             _LOGGER.info("not taking over in term %d: %s", term, refusal or "the lead is lost")
             return

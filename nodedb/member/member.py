@@ -1,7 +1,7 @@
 """One member of a cluster: wires transport, failure detector, groups, placement and health.
 
-``Entrance`` (``joining``) has found the membership; ``Member`` lives from then until the node
-stops. The protocols' decisions are in ``cluster``; what is here connects them to this node.
+``Entrance`` (``joining``) has found the membership; ``ClusterMember`` lives from then until the
+node stops. The protocols' decisions are in ``cluster``; what is here connects them to this node.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import msgspec
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, NodeId
 from cluster.membership.admission import member_nodes
-from cluster.membership.catalog import Routing, Topology
+from cluster.membership.catalog import RoutingSnapshot, Topology
 from cluster.membership.config import HealthSettings
 from cluster.membership.driver import HealthDriver
 from cluster.membership.health import HealthMonitor
@@ -89,7 +89,7 @@ class _Proposed(msgspec.Struct, array_like=True):
     index: int
 
 
-class Member:
+class ClusterMember:
     """A node of a cluster, from the moment its membership is known."""
 
     def __init__(
@@ -248,7 +248,9 @@ class Member:
         self.health.on_topology(topology)
         self._entrance.file.save_topology(topology)
         self._entrance.file.save_routing(
-            Routing(cluster.routing_version, tuple(cluster.vshard_groups()), self._member_groups())
+            RoutingSnapshot(
+                cluster.routing_version, tuple(cluster.vshard_groups()), self._member_groups()
+            )
         )
 
     def _member_groups(self) -> tuple[MemberGroup, ...]:

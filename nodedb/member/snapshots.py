@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.transport.api import TransportError
 from cluster.transport.methods import SNAPSHOT
-from nodedb.errors import DiskFull, MapFull, TooManySnapshots
+from nodedb.errors import MapFull, StorageFull, TooManySnapshots
 from nodedb.storage.snapshot_format import (
     SnapshotError,
     SnapshotRefused,
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.snapshots")
 PART_BYTES: Final = 512 * 1024
 INSTALLED: Final = b"installed"
-_FAILURES: Final = (TransportError, SnapshotError, DiskFull, MapFull, TooManySnapshots)
+_FAILURES: Final = (TransportError, SnapshotError, StorageFull, MapFull, TooManySnapshots)
 COLLECT_SECONDS: Final = 60.0
 READERS_SECONDS: Final = 5.0
 

@@ -11,7 +11,7 @@ from prometheus_client.core import (
     Metric,
 )
 
-from cluster.follower_read import Refusal
+from cluster.follower_read import ReadRefusal
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -86,7 +86,7 @@ def _stale_reads(reads: StaleReads) -> Iterator[Metric]:
         "Reads that might have been stale, and went to the leader",
         labels=["reason"],
     )
-    for reason in Refusal:
+    for reason in ReadRefusal:
         if reason:
             forwarded.add_metric([reason], reads.forwarded[reason])
     yield forwarded

@@ -19,7 +19,7 @@ from nodedb.session.placing import Placed
 from nodedb.session.state import checksum_of
 from sql.ast.utility import (
     Begin,
-    Commit,
+    CommitStatement,
     EmptyStatement,
     ResetVariable,
     Rollback,
@@ -32,7 +32,7 @@ from sql.errors import InvalidSqlStatementName, SqlError, SqlSyntaxError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.gateway.message import Request
+    from nodedb.gateway.message import RequestName
     from nodedb.session.session import Session
     from nodedb.session.state import ParsedTexts
     from sql.ast.utility import Statement
@@ -52,7 +52,7 @@ _CLOSES: Final = (m.CloseStatement, m.ClosePortal)
 _PREPARES: Final = (m.Parse, m.DescribeStatement)
 _FREE_IN_BLOCKS: Final = (
     Begin,
-    Commit,
+    CommitStatement,
     Rollback,
     SetTransaction,
     SetVariable,
@@ -62,7 +62,7 @@ _FREE_IN_BLOCKS: Final = (
 )
 
 
-class Batch:
+class ClientBatch:
     """One batch. ``kept`` holds its messages as they were taken, while all of them fit."""
 
     def __init__(
@@ -87,7 +87,7 @@ class Batch:
         """The same, with the OIDs of its parameters."""
         self.is_request = False
         """It commits by itself, once, and its commit records that: it may be sent again."""
-        self.request: Request | None = None
+        self.request: RequestName | None = None
         """Its name, once it has been sent."""
         self.is_repeated = False
         """It was sent before: an earlier run of it may have been committed."""
@@ -286,7 +286,7 @@ class _Placer:
 
 def place_batch(
     session: Session, messages: Sequence[m.FrontendMessage], *, is_whole: bool
-) -> Batch:
+) -> ClientBatch:
     """Place the messages of a batch, which begin with those given, and end there if it is whole.
 
     ``session`` is outside a block, or in one that has touched nothing.
@@ -300,9 +300,9 @@ def place_batch(
     if not is_whole or not isinstance(messages[-1], m.Sync):
         is_prepared_here = placer.placement is Placement.HERE and _only_prepare(messages)
         placement = Placement.HERE if is_prepared_here else Placement.EFFECTS
-        return Batch(placer.text, placement, None)
+        return ClientBatch(placer.text, placement, None)
     placement = max(placer.placement, _placement(placer.executed))
-    batch = Batch(placer.text, placement, _statements(placer.executed))
+    batch = ClientBatch(placer.text, placement, _statements(placer.executed))
     batch.relations = _relations(placer.executed)
     batch.is_request = (
         not placer.may_notify
@@ -328,7 +328,7 @@ def _only_prepare(messages: Sequence[m.FrontendMessage]) -> bool:
     )
 
 
-def is_recorded(session: Session, batch: Batch) -> bool:
+def is_recorded(session: Session, batch: ClientBatch) -> bool:
     """Tell whether a whole batch is a transaction of its own whose commit can record it."""
     return (
         session.context.block.state == "idle"
@@ -343,13 +343,13 @@ def may_notify(text: str) -> bool:
     return "notify" in text.lower()
 
 
-def _place_query(session: Session, query: m.Query) -> Batch:
+def _place_query(session: Session, query: m.Query) -> ClientBatch:
     try:
         placed = session.place_text(query.text)
     except SqlError:
         # Its names may be known to the leader; what it does to transactions is known here.
-        return Batch(query.text, Placement.EFFECTS, statements_of(session, query.text))
-    batch = Batch(query.text, _placement(placed), _statements(placed))
+        return ClientBatch(query.text, Placement.EFFECTS, statements_of(session, query.text))
+    batch = ClientBatch(query.text, _placement(placed), _statements(placed))
     batch.relations = _relations(placed)
     batch.is_request = is_recorded(session, batch) and not may_notify(query.text)
     batch.may_be_gateway = batch.is_request and _is_gateway(placed)
@@ -392,7 +392,7 @@ def statements_of(session: Session, text: str) -> list[Statement | None] | None:
         return None
 
 
-def statements_in(session: Session, batch: Batch) -> list[Statement | None] | None:
+def statements_in(session: Session, batch: ClientBatch) -> list[Statement | None] | None:
     """Return what a batch has executed that was never placed, None where nobody knows."""
     if not batch.is_kept:
         return None

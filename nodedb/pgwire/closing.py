@@ -13,7 +13,7 @@ CLOSING_SECONDS_MAX: Final = 30.0
 _LOOKS_MAX: Final = int(CLOSING_SECONDS_MAX / PAUSE_SECONDS)
 
 
-class Transport(Protocol):
+class ClosableTransport(Protocol):
     """What is asked of asyncio's transports."""
 
     def close(self) -> None:
@@ -26,7 +26,7 @@ class Transport(Protocol):
         """Return how many bytes the layer below has not taken yet."""
 
 
-class Timer(Protocol):
+class ClosingTimer(Protocol):
     """A timer that runs."""
 
     def cancel(self) -> None:
@@ -38,16 +38,16 @@ class Closing:
 
     def __init__(
         self,
-        transport: Transport,
-        socket: Transport,
-        later: Callable[[float, Callable[[], None]], Timer],
+        transport: ClosableTransport,
+        socket: ClosableTransport,
+        later: Callable[[float, Callable[[], None]], ClosingTimer],
     ) -> None:
         self._transport = transport
         self._socket = socket
         self._later = later
         self._unsent_bytes = 0
         self._looks = 0
-        self._timer: Timer | None = None
+        self._timer: ClosingTimer | None = None
 
     def start(self) -> None:
         """Say goodbye."""

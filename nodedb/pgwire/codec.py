@@ -176,8 +176,8 @@ def _decode_copy_fail(data: bytes, start: int, end: int) -> m.CopyFail:
     return m.CopyFail(_only_string(data, start, end))
 
 
-def _decode_function_call(_data: bytes, _start: int, _end: int) -> m.FunctionCall:
-    return m.FunctionCall()
+def _decode_function_call(_data: bytes, _start: int, _end: int) -> m.FunctionCallMessage:
+    return m.FunctionCallMessage()
 
 
 def _decode_password(data: bytes, start: int, end: int) -> m.PasswordMessage:

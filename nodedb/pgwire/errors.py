@@ -14,10 +14,10 @@ from typing import Final
 
 from nodedb.context.api import Notice
 from nodedb.errors import (
-    DiskFull,
     LogCorrupted,
     MapFull,
     StorageError,
+    StorageFull,
     StoreCorrupted,
 )
 from nodedb.pgwire import sqlstate
@@ -53,7 +53,7 @@ def is_fatal(error: BaseException) -> bool:
 
 def storage_failure(error: StorageError) -> SqlError:
     """Return what a client is told of a failed disk: no paths, those are in the log."""
-    if isinstance(error, DiskFull | MapFull):
+    if isinstance(error, StorageFull | MapFull):
         return sql_errors.DiskFull("could not extend the store: no space left")
     if isinstance(error, StoreCorrupted | LogCorrupted):
         return sql_errors.DataCorrupted("the node's store is corrupt")

@@ -12,8 +12,9 @@ A batch outside a block is refused when this node may not serve it, at its begin
 transaction has lost its leader, as long as nothing of it has left or lasts: the gateway then asks
 the next leader. It does not use the stream again, so the executor ends with it.
 
-A batch that is a ``Request`` commits at its end, when its answer is known: the entry that commits
-it records the answer too (``nodedb.kv.completions``). Sent a second time it is answered from there.
+A batch that has a ``RequestName`` commits at its end, when its answer is known: the entry that
+commits it records the answer too (``nodedb.kv.completions``). Sent a second time it is answered
+from there.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from nodedb.gateway import message as f
 from nodedb.gateway.channel import Channel
 from nodedb.gateway.leadership import AlwaysLeader
 from nodedb.gateway.loopback import ADDRESS, ForwardingLeadership, Loopback
-from nodedb.kv.completions import Completion
+from nodedb.kv.completions import CompletionRecord
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.session.state import StateSync, pinned_by, without_texts
@@ -108,7 +109,7 @@ class Executor:
         self._lasting_count = 0
         self._is_direct = False
         self._draft: bytes | None = None
-        self._request: f.Request | None = None
+        self._request: f.RequestName | None = None
         self._sequences_version = 0
         self._is_refusing = False
         self._lent_count = 0
@@ -200,12 +201,12 @@ class Executor:
 
     def _refuse(self, reason: str, *, is_open: bool = False, is_unknown: bool = False) -> None:
         self._is_refusing = True
-        for frame in f.frames(f.REFUSED, f.Refusal(reason, is_open, is_unknown), b""):
+        for frame in f.frames(f.REFUSED, f.RefusalHeader(reason, is_open, is_unknown), b""):
             self._send(frame)
 
     # Requests
 
-    def _is_settled(self, request: f.Request) -> bool:
+    def _is_settled(self, request: f.RequestName) -> bool:
         """Answer or refuse a request that was sent before; False when it is to be executed."""
         if request.is_repeated:
             transactions = self._node.transactions
@@ -233,7 +234,7 @@ class Executor:
         session.block.catalog_index = self._node.metadata.catalog.schema_version
         self._end(recorded.data)
 
-    def _completes(self) -> Completion | None:
+    def _completes(self) -> CompletionRecord | None:
         """Return the record of the batch's commit; its first one, should it have several.
 
         What commits before the end of the batch has no answer yet: that it has is all one learns.
@@ -247,7 +248,7 @@ class Executor:
             values = self.context.sequence_values
             sequences = values.export() if values.version != self._sequences_version else None
             answer = f.encode_recorded(f.Recorded(data, sequences))
-        return Completion(request.origin, request.number, answer)
+        return CompletionRecord(request.origin, request.number, answer)
 
     # To the gateway: nodedb.pgwire.io.ConnectionIo
 

@@ -32,7 +32,7 @@ from nodedb.gateway.placement import Placement
 from nodedb.gateway.retry import HERE, PAUSE_SECONDS_MAX, NotServed, budget_seconds
 from nodedb.pgwire import local_reads
 from nodedb.pgwire import message as m
-from nodedb.pgwire.batch import Batch, is_terminate, only_prepares, place_batch, statements_in
+from nodedb.pgwire.batch import ClientBatch, is_terminate, only_prepares, place_batch, statements_in
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.link import SILENCE_SECONDS_MAX, ExecutorLink
 from nodedb.pgwire.local_batch import LocalBatch
@@ -55,7 +55,7 @@ SEND_BYTES: Final = 64 * 1024
 """Messages are put together up to this, for a frame each would be dear."""
 GRACE_SECONDS: Final = 0.05
 """If this node itself stood still, an answer may be waiting to be heard."""
-_FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.FunctionCall, m.PasswordMessage)
+_FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.FunctionCallMessage, m.PasswordMessage)
 _VAIN: Final = (m.Flush, m.CopyData, m.CopyDone, m.CopyFail)
 _STAND_ALONE: Final = (*_FOR_THE_CONNECTION, *_VAIN)
 """What is no part of a batch where it comes first."""
@@ -75,7 +75,7 @@ class Forwarder:
         self._session = session.context
         self._forwarding = forwarding
         self._link: ExecutorLink | None = None
-        self._batch: Batch | None = None
+        self._batch: ClientBatch | None = None
         self._event: Waiter[None] | None = None
         self._pinned = ""
         """Why the session cannot leave its executor."""
@@ -194,12 +194,12 @@ class Forwarder:
         if isinstance(session.interrupts.pending, LeaderChanged):
             session.interrupts.clear()  # Its block has nothing to lose.
 
-    async def _collect(self) -> Batch | None:
+    async def _collect(self) -> ClientBatch | None:
         """Return the batch that comes next, None if it is for this connection."""
         connection, session = self._connection, self._session
         decoder = connection.decoder
         if session.block.executor_state != "idle" or self._is_block_lost:
-            return Batch("", Placement.EFFECTS, None)
+            return ClientBatch("", Placement.EFFECTS, None)
         while True:
             messages, is_whole = decoder.peek()
             if is_whole or await connection.has_much_of_batch(COLLECT_BYTES_MAX):
@@ -216,7 +216,7 @@ class Forwarder:
                 return None
         if not messages:
             # Malformed, which is found when it is taken; or too long to be known.
-            return None if is_whole else Batch("", Placement.EFFECTS, None)
+            return None if is_whole else ClientBatch("", Placement.EFFECTS, None)
         if isinstance(messages[0], _FOR_THE_CONNECTION):
             return None
         if isinstance(messages[0], _VAIN):
@@ -231,7 +231,7 @@ class Forwarder:
             batch.add_whole(decoder.take_peeked(), messages)
         return batch
 
-    async def _enters_newest(self, batch: Batch) -> bool:
+    async def _enters_newest(self, batch: ClientBatch) -> bool:
         """Have a single statement run here as of now, if this node soon can."""
         local = self._local
         was_refused, local.was_refused = local.was_refused, False
@@ -240,14 +240,14 @@ class Forwarder:
         local.has_entered = await local_reads.enter_newest(self._session, batch)
         return self._may_run_here() or local.has_entered
 
-    def _choose(self, batch: Batch) -> Choice | None:
+    def _choose(self, batch: ClientBatch) -> Choice | None:
         leader_address = self._session.leadership.leader_address
         has_leader = leader_address not in (None, self._silent_address)
         return local_reads.choose_as_of(self._session, batch, has_leader=has_leader)
 
     # Forwarding a batch
 
-    async def _forward(self, batch: Batch) -> None:
+    async def _forward(self, batch: ClientBatch) -> None:
         """Have another node answer a batch; on return it is answered, or unread for this one."""
         session = self._session
         batch.started_at = self._forwarding.clock.monotonic()
@@ -274,18 +274,18 @@ class Forwarder:
             if self._link is not None and not self._is_closed:
                 self.on_link(self._link)
 
-    def _servers_of(self, batch: Batch) -> Leadership:
+    def _servers_of(self, batch: ClientBatch) -> Leadership:
         """Return who may answer a batch: this node too, once its replicas can."""
         leadership = self._session.leadership
         if not batch.may_be_stale:
             return leadership
         return WithReplica(leadership, lambda: self._can_read_here(batch))
 
-    def _can_read_here(self, batch: Batch) -> bool:
+    def _can_read_here(self, batch: ClientBatch) -> bool:
         choice = self._choose(batch)
         return choice is not None and not choice.refusal
 
-    async def _attempt(self, batch: Batch, target: str, left_seconds: float) -> None:
+    async def _attempt(self, batch: ClientBatch, target: str, left_seconds: float) -> None:
         """Have one node answer the batch. Raises NotServed when surely nothing has happened."""
         if target == HERE:
             if not batch.is_repeated or not is_settled_here(
@@ -299,7 +299,7 @@ class Forwarder:
         self._silent_address = None
         await self._exchange(link, batch)
 
-    async def _go_on(self, batch: Batch) -> None:
+    async def _go_on(self, batch: ClientBatch) -> None:
         """Have the executor that has the session's open block answer the batch."""
         link = self._link
         try:
@@ -350,7 +350,7 @@ class Forwarder:
                 raise NotServed(f"the leader at {link.address} cannot be reached: {reason}")
             await self._wait(left)
 
-    async def _exchange(self, link: ExecutorLink, batch: Batch) -> None:
+    async def _exchange(self, link: ExecutorLink, batch: ClientBatch) -> None:
         """Send the batch, and pass on what comes back until it is answered."""
         session = self._session
         self._batch = batch
@@ -382,12 +382,12 @@ class Forwarder:
             link.end_watch()
             self._batch = None
 
-    async def _relay(self, link: ExecutorLink, batch: Batch) -> bool:
+    async def _relay(self, link: ExecutorLink, batch: ClientBatch) -> bool:
         """Pass on what has come; True when the batch is answered. NotServed: refused."""
         connection = self._connection
         while link.inbox:
             kind, header, data = link.inbox.popleft()
-            if isinstance(header, f.Refusal):
+            if isinstance(header, f.RefusalHeader):
                 self._drop_link()
                 if header.is_unknown:
                     raise outcome_unknown(link)
@@ -431,7 +431,7 @@ class Forwarder:
             finally:
                 link.resume()
 
-    def _send_more(self, link: ExecutorLink, batch: Batch) -> bool:
+    def _send_more(self, link: ExecutorLink, batch: ClientBatch) -> bool:
         """Send what else of the batch has come; False when that is nothing, or must wait."""
         if not batch.wants_more or not link.may_send:
             return False
@@ -445,7 +445,7 @@ class Forwarder:
             link.end_input()
         return bool(parts)
 
-    def _take(self, batch: Batch) -> list[bytes]:
+    def _take(self, batch: ClientBatch) -> list[bytes]:
         """Take messages of the batch as far as they have come."""
         connection = self._connection
         parts: list[bytes] = []
@@ -481,7 +481,7 @@ class Forwarder:
             if timer is not None:
                 timer.cancel()
 
-    def _take_end(self, link: ExecutorLink, batch: Batch | None, end: f.BatchEnd) -> None:
+    def _take_end(self, link: ExecutorLink, batch: ClientBatch | None, end: f.BatchEnd) -> None:
         """Take over what the batch has changed."""
         session = self._session
         session.block.executor_state = _STATES[end.status]
@@ -507,14 +507,14 @@ class Forwarder:
 
     # The loss of an executor
 
-    async def _wait_for_question(self, batch: Batch) -> None:
+    async def _wait_for_question(self, batch: ClientBatch) -> None:
         """Keep the bad news while the client has the turn: drivers take an error for an answer."""
         connection = self._connection
         while batch.is_clients_turn and connection.decoder.is_empty and not connection.is_eof:
             connection.resume_input(is_needed=True)
             await self._wait()
 
-    def _lost(self, link: ExecutorLink, batch: Batch) -> None:
+    def _lost(self, link: ExecutorLink, batch: ClientBatch) -> None:
         """Decide what becomes of a batch whose executor is lost. Raises, or leaves it unread."""
         session = self._session
         if link.is_finished:
@@ -542,7 +542,7 @@ class Forwarder:
             raise LeaderChanged
         raise outcome_unknown(link)
 
-    def _lose_block(self, batch: Batch, *, was_sent: bool) -> None:
+    def _lose_block(self, batch: ClientBatch, *, was_sent: bool) -> None:
         """Answer a batch in a block that is lost with its leader. Raises, or leaves it unread."""
         session = self._session
         if self._pinned:

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.errors import SurelyNotCommitted
 from nodedb.gateway.placement import Placement
-from nodedb.pgwire.batch import Batch, statements_in
+from nodedb.pgwire.batch import ClientBatch, statements_in
 from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.waiter import Waiter
-from sql.ast.utility import Prepare
+from sql.ast.utility import PrepareStatement
 from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
 
 if TYPE_CHECKING:
@@ -88,12 +88,12 @@ class LocalBatch:
 
 def _parsed_names(session: Session, raw: bytes) -> list[str] | None:
     """Return the statements that Parse messages of a batch name; None if it has a PREPARE."""
-    batch = Batch("", Placement.EFFECTS, None)
+    batch = ClientBatch("", Placement.EFFECTS, None)
     decoder = FrontendDecoder()
     decoder.feed(raw)
     while (each := decoder.take_raw()) is not None:
         batch.add(each)
-    if any(isinstance(each, Prepare) for each in statements_in(session, batch) or ()):
+    if any(isinstance(each, PrepareStatement) for each in statements_in(session, batch) or ()):
         return None
     return list(batch.parsed_names)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.follower_read import Refusal, Strong
+from cluster.follower_read import ReadRefusal, Strong
 from nodedb.execution.as_of import text_of
 from nodedb.execution.as_of import wanted as wanted_as_of
 from nodedb.gateway.placement import Placement
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from cluster.follower_read import Choice, ReadLevel
     from nodedb.context.context import SessionContext as Session
     from nodedb.gateway.stale_reads import AsOf
-    from nodedb.pgwire.batch import Batch
+    from nodedb.pgwire.batch import ClientBatch
 
 _STRONG: Final = Strong()
 _QUERIES: Final = (Select, SetOperation, Values)
@@ -32,11 +32,13 @@ class StaleBatches:
         self._session = session
         self._behind_count = 0
 
-    async def enter(self, batch: Batch, choose: Callable[[Batch], Choice | None]) -> bool:
+    async def enter(
+        self, batch: ClientBatch, choose: Callable[[ClientBatch], Choice | None]
+    ) -> bool:
         """Have a batch read from this node's replicas, if its session allows it and they may."""
         session = self._session
         choice, source = choose(batch), session.node.stale_reads.source
-        is_behind = choice is not None and choice.refusal is Refusal.BEHIND_SESSION
+        is_behind = choice is not None and choice.refusal is ReadRefusal.BEHIND_SESSION
         self._behind_count = self._behind_count + 1 if is_behind else 0
         # Each answer of the leader puts it ahead again, for as long as others write. Where waiting
         # does not help it is tried ever more rarely.
@@ -58,7 +60,7 @@ class StaleBatches:
         return True
 
 
-def choose_as_of(session: Session, batch: Batch, *, has_leader: bool) -> Choice | None:
+def choose_as_of(session: Session, batch: ClientBatch, *, has_leader: bool) -> Choice | None:
     """Look for a timestamp at which this node may answer; None: the past will not do.
 
     One query, or a block of them that cannot write: its beginning decides for all.
@@ -90,7 +92,7 @@ def choose_as_of(session: Session, batch: Batch, *, has_leader: bool) -> Choice 
     )
 
 
-async def enter_newest(session: Session, batch: Batch) -> bool:
+async def enter_newest(session: Session, batch: ClientBatch) -> bool:
     """Have a query see the newest rows at this node, or a statement write; False: ask the leader.
 
     The session is at home or has nothing that lasts at another node.
@@ -109,7 +111,7 @@ async def enter_newest(session: Session, batch: Batch) -> bool:
     return timestamp > 0
 
 
-async def _reach_newest(session: Session, batch: Batch) -> int:
+async def _reach_newest(session: Session, batch: ClientBatch) -> int:
     statements = batch.statements
     if (
         batch.placement is not Placement.ROWS

@@ -12,14 +12,14 @@ from sql.errors import AdminShutdown, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
-    from nodedb.pgwire.batch import Batch
+    from nodedb.pgwire.batch import ClientBatch
     from nodedb.pgwire.gate import Gated
     from nodedb.pgwire.link import ExecutorLink
     from nodedb.session.session import Session
 
 
 def is_settled_here(
-    connection: Gated, session: Session, batch: Batch, link: ExecutorLink | None
+    connection: Gated, session: Session, batch: ClientBatch, link: ExecutorLink | None
 ) -> bool:
     """Answer a repeated batch at the node that leads by now, this one; False: it may run."""
     request, context = batch.request, session.context
@@ -42,7 +42,7 @@ def is_settled_here(
     return False
 
 
-def keep_parsed_of(session: SessionContext, batch: Batch) -> None:
+def keep_parsed_of(session: SessionContext, batch: ClientBatch) -> None:
     """Have the prepared statements of a batch that was answered from a record."""
     for name, (text, oids) in batch.named.items():
         if name and name not in session.prepared:

@@ -90,7 +90,7 @@ class Flush(msgspec.Struct, gc=False):
     """Send what is ready without waiting for Sync."""
 
 
-class FunctionCall(msgspec.Struct, gc=False):
+class FunctionCallMessage(msgspec.Struct, gc=False):
     """The fast-path call, which is refused; its body is not looked at."""
 
 
@@ -118,7 +118,7 @@ FrontendMessage = (
     | CopyDone
     | CopyFail
     | Flush
-    | FunctionCall
+    | FunctionCallMessage
     | PasswordMessage
     | Terminate
 )

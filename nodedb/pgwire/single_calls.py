@@ -48,7 +48,7 @@ async def _leave(_session: FrontEndSession, _message: m.Terminate, _out: bytearr
 
 
 async def _refuse_call(
-    _session: FrontEndSession, _message: m.FunctionCall, _out: bytearray
+    _session: FrontEndSession, _message: m.FunctionCallMessage, _out: bytearray
 ) -> None:
     raise FeatureNotSupported("the function call protocol is not supported")
 
@@ -69,7 +69,7 @@ HANDLERS: Final[dict[type, Callable[[FrontEndSession, Any, bytearray], Awaitable
     m.CloseStatement: _close_statement,
     m.ClosePortal: _close_portal,
     m.Terminate: _leave,
-    m.FunctionCall: _refuse_call,
+    m.FunctionCallMessage: _refuse_call,
     m.PasswordMessage: _refuse_password,
     m.CopyData: _ignore,
     m.CopyDone: _ignore,

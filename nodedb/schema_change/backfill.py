@@ -39,7 +39,7 @@ class Contended(NamedTuple):
     mode: int
 
 
-class Batch(NamedTuple):
+class BackfillBatch(NamedTuple):
     """What a batch did: rows looked at, the key to go on from (None: at the end), what it met."""
 
     row_count: int
@@ -54,7 +54,7 @@ async def fill_batch(
     index_id: int,
     position: bytes,
     limit: int,
-) -> Batch:
+) -> BackfillBatch:
     """Buffer the missing entries of up to ``limit`` rows from a key on.
 
     Raises UniqueViolation (23505) when two rows have the same key, and whatever the index's
@@ -87,11 +87,11 @@ async def fill_batch(
     taken = unique[free_count][0] if free_count < len(unique) else None
     for entry in found:
         if entry.key == taken:
-            return Batch(entry.row, items[entry.row][0], Contended(entry.key, ROW_UPDATE))
+            return BackfillBatch(entry.row, items[entry.row][0], Contended(entry.key, ROW_UPDATE))
         _put_entry(codec, index, store, transaction, entry)
     if count < len(items):
-        return Batch(count, items[count][0], Contended(items[count][0], ROW_SHARE_LOCK))
-    return Batch(count, None if scan.is_done else items[-1][0] + b"\0")
+        return BackfillBatch(count, items[count][0], Contended(items[count][0], ROW_SHARE_LOCK))
+    return BackfillBatch(count, None if scan.is_done else items[-1][0] + b"\0")
 
 
 class _Entry(NamedTuple):

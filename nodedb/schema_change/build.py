@@ -24,9 +24,9 @@ from nodedb.catalog.claims import object_resource
 from nodedb.errors import LeaderChanged
 from nodedb.kv.locks import SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change import progress as phases
-from nodedb.schema_change.backfill import Batch, fill_batch, is_duplicated
+from nodedb.schema_change.backfill import BackfillBatch, fill_batch, is_duplicated
 from nodedb.schema_change.lockers import pause_for, wait_for_lockers
-from nodedb.schema_change.progress import Progress
+from nodedb.schema_change.progress import BuildCounters
 from nodedb.schema_change.records import (
     RECORDS,
     BuildRecord,
@@ -36,7 +36,7 @@ from nodedb.schema_change.records import (
     read_build,
     write_record,
 )
-from nodedb.schema_change.steps import Observed, Step, next_step
+from nodedb.schema_change.steps import BuildStep, Observed, next_step
 from nodedb.waiter import Interrupts, Waiter
 from sql.catalog.descriptor import Index, Schema, Table
 from sql.errors import DiskFull, SqlError, StatementCompletionUnknown, UniqueViolation
@@ -116,7 +116,7 @@ class IndexBuild:
         self.owner = BuildLockOwner(process_id)
         self.interrupts = Interrupts()
         self.failure = failure
-        self.progress = Progress(process_id, record.table_id, index_oid, record.command)
+        self.progress = BuildCounters(process_id, record.table_id, index_oid, record.command)
         self.progress.row_count = record.row_count
         self._services = services
         self._manager = services.transactions
@@ -166,7 +166,7 @@ class IndexBuild:
         while not is_done:
             try:
                 step = next_step(await self._observe())
-                is_done = step is Step.DONE
+                is_done = step is BuildStep.DONE
                 if not is_done:
                     await self._take(step)
             except SqlError as error:
@@ -213,25 +213,25 @@ class IndexBuild:
         found = self._find()
         return None if found is None else found[1].state
 
-    async def _take(self, step: Step) -> None:
+    async def _take(self, step: BuildStep) -> None:
         match step:
-            case Step.WAIT_FOR_WRITERS:
+            case BuildStep.WAIT_FOR_WRITERS:
                 await self._wait_for_writers()
-            case Step.ADVANCE:
+            case BuildStep.ADVANCE:
                 await self._change_state("write_only")
                 self._has_waited = False
-            case Step.BACKFILL:
+            case BuildStep.BACKFILL:
                 self.progress.begin_phase(phases.SCANNING_TABLE)
                 await self._backfill()
-            case Step.PUBLISH:
+            case BuildStep.PUBLISH:
                 await self._change_state("public")
-            case Step.REMOVE:
+            case BuildStep.REMOVE:
                 await self._change_catalog(_without, clears=True)
-            case Step.FORGET:
+            case BuildStep.FORGET:
                 transaction = self._begin()
                 write_record(transaction, build_key(self.index_oid), None)
                 await self._manager.commit(transaction)
-            case Step.DONE:
+            case BuildStep.DONE:
                 raise AssertionError(step)
 
     async def _wait_for_writers(self) -> None:
@@ -331,7 +331,7 @@ class IndexBuild:
         if holding is not None:
             self._manager.rollback(holding)
 
-    async def _fill(self, transaction: Transaction, position: bytes) -> Batch:
+    async def _fill(self, transaction: Transaction, position: bytes) -> BackfillBatch:
         found = self._find()
         assert found is not None, "looked at in this turn of the loop"
         table, index = found
@@ -346,7 +346,7 @@ class IndexBuild:
             raise is_duplicated(error, table, schema.name) from error
 
 
-def _following(record: BuildRecord, batch: Batch) -> BuildRecord:
+def _following(record: BuildRecord, batch: BackfillBatch) -> BuildRecord:
     return msgspec.structs.replace(
         record,
         position=batch.position or b"",

@@ -20,7 +20,7 @@ from sql.errors import DeadlockDetected, LockNotAvailable
 if TYPE_CHECKING:
     from nodedb.kv.locks import LockTable
     from nodedb.schedule import Schedule
-    from nodedb.schema_change.progress import Progress
+    from nodedb.schema_change.progress import BuildCounters
     from nodedb.waiter import Interrupts
 
 PAUSE_SECONDS_MIN: Final = 0.001
@@ -31,7 +31,7 @@ async def wait_for_lockers(
     locks: LockTable,
     schedule: Schedule,
     interrupts: Interrupts,
-    progress: Progress,
+    progress: BuildCounters,
     timeout_ms: int = 0,
 ) -> None:
     """Wait until all who hold the progress's table against SHARE have ended.

@@ -26,7 +26,7 @@ from nodedb.schema_change.build import (
     goes_on_elsewhere,
 )
 from nodedb.schema_change.lockers import pause_for, wait_for_lockers
-from nodedb.schema_change.progress import Progress
+from nodedb.schema_change.progress import BuildCounters
 from nodedb.schema_change.records import (
     BuildRecord,
     all_builds,
@@ -59,7 +59,7 @@ class SchemaChanges:
         self._next_process_id = next_process_id
         self._builds: dict[int, IndexBuild] = {}
         self._clearing: dict[tuple[int, int], Interrupts] = {}
-        self._shown: list[Progress] = []
+        self._shown: list[BuildCounters] = []
         self._is_stopping = False
 
     # Builds
@@ -180,7 +180,7 @@ class SchemaChanges:
         """Remove an index's entries when nobody is left who may make more."""
         manager = self._services.transactions
         process_id = self._next_process_id()
-        progress = Progress(process_id, table_id, 0, "")
+        progress = BuildCounters(process_id, table_id, 0, "")
         await wait_for_lockers(manager.locks, self._services.schedule, interrupts, progress)
         transaction = manager.begin(process_id, interrupts)
         transaction.cleared.append(index_prefix(*place))
@@ -213,11 +213,11 @@ class SchemaChanges:
 
     # Progress
 
-    def show(self, progress: Progress) -> None:
+    def show(self, progress: BuildCounters) -> None:
         """List a build, also one that runs within a transaction, until ``hide``."""
         self._shown.append(progress)
 
-    def hide(self, progress: Progress) -> None:
+    def hide(self, progress: BuildCounters) -> None:
         """List it no more."""
         self._shown.remove(progress)
 

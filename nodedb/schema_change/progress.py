@@ -23,7 +23,7 @@ ROW_BYTES: Final = 64
 """What a row is taken to need, as ``pg_relation_size`` does."""
 
 
-class Progress:
+class BuildCounters:
     """One build's counters, read while it runs."""
 
     __slots__ = (

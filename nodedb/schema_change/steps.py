@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import IndexState
 
 
-class Step(Enum):
+class BuildStep(Enum):
     """One safe step."""
 
     WAIT_FOR_WRITERS = "wait until nobody uses a definition older than the present one"
@@ -54,19 +54,19 @@ class Observed(NamedTuple):
     keeps_invalid: bool = False
 
 
-def next_step(seen: Observed) -> Step:
+def next_step(seen: Observed) -> BuildStep:
     """Return the step to take; each leads to a state in which the next start may go on."""
     if not seen.is_recorded:
-        return Step.DONE
+        return BuildStep.DONE
     match seen.state:
         case None | "public" | "invisible":
-            return Step.FORGET
+            return BuildStep.FORGET
         case "delete_only" | "write_only" if seen.has_failed:
-            return Step.FORGET if seen.keeps_invalid else Step.REMOVE
+            return BuildStep.FORGET if seen.keeps_invalid else BuildStep.REMOVE
         case "delete_only":
             assert not seen.is_filled, "entries before any writer could know of them"
-            return Step.ADVANCE if seen.has_waited else Step.WAIT_FOR_WRITERS
+            return BuildStep.ADVANCE if seen.has_waited else BuildStep.WAIT_FOR_WRITERS
         case "write_only":
             if not seen.has_waited:
-                return Step.WAIT_FOR_WRITERS
-            return Step.PUBLISH if seen.is_filled else Step.BACKFILL
+                return BuildStep.WAIT_FOR_WRITERS
+            return BuildStep.PUBLISH if seen.is_filled else BuildStep.BACKFILL

@@ -27,7 +27,7 @@ from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.transaction_control import transactions
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import codec_of
-from sql.ast.utility import Begin, Commit, Rollback, TransactionModes
+from sql.ast.utility import Begin, CommitStatement, Rollback, TransactionModes
 from sql.errors import SerializationFailure, SqlError
 from sql.functions.long_calls import gives_up
 
@@ -65,7 +65,7 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         statement = prepared.statement
         if isinstance(statement, Begin):
             return _FastBegin(session, prepared, statement)
-        if isinstance(statement, Commit) and not statement.chain:
+        if isinstance(statement, CommitStatement) and not statement.chain:
             return _FastCommit(session, prepared, "COMMIT")
         if isinstance(statement, Rollback) and not statement.chain:
             return _FastRollback(session, prepared, "ROLLBACK")

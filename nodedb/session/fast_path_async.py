@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from nodedb.execution import as_of, point, restart
 from nodedb.transaction_control import transactions
 from nodedb.transaction_control.committing import commit
-from sql.ast.utility import Begin, Commit
+from sql.ast.utility import Begin, CommitStatement
 from sql.functions.long_calls import TakesLong
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ async def _control(
     if isinstance(statement, Begin) and session.block.state == "idle":
         request.begin(prepared.text)
         result = transactions.begin(session, statement)
-    elif isinstance(statement, Commit) and session.block.state == "open":
+    elif isinstance(statement, CommitStatement) and session.block.state == "open":
         request.begin(prepared.text)
         result = await transactions.commit(session, statement)
     else:

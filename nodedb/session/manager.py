@@ -10,14 +10,14 @@ from nodedb.catalog import acl
 from nodedb.clock import sql_timestamp
 from nodedb.context import assignment
 from nodedb.context.api import Credential
-from nodedb.context.client import Client
+from nodedb.context.client import ClientIdentity
 from nodedb.context.context import SessionContext
 from nodedb.context.node_services import FrontEnd, NodeServices, StoreRoom
 from nodedb.session.services import Services
 from nodedb.session.session import Session
 from nodedb.statements.auto_analyze import AutoAnalyze
 from nodedb.txn.running import young_snapshot
-from nodedb.variables.client_socket import ClientSocket
+from nodedb.variables.client_socket import SocketVariables
 from nodedb.variables.newer_variables import known_here
 from nodedb.variables.settings import node_setting_text
 from nodedb.views.lock_rows import SessionLockNames
@@ -155,7 +155,7 @@ class SessionManager(NodeServices[SessionContext]):
                 detail="User does not have CONNECT privilege.",
             )
         self._check_database_limit(role, found)
-        client = Client(
+        client = ClientIdentity(
             process_id=self.take_process_id(),
             secret_key=secrets.randbits(32),
             user_id=role.id,
@@ -169,7 +169,7 @@ class SessionManager(NodeServices[SessionContext]):
         asked = {name: text for name, text in parameters.items() if name not in _NOT_SETTINGS}
         assignment.start(session, role, found, asked)
         if self.front_end is not None:
-            socket = ClientSocket(self.front_end, client.process_id, settings.get)
+            socket = SocketVariables(self.front_end, client.process_id, settings.get)
             settings.client_socket = socket
             if socket.is_asked_for:
                 # Later: the front end does not know the session yet.
@@ -180,7 +180,7 @@ class SessionManager(NodeServices[SessionContext]):
 
     def _open(
         self,
-        client: Client,
+        client: ClientIdentity,
         defaults: dict[str, str],
         leadership: Leadership,
         executor: FrontEnd | None = None,
@@ -235,7 +235,7 @@ class SessionManager(NodeServices[SessionContext]):
         if self.is_draining:
             raise CannotConnectNow("the database system is shutting down")
         state = prime.state.settings
-        client = Client(
+        client = ClientIdentity(
             process_id=prime.process_id,
             secret_key=secrets.randbits(32),
             user_id=prime.login_user_id,

@@ -20,11 +20,11 @@ if TYPE_CHECKING:
     from sql.ast.ddl import DdlStatement
     from sql.ast.utility import Statement
 
-_EXIT_STATEMENTS: Final = (u.Commit, u.Rollback, u.RollbackToSavepoint)
+_EXIT_STATEMENTS: Final = (u.CommitStatement, u.Rollback, u.RollbackToSavepoint)
 # What neither reads nor writes rows, hence settles nothing about the transaction's snapshot.
 _NEEDS_NO_SNAPSHOT: Final = (
     u.Begin,
-    u.Commit,
+    u.CommitStatement,
     u.Rollback,
     u.Savepoint,
     u.ReleaseSavepoint,
@@ -37,7 +37,7 @@ _NEEDS_NO_SNAPSHOT: Final = (
     u.ResetVariable,
     u.ShowCluster,
     u.Fetch,
-    u.LockTable,
+    u.LockStatement,
     u.Listen,
     u.Unlisten,
     u.Notify,

@@ -30,7 +30,7 @@ from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
 from nodedb.statements.utility import columns_of
 from nodedb.transaction_control.committing import commit
-from sql.ast.utility import Begin, Commit, Rollback
+from sql.ast.utility import Begin, CommitStatement, Rollback
 from sql.errors import (
     DuplicateCursor,
     DuplicatePreparedStatement,
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from nodedb.context.forwarding import Forwarding
     from sql.types.base import Datum, SqlType
 
-_FAST_PATH_STATEMENTS: Final = (Begin, Commit, Rollback)
+_FAST_PATH_STATEMENTS: Final = (Begin, CommitStatement, Rollback)
 _STATUSES: Final = {"idle": b"I", "implicit": b"I", "open": b"T", "failed": b"E"}
 
 

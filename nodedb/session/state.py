@@ -222,7 +222,7 @@ def keep_parsed(session: SessionContext, name: str, text: str, oids: Sequence[in
 def _sql_prepared(text: str, name: str, rules: Rules) -> DmlStatement | None:
     """Return the statement that a PREPARE in the text gives a name."""
     for parsed in parse_statements(text, rules):
-        if isinstance(parsed.statement, u.Prepare) and parsed.statement.name == name:
+        if isinstance(parsed.statement, u.PrepareStatement) and parsed.statement.name == name:
             return parsed.statement.statement
     return None
 

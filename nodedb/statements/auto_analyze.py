@@ -78,7 +78,7 @@ COUNTED_ROWS_MAX: Final = 1000
 _LOGGER: Final = logging.getLogger("nodedb.autovacuum")
 
 
-class Stopped(Exception):
+class AnalyzeStopped(Exception):
     """The node stops, or leads no more."""
 
 
@@ -125,7 +125,7 @@ class AutoAnalyze:
         self._is_stopped = True
         if self._timer is not None:
             self._timer.cancel()
-        self._interrupts.interrupt(Stopped())
+        self._interrupts.interrupt(AnalyzeStopped())
 
     def _begin_round(self) -> None:
         self._timer = None
@@ -146,7 +146,7 @@ class AutoAnalyze:
     def _on_end(self, error: BaseException | None) -> None:
         if isinstance(error, (SqlError, StorageError)):
             _LOGGER.info("automatic analyze goes on in the next round: %s", error)
-        elif error is not None and not isinstance(error, Stopped):
+        elif error is not None and not isinstance(error, AnalyzeStopped):
             _LOGGER.error("automatic analyze ended unexpectedly", exc_info=error)
         self.run()
 
@@ -319,13 +319,13 @@ class AutoAnalyze:
         )
 
     async def _let_others_run(self) -> None:
-        """Pause if it has worked for long enough. Raises Stopped."""
+        """Pause if it has worked for long enough. Raises AnalyzeStopped."""
         clock = self._node.clock
         if clock.monotonic() < self._step_ends:
             return
         await pause_for(self._node.schedule, self._interrupts, REST_SECONDS)
         if self._node.transactions.leader_term != self._leader_term:
-            raise Stopped
+            raise AnalyzeStopped
         self._step_ends = clock.monotonic() + STEP_SECONDS
 
     def _log(self, table: Table, seconds: float) -> None:

@@ -71,7 +71,7 @@ async def execute_utility(  # one case per statement
             if as_of.text_of(session, statement):
                 return await transactions.begin_as_of(session, statement)
             return transactions.begin(session, statement)
-        case u.Commit():
+        case u.CommitStatement():
             return await transactions.commit(session, statement)
         case u.Rollback():
             return transactions.rollback(session, statement)
@@ -104,7 +104,7 @@ async def execute_utility(  # one case per statement
             return _reset(session, statement)
         case u.Discard():
             return await _discard(session, statement, in_multi_statement=in_multi_statement)
-        case u.Prepare():
+        case u.PrepareStatement():
             return _prepare(session, statement)
         case u.ExecutePrepared():
             return await _execute_prepared(session, statement, run)
@@ -139,7 +139,7 @@ async def execute_utility(  # one case per statement
         case u.Notify():
             session.services.notify(statement.channel, statement.payload)
             return Result("NOTIFY")
-        case u.LockTable():
+        case u.LockStatement():
             return await _lock_table(session, statement, in_multi_statement=in_multi_statement)
         case u.Analyze():
             return await maintenance.analyze(session, statement)
@@ -286,7 +286,7 @@ async def _discard(
 # Prepared statements
 
 
-def _prepare(session: SessionContext, statement: u.Prepare) -> Result:
+def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Result:
     if statement.name in session.prepared:
         raise DuplicatePreparedStatement(f'prepared statement "{statement.name}" already exists')
     types = tuple(resolve_type(session.catalog(), name)[0] for name in statement.types)
@@ -321,7 +321,7 @@ def _deallocate(session: SessionContext, statement: u.Deallocate) -> Result:
 
 
 async def _lock_table(
-    session: SessionContext, statement: u.LockTable, *, in_multi_statement: bool
+    session: SessionContext, statement: u.LockStatement, *, in_multi_statement: bool
 ) -> Result:
     if session.block.state != "open" and not in_multi_statement:
         raise NoActiveSqlTransaction("LOCK TABLE can only be used in transaction blocks")

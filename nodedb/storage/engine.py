@@ -148,7 +148,7 @@ class Engine(Protocol):
         """Commit, and make that very commit durable."""
 
     def ensure_room(self, byte_count: int) -> int:
-        """Raise MapFull or DiskFull when that much more data might not fit; return what does."""
+        """Raise MapFull or StorageFull when that much more data might not fit; return what does."""
 
     def can_take(self, byte_count: int) -> bool:
         """Tell whether an entry of the log can surely be applied, in the reserves if need be."""

@@ -13,7 +13,7 @@ free disk again, the tail is given back.
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from nodedb.errors import DiskFull, MapFull
+from nodedb.errors import MapFull, StorageFull
 from nodedb.storage.data_file import DataFile
 from nodedb.storage.log_file import RealLogDirectory, free_bytes
 
@@ -133,7 +133,7 @@ class EngineRoom:
         return max(self._file.allocated_bytes() - self._end + self._free, 0)
 
     def ensure(self, byte_count: int) -> int:
-        """Raise MapFull or DiskFull when that much more data would touch a reserve.
+        """Raise MapFull or StorageFull when that much more data would touch a reserve.
 
         Return how much fits besides, at least.
         """
@@ -148,7 +148,7 @@ class EngineRoom:
             left += self._reusable()
         if left < 0:
             message = f'less than {self._reserve_bytes} bytes are free in "{self._path}"'
-            raise DiskFull(message)
+            raise StorageFull(message)
         return min(left, map_left)
 
     def can_take(self, byte_count: int) -> bool:

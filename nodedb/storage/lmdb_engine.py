@@ -34,7 +34,7 @@ from nodedb.errors import StorageError
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS
 from nodedb.storage.engine_room import EngineRoom, Room
 from nodedb.storage.lmdb_databases import META, PIECES, Databases
-from nodedb.storage.lmdb_environment import Environment, translated
+from nodedb.storage.lmdb_environment import LmdbEnvironment, translated
 from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot, SpaceHandle
@@ -81,7 +81,7 @@ class LmdbEngine:
         self._rewrite: Rewrite | None = None
         discard(path)
         self._map = {"map_bytes": map_bytes, "map_reserve_bytes": map_reserve_bytes}
-        self._env = Environment(path, **self._map)
+        self._env = LmdbEnvironment(path, **self._map)
         self.value_bytes_max = piece_bytes_max(self._env.page_bytes)
         self._room = EngineRoom(
             path,
@@ -308,7 +308,7 @@ class LmdbEngine:
     # Room
 
     def ensure_room(self, byte_count: int) -> int:
-        """Raise MapFull or DiskFull when that much more data might not fit; return what does.
+        """Raise MapFull or StorageFull when that much more data might not fit; return what does.
 
         The count is as of the last commit; what one commit interval adds fits into the reserves.
         """

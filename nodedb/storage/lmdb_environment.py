@@ -7,7 +7,7 @@ from typing import Final
 
 import lmdb
 
-from nodedb.errors import DiskFull, MapFull, StorageError, StoreCorrupted, TooManySnapshots
+from nodedb.errors import MapFull, StorageError, StorageFull, StoreCorrupted, TooManySnapshots
 from nodedb.storage.data_file import DataFile, allocate_lock_file, settle_file
 from nodedb.storage.log_file import sync_directory
 
@@ -16,7 +16,7 @@ READS_MAX: Final = 1024
 """Snapshots of different states; those of one state share a read transaction."""
 
 
-class Environment:
+class LmdbEnvironment:
     """One environment with its file."""
 
     def __init__(self, path: str, *, map_bytes: int, map_reserve_bytes: int) -> None:
@@ -93,5 +93,5 @@ def translated(error: lmdb.Error | OSError, message: str) -> StorageError:
     if isinstance(error, lmdb.CorruptedError | lmdb.PageNotFoundError | lmdb.InvalidError):
         return StoreCorrupted(message)
     if "No space left" in str(error):
-        return DiskFull(message)
+        return StorageFull(message)
     return StorageError(message)

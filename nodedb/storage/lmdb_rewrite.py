@@ -19,7 +19,7 @@ import lmdb
 
 from nodedb.errors import StorageError
 from nodedb.storage.data_file import FILE_NAME
-from nodedb.storage.lmdb_environment import Environment
+from nodedb.storage.lmdb_environment import LmdbEnvironment
 from nodedb.storage.log_file import sync_directory
 
 if TYPE_CHECKING:
@@ -133,14 +133,14 @@ class Rewrite:
     """One copy in the making."""
 
     def __init__(self, env: lmdb.Environment, path: str, map_bytes: dict[str, int]) -> None:
-        """Begin; ``path`` is the engine's directory, ``map_bytes`` what ``Environment`` takes."""
+        """Begin; ``path`` is the engine's directory, ``map_bytes`` as in ``LmdbEnvironment``."""
         self.changes = Changes()
         self._path = path
         self._own_path = os.path.join(path, DIRECTORY_NAME)
         self._map_bytes = map_bytes
         self._error: Exception | None = None
         self._env = env
-        self._target: Environment | None = None
+        self._target: LmdbEnvironment | None = None
         discard(path)
         os.mkdir(self._own_path, mode=0o700)
         self._thread = threading.Thread(target=self._copy, name="rewrite", daemon=True)
@@ -163,13 +163,13 @@ class Rewrite:
             return False
         try:
             if self._target is None:
-                self._target = Environment(self._own_path, **self._map_bytes)
+                self._target = LmdbEnvironment(self._own_path, **self._map_bytes)
             self._carry(self._target, source, names, CARRIED_KEYS)
         except (lmdb.Error, OSError, StorageError) as error:
             self._error = error
         return self.changes.count() <= CARRIED_KEYS
 
-    def finish(self, source: lmdb.Transaction, names: dict[lmdb._Database, str]) -> Environment:
+    def finish(self, source: lmdb.Transaction, names: dict[lmdb._Database, str]) -> LmdbEnvironment:
         """Carry over what is left, and return the copy, durable. Raises lmdb.Error."""
         assert self._target is not None
         self._carry(self._target, source, names, self.changes.count())
@@ -193,7 +193,7 @@ class Rewrite:
 
     def _carry(
         self,
-        target: Environment,
+        target: LmdbEnvironment,
         source: lmdb.Transaction,
         names: dict[lmdb._Database, str],
         limit: int,

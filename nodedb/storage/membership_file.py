@@ -23,10 +23,10 @@ from typing import Final, Protocol, TypeVar
 
 import msgspec
 
-from cluster.membership.catalog import Identity, Routing, SavedMembership, Topology
+from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembership, Topology
 from nodedb.errors import StorageError, StoreMismatch
 from nodedb.storage.log_file import sync_directory
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 
 _IDENTITY: Final = "identity.json"
 _TOPOLOGY: Final = "topology.json"
@@ -34,7 +34,7 @@ _ROUTING: Final = "routing.json"
 _INCARNATION: Final = "incarnation.json"
 _PROMISE: Final = "promise.json"
 _FOUNDER_NODE_ID: Final = 1
-_Record = TypeVar("_Record", Identity, Topology, Routing, int)
+_Record = TypeVar("_Record", Identity, Topology, RoutingSnapshot, int)
 
 
 class RecordDirectory(Protocol):
@@ -109,7 +109,7 @@ class RealRecordDirectory:
 class MembershipFile:
     """The records of one store. Implements ``cluster.membership.catalog.MembershipCatalog``."""
 
-    def __init__(self, store: Store, directory: RecordDirectory | None = None) -> None:
+    def __init__(self, store: StoreDirectory, directory: RecordDirectory | None = None) -> None:
         """Open. Raises StorageError when the directory cannot be made."""
         self._store = store
         if directory is None:
@@ -132,7 +132,7 @@ class MembershipFile:
         # A crash may have come between the two.
         self._store.set_cluster_id(identity.cluster_id)
         topology = self._read(_TOPOLOGY, Topology)
-        routing = None if topology is None else self._read(_ROUTING, Routing)
+        routing = None if topology is None else self._read(_ROUTING, RoutingSnapshot)
         return SavedMembership(identity, topology, routing)
 
     def save_identity(self, identity: Identity) -> None:
@@ -155,7 +155,7 @@ class MembershipFile:
         """Replace the topology. Raises StorageError."""
         self._replace(_TOPOLOGY, topology)
 
-    def save_routing(self, routing: Routing) -> None:
+    def save_routing(self, routing: RoutingSnapshot) -> None:
         """Replace the routing. Raises StorageError."""
         self._replace(_ROUTING, routing)
 
@@ -203,7 +203,7 @@ class MembershipFile:
             message = f'"{path}" is damaged: {error}'
             raise StoreMismatch(message) from error
 
-    def _replace(self, name: str, record: Identity | Topology | Routing | int) -> None:
+    def _replace(self, name: str, record: Identity | Topology | RoutingSnapshot | int) -> None:
         data = msgspec.json.format(msgspec.json.encode(record)) + b"\n"
         directory = self._directory
 

@@ -109,7 +109,7 @@ class SnapshotLoad:
         """Load; each step yields the bytes it wrote, for the next commit's account.
 
         Raises SnapshotCorrupted (the file is removed), SnapshotTooNew, SnapshotFailed, MapFull and
-        DiskFull (nothing is wrong with the engine): what was loaded is discarded. So it is when
+        StorageFull (nothing is wrong with the engine): what was loaded is discarded. So it is when
         the iterator is closed early. SnapshotRefused when another load of it is under way. Other
         StorageErrors are the engine's.
         """

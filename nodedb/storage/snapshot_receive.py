@@ -13,8 +13,8 @@ goes on from there. What is behind it in the file is overwritten.
 
 Syncing every ``SYNC_BYTES`` keeps each call short: to write and sync 4 MiB is what an engine's
 commit costs. A full disk is met before a chunk is written (blocks are allocated ahead, and the
-reserve of the store is respected): DiskFull, the file is gone, and the node lives on. A failure of
-the file is no failure of the node's log or engine: SnapshotFailed, and the same.
+reserve of the store is respected): StorageFull, the file is gone, and the node lives on. A failure
+of the file is no failure of the node's log or engine: SnapshotFailed, and the same.
 
 A file system frees 100 MB in 30 ms. So large files are cut piece by piece before they are removed
 (``SnapshotInbox.trim``), and a new snapshot of the same name begins in the old file.
@@ -32,7 +32,7 @@ from zlib import crc32
 
 import msgspec
 
-from nodedb.errors import DiskFull
+from nodedb.errors import StorageFull
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.snapshot_format import (
@@ -129,7 +129,7 @@ class SnapshotReceiver:
     def accept(self, chunk: Chunk, wall_now: float) -> None:
         """Take the next chunk.
 
-        Raises SnapshotRefused and SnapshotCorrupted with nothing changed; DiskFull and
+        Raises SnapshotRefused and SnapshotCorrupted with nothing changed; StorageFull and
         SnapshotFailed after the file was removed.
         """
         self._check(chunk)
@@ -146,11 +146,11 @@ class SnapshotReceiver:
             self.discard()
             if error.errno in (errno.ENOSPC, errno.EDQUOT):
                 message = f'no room for a snapshot in "{self._directory.path}"'
-                raise DiskFull(message) from error
+                raise StorageFull(message) from error
             raise SnapshotFailed(
                 f'cannot write snapshot file "{self._file.name}": {error}'
             ) from error
-        except DiskFull:
+        except StorageFull:
             self.discard()
             raise
 
@@ -225,7 +225,7 @@ class SnapshotReceiver:
                     f"less than {self._disk_reserve_bytes} bytes are free in "
                     f'"{self._directory.path}"'
                 )
-                raise DiskFull(message)
+                raise StorageFull(message)
             self._file.fallocate(size, step)
         self._file.pwrite(data, start)
 
@@ -270,8 +270,8 @@ class SnapshotInbox:
         """Return the receiver for an offer, with what an earlier transfer of it has left.
 
         Whatever else was begun for this group is removed. ``applied_index``: of the group, here.
-        Raises SnapshotTooNew, SnapshotRefused (nothing new, or one is being installed), DiskFull,
-        SnapshotFailed.
+        Raises SnapshotTooNew, SnapshotRefused (nothing new, or one is being installed),
+        StorageFull, SnapshotFailed.
         """
         if offer.format_version > SNAPSHOT_FORMAT_VERSION:
             raise SnapshotTooNew(
@@ -298,7 +298,7 @@ class SnapshotInbox:
         except OSError as error:
             if error.errno in (errno.ENOSPC, errno.EDQUOT):
                 message = f'no room for a snapshot in "{self._directory.path}"'
-                raise DiskFull(message) from error
+                raise StorageFull(message) from error
             raise SnapshotFailed(f'cannot create snapshot file "{name}": {error}') from error
         self._active[name] = receiver
         return receiver

@@ -50,7 +50,7 @@ def _random_id() -> str:
     return os.urandom(16).hex()
 
 
-class Store:
+class StoreDirectory:
     """A store that this process holds. Close it to let another process have it."""
 
     def __init__(self, path: str, *, new_id: Callable[[], str] = _random_id) -> None:

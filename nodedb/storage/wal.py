@@ -5,7 +5,7 @@ with one write and one fdatasync. Nothing that depends on an append may leave th
 flush (PROTOCOL rule 62). It guarantees, after any crash or power loss: everything flushed is there,
 in order, and of the last unfinished flush all or nothing.
 
-Failure: a full disk is met when a segment is preallocated, raises DiskFull, and changes nothing;
+Failure: a full disk is met when a segment is preallocated, raises StorageFull, and changes nothing;
 the flush may be tried again, or what was appended since a ``mark`` taken back by ``discard``. Any
 other failed operation poisons the log for ever, because after a failed fsync the kernel may have
 forgotten the dirty pages.
@@ -25,7 +25,7 @@ from typing import Final, NamedTuple, Protocol
 
 import msgspec
 
-from nodedb.errors import DiskFull, LogCorrupted, StorageError
+from nodedb.errors import LogCorrupted, StorageError, StorageFull
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (
     BATCH_HEADER_BYTES,
@@ -52,7 +52,7 @@ from nodedb.storage.wal_format import (
     padded,
 )
 from nodedb.storage.wal_groups import GroupLog, GroupReplay, LogEntry, Place
-from nodedb.storage.wal_segments import Batch, Segment, SegmentSet
+from nodedb.storage.wal_segments import Segment, SegmentSet, WalBatch
 
 SEGMENT_BYTES_DEFAULT: Final = 64 * 1024 * 1024
 CACHE_BYTES_MAX_DEFAULT: Final = 16 * 1024 * 1024
@@ -64,7 +64,7 @@ _FILL_BYTES: Final = 4 * 1024 * 1024
 _GROUP_RECORDS_BYTES: Final = 64
 
 
-class HardState(NamedTuple):
+class StoredHardState(NamedTuple):
     """What Raft must never forget about a group. ``vote`` is 0 when none was given."""
 
     term: int
@@ -83,10 +83,10 @@ class SegmentInfo(NamedTuple):
     live_bytes: int
 
 
-class Mark(msgspec.Struct, frozen=True):
+class WalMark(msgspec.Struct, frozen=True):
     """How far a pending batch was filled; see ``Wal.mark``."""
 
-    batch: Batch
+    batch: WalBatch
     part_count: int
     byte_count: int
     record_count: int
@@ -123,9 +123,9 @@ class Wal:
 
     has_spare: bool
     flush_bytes_max: int
-    """A flush of more is refused with DiskFull: what is in the log has to be applied."""
+    """A flush of more is refused with StorageFull: what is in the log has to be applied."""
     _parts: list[bytes]
-    _batch: Batch
+    _batch: WalBatch
     _pending_bytes: int
     _record_count: int
     _is_urgent: bool
@@ -153,7 +153,7 @@ class Wal:
         self._groups: dict[int, GroupLog] = {}
         self._touched: set[int] = set()
         self.flush_bytes_max = sys.maxsize
-        self._read_cache: tuple[Batch, bytes] | None = None
+        self._read_cache: tuple[WalBatch, bytes] | None = None
         self._segments = SegmentSet(directory, segment_bytes)
         self._recover(is_read_only=is_read_only)
         self._oldest_generation = (
@@ -248,9 +248,9 @@ class Wal:
         self._touched.discard(group_id)
         self._add_record(encode_remove(group_id))
 
-    def mark(self) -> Mark:
+    def mark(self) -> WalMark:
         """Return how far the next flush's batch is filled, for ``discard``."""
-        return Mark(
+        return WalMark(
             self._batch,
             len(self._parts),
             self._pending_bytes,
@@ -258,7 +258,7 @@ class Wal:
             self._is_urgent,
         )
 
-    def discard(self, mark: Mark) -> None:
+    def discard(self, mark: WalMark) -> None:
         """Take back the entries appended since a mark: refused, they must never be written.
 
         Only entries behind the last ones may have been appended since; nothing was flushed.
@@ -295,14 +295,14 @@ class Wal:
     def flush(self) -> None:
         """Make everything appended durable, with one write and one fdatasync.
 
-        Raises DiskFull with nothing written and everything still pending, or StorageError, after
+        Raises StorageFull with nothing written and everything still pending, or StorageError, after
         which the log is unusable. Does nothing when only compactions are pending.
         """
         if self._failure is not None:
             raise self._failure
         if self._is_urgent:
             if self._pending_bytes > self.flush_bytes_max:
-                raise DiskFull("there is no room to apply more")
+                raise StorageFull("there is no room to apply more")
             self._write_batch(self._oldest_generation)
 
     # Reading
@@ -311,10 +311,14 @@ class Wal:
         """Return the ids of all groups that have records, sorted."""
         return sorted(self._groups)
 
-    def hard_state(self, group_id: int) -> HardState | None:
+    def hard_state(self, group_id: int) -> StoredHardState | None:
         """Return the newest hard state, flushed or not."""
         group = self._groups.get(group_id)
-        return None if group is None or group.hard_state is None else HardState(*group.hard_state)
+        return (
+            None
+            if group is None or group.hard_state is None
+            else StoredHardState(*group.hard_state)
+        )
 
     def first_index(self, group_id: int) -> int:
         """Return the index of the oldest entry that is (or would be next) in the log."""
@@ -386,8 +390,8 @@ class Wal:
         """Free the oldest segments that are mostly dead, and keep a spare one; return the count.
 
         What is still needed in them is written again in the same batch that moves the log's start
-        (rule 58). Raises as ``flush`` does: DiskFull before anything was collected for that batch,
-        so that flushes that fit go on. Call it after each commit of the engine.
+        (rule 58). Raises as ``flush`` does: StorageFull before anything was collected for that
+        batch, so that flushes that fit go on. Call it after each commit of the engine.
         """
         if self._failure is not None:
             raise self._failure
@@ -445,7 +449,7 @@ class Wal:
 
     def _begin_batch(self) -> None:
         self._parts = []
-        self._batch = Batch()
+        self._batch = WalBatch()
         self._pending_bytes = 0
         self._record_count = 0
         self._is_urgent = False
@@ -541,7 +545,7 @@ class Wal:
         start = offset + ENTRY_HEADER_BYTES
         return self._read_cache[1][start : start + length]
 
-    def _read_batch(self, batch: Batch) -> bytes:
+    def _read_batch(self, batch: WalBatch) -> bytes:
         """Read a batch back and check its CRC: a rotten entry must not reach a follower."""
         segment = batch.segment
         assert segment is not None, "payload of an unflushed entry is in memory"
@@ -615,7 +619,7 @@ class Wal:
         def on_batch(
             segment: Segment, header: BatchHeader, offset: int, payload: memoryview
         ) -> None:
-            batch = Batch()
+            batch = WalBatch()
             batch.segment = segment
             batch.offset = offset
             batch.payload_bytes = header.payload_bytes
@@ -634,7 +638,7 @@ class Wal:
                 raise LogCorrupted(oldest.file.name, 0, reason) from error
 
 
-def _replay_batch(replays: dict[int, GroupReplay], batch: Batch, payload: memoryview) -> None:
+def _replay_batch(replays: dict[int, GroupReplay], batch: WalBatch, payload: memoryview) -> None:
     for record in decode_records(payload):
         kind = record.kind
         replay = replays.get(record.group_id)

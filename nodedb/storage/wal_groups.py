@@ -7,10 +7,10 @@ one from the records found at start.
 """
 
 from nodedb.storage.wal_format import ENTRY_HEADER_BYTES
-from nodedb.storage.wal_segments import Batch
+from nodedb.storage.wal_segments import WalBatch
 
 # Batch, offset of the record in the batch's payload, bytes of the entry's payload.
-Place = tuple[Batch, int, int]
+Place = tuple[WalBatch, int, int]
 LogEntry = tuple[int, int, bytes]
 
 
@@ -33,9 +33,9 @@ class GroupLog:
     def __init__(self) -> None:
         self.base_index = 0
         self.base_term = 0
-        self.base_batch: Batch | None = None
+        self.base_batch: WalBatch | None = None
         self.hard_state: tuple[int, int, int] | None = None
-        self.hard_batch: Batch | None = None
+        self.hard_batch: WalBatch | None = None
         self.terms: list[int] = []
         self.payloads: list[bytes | None] = []
         self.places: list[Place] = []
@@ -128,9 +128,9 @@ class GroupReplay:
     def __init__(self) -> None:
         self._base = 0
         self._base_term = 0
-        self._base_batch: Batch | None = None
+        self._base_batch: WalBatch | None = None
         self._hard_state: tuple[int, int, int] | None = None
-        self._hard_batch: Batch | None = None
+        self._hard_batch: WalBatch | None = None
         self._entries: dict[int, tuple[int, Place]] = {}
         self._last = 0
 
@@ -156,7 +156,7 @@ class GroupReplay:
             self._entries = kept
         self._last = min(self._last, from_index - 1)
 
-    def on_compact(self, index: int, term: int, batch: Batch) -> None:
+    def on_compact(self, index: int, term: int, batch: WalBatch) -> None:
         """Take a new base."""
         if index < self._base:
             return
@@ -165,7 +165,7 @@ class GroupReplay:
         self._base_batch = batch
         self._last = max(self._last, index)
 
-    def on_hard_state(self, state: tuple[int, int, int], batch: Batch) -> None:
+    def on_hard_state(self, state: tuple[int, int, int], batch: WalBatch) -> None:
         """Take a newer hard state."""
         self._hard_state = state
         self._hard_batch = batch

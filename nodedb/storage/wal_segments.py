@@ -21,7 +21,7 @@ import re
 from collections.abc import Callable
 from typing import Final
 
-from nodedb.errors import DiskFull, LogCorrupted, StorageError, StoreTooNew
+from nodedb.errors import LogCorrupted, StorageError, StorageFull, StoreTooNew
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (
     BATCH_HEADER_BYTES,
@@ -58,7 +58,7 @@ class Segment:
         self.written_bytes = size
 
 
-class Batch:
+class WalBatch:
     """Where one batch stands; entries refer to it. ``segment`` is None until it is flushed."""
 
     __slots__ = ("live_bytes", "offset", "payload_bytes", "segment")
@@ -99,7 +99,7 @@ class SegmentSet:
     def room_for(self, total_bytes: int, oldest_generation: int) -> Segment:
         """Return the segment that takes a batch of ``total_bytes``, opening the next when needed.
 
-        Raises DiskFull with nothing changed. Any other failure is a StorageError.
+        Raises StorageFull with nothing changed. Any other failure is a StorageError.
         """
         if self.live:
             active = self.live[-1]
@@ -137,7 +137,7 @@ class SegmentSet:
         if not self.free:
             try:
                 self.free.append(self._create(self.segment_bytes))
-            except DiskFull:
+            except StorageFull:
                 return False
         return True
 
@@ -189,7 +189,7 @@ class SegmentSet:
         """Create a segment that is needed now, if need be in room that was kept for it."""
         try:
             return self._create(size)
-        except DiskFull:
+        except StorageFull:
             if not self.make_room(size):
                 raise
             return self._create(size)
@@ -208,7 +208,7 @@ class SegmentSet:
                 self._remove(file)
             if error.errno in (errno.ENOSPC, errno.EDQUOT):
                 message = f'no room for a log segment of {size} bytes in "{self.directory.path}"'
-                raise DiskFull(message) from error
+                raise StorageFull(message) from error
             message = f'cannot create log segment "{name}" in "{self.directory.path}": {error}'
             raise StorageError(message) from error
         segment = Segment(file, size, _FREE, 0)

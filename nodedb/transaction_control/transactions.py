@@ -64,7 +64,7 @@ async def set_transaction_as_of(session: SessionContext, statement: u.SetTransac
     return result
 
 
-async def commit(session: SessionContext, statement: u.Commit) -> Result:
+async def commit(session: SessionContext, statement: u.CommitStatement) -> Result:
     """COMMIT; of a failed block it is a ROLLBACK."""
     block = session.block
     if block.state in ("idle", "implicit"):

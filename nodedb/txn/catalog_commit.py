@@ -17,7 +17,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogChange, encode_command
+from cluster.metadata.command import CatalogCommand, encode_command
 from nodedb.kv.effects import FinishPrepared
 from nodedb.txn.prepared_rows import RETRY_SECONDS, drop, name_of, prepare, propose
 from nodedb.txn.timestamps import leader_has_changed
@@ -48,7 +48,7 @@ async def commit_with_catalog(
     try:
         change = _change_now(manager, transaction, transaction_id, catalog_change)
         if change is not None:
-            command = CatalogChange(change, manager.fence, transaction_id)
+            command = CatalogCommand(change, manager.fence, transaction_id)
             index = await _decide(manager, command)
         await _finish(manager, transaction_id, leader_term, is_decided=index > 0)
     except (DiskFull, SerializationFailure):
@@ -83,7 +83,7 @@ def _change_now(
     return change
 
 
-async def _decide(manager: RunningTransactions, command: CatalogChange) -> int:
+async def _decide(manager: RunningTransactions, command: CatalogCommand) -> int:
     index = await manager.replicator.propose(METADATA_GROUP, encode_command(command), command)
     if manager.outcome_of(index):
         raise leader_has_changed()

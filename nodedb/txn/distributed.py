@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from nodedb.kv.effects import Write
     from nodedb.kv.leaseholder import NewestTimestamp
     from nodedb.schedule import Schedule
-    from nodedb.tracing import Span
+    from nodedb.tracing import TraceSpan
 
 REQUEST_SECONDS: Final = 10.0
 """How long a statement looks for the leader of a group."""
@@ -184,7 +184,7 @@ class DistributedTransaction:
     is_long = False
     """It has written, or locked, too much for one step of a leader."""
     _commit_seconds = COMMIT_SECONDS
-    trace: Span | None = None
+    trace: TraceSpan | None = None
     """What its requests are parts of, where that is traced."""
 
     def __init__(self, coordinator: Coordinator, timestamp: int, level: Level) -> None:
@@ -230,7 +230,7 @@ class DistributedTransaction:
             (group_id, r.Read(tuple(keys), self.snapshot)) for group_id, keys in by_group.items()
         ]
         for (group_id, request), answer in zip(requests, await self._all(requests), strict=True):
-            assert isinstance(answer, r.Values)
+            assert isinstance(answer, r.Payloads)
             found.update(zip(request.keys, answer.payloads, strict=True))
             if self.level is Level.SERIALIZABLE:
                 for key in request.keys:

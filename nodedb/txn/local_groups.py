@@ -60,7 +60,7 @@ class LocalGroups:
             case r.Read(keys, timestamp):
                 group = self.showing(group_id, keys, timestamp)
                 if group is not None:
-                    return r.Values([group.read(key, timestamp) for key in keys])
+                    return r.Payloads([group.read(key, timestamp) for key in keys])
             case r.Scan(start, end, timestamp, limit, reverse):
                 if self._is_closed(group_id, timestamp) or self._may_scan(group_id, request):
                     scan = self.leaders[group_id].group.scan

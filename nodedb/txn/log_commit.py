@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import (
-    CatalogChange,
+    CatalogCommand,
     encode_command,
 )
 from nodedb.kv.effects import (
@@ -143,7 +143,7 @@ def _propose(
         record = Completed(*transaction.completion, b"")
         entries.append((group_id, encode_effects(record), record))
     if catalog_change is not None:
-        command = CatalogChange(catalog_change, running.fence)
+        command = CatalogCommand(catalog_change, running.fence)
         entries.append((METADATA_GROUP, encode_command(command), command))
     return running.replicator.propose_together(entries)
 

@@ -25,7 +25,7 @@ TRANSACTION_MOVES_MAX: Final = 4096
 MOVES_MAX: Final = 65536
 
 
-class Move(NamedTuple):
+class RowMove(NamedTuple):
     """A row left its key: for another one, or (None) for good, though the key has a row again.
 
     ``undo`` is the length of the transaction's undo list before: a rollback to there takes it back.
@@ -36,7 +36,7 @@ class Move(NamedTuple):
     new_key: bytes | None
 
 
-def follow_own(moves: Sequence[Move], key: bytes, undo: int) -> bytes | None:
+def follow_own(moves: Sequence[RowMove], key: bytes, undo: int) -> bytes | None:
     """Return where a transaction's own row is that had this key when its undo list was so long.
 
     None: it was deleted, and the key has a row again. A row that is deleted has its old key.
@@ -57,7 +57,7 @@ class Moves:
         self._by_key: dict[bytes, list[tuple[int, bytes | None]]] = {}
         self._order: deque[tuple[int, bytes]] = deque()
 
-    def record(self, moves: Sequence[Move], timestamp: int, oldest: int) -> None:
+    def record(self, moves: Sequence[RowMove], timestamp: int, oldest: int) -> None:
         """Take note of a transaction committed at ``timestamp``.
 
         What was committed up to ``oldest`` is forgotten: all who may ask began later.
@@ -95,7 +95,7 @@ class Moves:
                 del self._by_key[key]
 
 
-def _net(moves: Sequence[Move]) -> dict[bytes, bytes | None]:
+def _net(moves: Sequence[RowMove]) -> dict[bytes, bytes | None]:
     """Return where each row ended that had its key before the transaction, if not there."""
     origins: dict[bytes, bytes] = {}
     ends: dict[bytes, bytes | None] = {}

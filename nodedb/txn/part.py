@@ -78,7 +78,7 @@ class Traffic:
                 return
             case r.Items():
                 payloads: list[bytes | None] = [payload for _, payload in answer.items]
-            case r.Values():
+            case r.Payloads():
                 payloads = answer.payloads
             case r.Locked():
                 payloads = [payload for _, payload in answer.versions]
@@ -135,7 +135,7 @@ class Part(DistributedTransaction):
         answers = await interruptible(self._all(requests), interrupts)
         found: dict[bytes, bytes | None] = {}
         for (group_id, request), answer in zip(requests, answers, strict=True):
-            assert isinstance(answer, r.Values)
+            assert isinstance(answer, r.Payloads)
             found.update(zip(request.keys, answer.payloads, strict=True))
             if self._is_recorded(timestamp):
                 self._read_set(group_id).keys.update(request.keys)

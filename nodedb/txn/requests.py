@@ -18,7 +18,7 @@ from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.keys import HEADER, REQUEST_STORAGE_ID, index_prefix, prefix_range, vshard_of
 
 if TYPE_CHECKING:
-    from nodedb.kv.completions import Completion
+    from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.group import DataGroup
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
@@ -32,7 +32,7 @@ def _key(origin: int, number: int) -> bytes:
     return _PREFIX + origin.to_bytes(8, "big") + number.to_bytes(8, "big")
 
 
-def record(transaction: Transaction, completion: Completion) -> None:
+def record(transaction: Transaction, completion: CompletionRecord) -> None:
     """Have a transaction write down the answer of the request that it is all of."""
     key = _key(completion.origin, completion.number)
     transaction.put(key, _KNOWN + completion.answer, vshard_of(key[6:]))

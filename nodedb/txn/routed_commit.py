@@ -12,8 +12,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.command import (
-    CatalogChange,
     CatalogChangeWithRows,
+    CatalogCommand,
     Command,
 )
 from nodedb.kv.effects import (
@@ -216,7 +216,7 @@ async def _commit_change(
         change = catalog_change()
         assert change is not None, "there was something to change a moment ago"
         if part is None:
-            return CatalogChange(change, running.fence)
+            return CatalogCommand(change, running.fence)
         return CatalogChangeWithRows(change, running.fence, part.id, timestamp)
 
     await router.gateway_transactions.bar(transaction)

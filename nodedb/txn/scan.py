@@ -13,7 +13,7 @@ from itertools import islice
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
 
-from nodedb.kv.kept_rows import Batch
+from nodedb.kv.kept_rows import KeptBatch
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.txn.transaction import PAYLOAD, Transaction
 
@@ -157,7 +157,7 @@ class BufferedScan:
             return None
         return start, end
 
-    def pass_over(self, batch: Batch) -> bool:
+    def pass_over(self, batch: KeptBatch) -> bool:
         """Go on behind a batch that was kept, if its rows are what this scan would find."""
         if self._timestamp < batch.newest:
             return False
@@ -170,11 +170,11 @@ class BufferedScan:
         self._limit = BATCH_ROWS
         return True
 
-    def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> Batch | None:
+    def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> KeptBatch | None:
         """Return the rows just read, from ``start`` on, as a batch that others may read too."""
         following = self._ranges[0][0] if self._ranges else None
         newest = self._group.newest_in(start, following or end, len(rows), self._timestamp)
-        return Batch(tuple(rows), following, newest) if newest else None
+        return KeptBatch(tuple(rows), following, newest) if newest else None
 
     def _take_down(self, start: bytes, end: bytes, bound: bytes | None) -> None:
         """Add to what was read: all of [start, end) up to ``bound``."""

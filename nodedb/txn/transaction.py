@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
 
 from nodedb.memory import STEP_BYTES, UNLIMITED, NodeMemory
-from nodedb.txn.moves import TRANSACTION_MOVES_MAX, Move
+from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove
 from nodedb.waiter import Interrupts
 from sql.errors import OutOfMemory
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
-    from nodedb.kv.completions import Completion
+    from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.locks import LockRequest
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.txn.part import Part
@@ -160,7 +160,7 @@ class Transaction:
         began: float = 0.0,
         memory: NodeMemory = UNLIMITED,
     ) -> None:
-        self.completion: Completion | None = None
+        self.completion: CompletionRecord | None = None
         self.is_unknown = False
         self.interrupts = interrupts
         self.lock_timeout_ms = 0
@@ -177,7 +177,7 @@ class Transaction:
         self.writes: dict[bytes, BufferedWrite] = {}
         self.undo: list[bytes] = []
         self.byte_count = 0
-        self.moves: list[Move] = []
+        self.moves: list[RowMove] = []
         """Rows that left their keys, for those who wait for them."""
         self.encoded: list[bytes] = []
         """What ``TransactionManager.prepare_commit`` made of the writes, in slices."""
@@ -225,7 +225,7 @@ class Transaction:
     def note_move(self, undo: int, key: bytes, new_key: bytes | None) -> None:
         """Note that a row left its key; ``undo`` is the length of ``undo`` before that."""
         if len(self.moves) < TRANSACTION_MOVES_MAX:
-            self.moves.append(Move(undo, key, new_key))
+            self.moves.append(RowMove(undo, key, new_key))
 
     def limit(self, bytes_max: int) -> None:
         """Have it write so much at most from now on."""

@@ -31,7 +31,7 @@ class SocketOwner(Protocol):
         """Return what the system says; None when there is no such socket."""
 
 
-class ClientSocket:
+class SocketVariables:
     """A session's way to them: ``follow`` after a change, ``shown`` for SHOW."""
 
     def __init__(self, owner: SocketOwner, process_id: int, get: Callable[[str], str]) -> None:

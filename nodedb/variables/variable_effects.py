@@ -14,7 +14,7 @@ from sql.types.io import FormatContext, RegNames
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.variables.client_socket import ClientSocket
+    from nodedb.variables.client_socket import SocketVariables
 
 LOG_STATEMENT: Final = ("none", "ddl", "mod", "all")
 _ABOVE_ERRORS: Final = ("log", "fatal", "panic")
@@ -98,7 +98,7 @@ class EffectiveSettings(ABC):
         """Of the session's temporary files; -1: no limit."""
         self.transaction_bytes_max = 0
         self.client_min_messages = "notice"
-        self.client_socket: ClientSocket | None = None
+        self.client_socket: SocketVariables | None = None
         """Where settings about the client's socket go, if it is this node's."""
         self.as_of = ""
         """Where all transactions read, as AS OF SYSTEM TIME says it; "" for the present."""

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.admin.gathering import let_others_run, reports
 from nodedb.catalog import acl
-from nodedb.context.reports import SESSIONS_MAX, SLICE_SESSIONS, Activity, SessionsReport
+from nodedb.context.reports import SESSIONS_MAX, SLICE_SESSIONS, ActivityRow, SessionsReport
 from nodedb.kv.lock_waits import blockers_of, wait_of
 from nodedb.statement_text import without_passwords
 from nodedb.views.lock_rows import has_transaction_id
@@ -38,7 +38,7 @@ READ_ALL_STATS: Final = 3375
 INSUFFICIENT: Final = "<insufficient privilege>"
 
 
-async def activity_rows(session: SessionContext) -> list[Activity]:
+async def activity_rows(session: SessionContext) -> list[ActivityRow]:
     """Return the rows of pg_stat_activity, of all nodes, as a session may see them."""
     told = await reports(session, "sessions", report_sessions)
     for report in told:
@@ -56,15 +56,15 @@ async def activity_rows(session: SessionContext) -> list[Activity]:
     return [each if each.usesysid in roles else _hidden(each) for each in found]
 
 
-def merged(found: Iterable[SessionsReport]) -> list[Activity]:
+def merged(found: Iterable[SessionsReport]) -> list[ActivityRow]:
     """Put the reports of nodes together, each session once.
 
     A client whose statements another node runs is known to both. Amid a statement or a transaction
     block the one that works knows more: the locks it waits for, the transaction. Otherwise it may
     not have heard of the client's newest statement.
     """
-    rows: dict[int, Activity] = {}
-    served: list[Activity] = []
+    rows: dict[int, ActivityRow] = {}
+    served: list[ActivityRow] = []
     for report in found:
         rows.update((activity.pid, activity) for activity in report.own)
         served += report.served
@@ -94,14 +94,14 @@ async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) 
 
 def _activity(
     other: SessionContext, client_waits: dict[int, str], text_bytes_max: int | None
-) -> Activity:
+) -> ActivityRow:
     snapshot = other.node.metadata.catalog
     database, role = snapshot.get(other.database_id), snapshot.get(other.session_user_id)
     block = other.block
     transaction = block.transaction
     has_id = transaction is not None and has_transaction_id(other)
     wait = wait_event(other, client_waits)
-    activity = Activity(
+    activity = ActivityRow(
         datid=other.database_id,
         datname=database.name if isinstance(database, Database) else None,
         pid=other.process_id,
@@ -138,7 +138,7 @@ def _activity(
     )
 
 
-def _hidden(activity: Activity) -> Activity:
+def _hidden(activity: ActivityRow) -> ActivityRow:
     """Return what everybody may see of a session."""
     return activity._replace(
         client_addr=None,
@@ -237,7 +237,7 @@ def backend_fact(rows: Sequence[Row], backend_id: int, fact: str) -> Datum:
 
     ``rows`` are those of pg_stat_activity.
     """
-    found = next((a for a in rows if isinstance(a, Activity) and a.pid == backend_id), None)
+    found = next((a for a in rows if isinstance(a, ActivityRow) and a.pid == backend_id), None)
     if found is None:
         is_text = fact in ("activity", "wait_event", "wait_event_type")
         return "<backend information not available>" if is_text else None

@@ -41,7 +41,7 @@ class Append(NamedTuple):
     element: int
 
 
-class Closed(NamedTuple):
+class ClosedList(NamedTuple):
     """What is remembered of a list that nobody appends to any more."""
 
     length: int
@@ -81,7 +81,7 @@ class ListState:
         return found
 
 
-class Step(NamedTuple):
+class ListOperation(NamedTuple):
     """A part of a transaction; ``element`` is None for a read."""
 
     state: ListState
@@ -109,7 +109,7 @@ class ListAppend(Workload):
         self._lists = [ListState(key) for key in range(self.scale["keys"])]
         self._key_count = len(self._lists)
         self._full: list[ListState] = []
-        self._closed: dict[int, Closed] = {}
+        self._closed: dict[int, ClosedList] = {}
 
     def draw(self, client: Client) -> Operation:
         """Close a full list that nobody uses any more, or choose steps on others."""
@@ -127,7 +127,7 @@ class ListAppend(Workload):
 
     async def _transact(self, client: Client, places: Sequence[int], reads: Sequence[bool]) -> None:
         steps = [
-            Step(self._lists[place], None if is_read else self._next_element(place))
+            ListOperation(self._lists[place], None if is_read else self._next_element(place))
             for place, is_read in zip(places, reads, strict=True)
         ]
         appends = tuple(
@@ -166,7 +166,7 @@ class ListAppend(Workload):
         self._last_element += 1
         return self._last_element
 
-    async def _run_steps(self, client: Client, steps: Sequence[Step]) -> list[str | None]:
+    async def _run_steps(self, client: Client, steps: Sequence[ListOperation]) -> list[str | None]:
         """Return what the reads saw, None for appends. A single step needs no block."""
         if len(steps) == 1:
             state, element = steps[0]
@@ -191,7 +191,7 @@ class ListAppend(Workload):
 
     def _judge(
         self,
-        steps: Sequence[Step],
+        steps: Sequence[ListOperation],
         answers: Sequence[str | None],
         acknowledged_counts: Sequence[int],
     ) -> None:
@@ -286,9 +286,9 @@ def elements_of(items: str) -> list[int]:
     return [int(element) for element in items.split(",")[:-1]]
 
 
-def closed(items: str) -> Closed:
+def closed(items: str) -> ClosedList:
     """Return what is remembered of a list."""
-    return Closed(len(items), zlib.crc32(items.encode()))
+    return ClosedList(len(items), zlib.crc32(items.encode()))
 
 
 def _items(rows: Sequence[Sequence[str]]) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from nodedb.workload.client import Broken, GiveUp
+from nodedb.workload.client import Broken, RollBackOnPurpose
 from nodedb.workload.failure import Failed
 from nodedb.workload.ledger import Ledger
 from nodedb.workload.workload import Operation, Workload, load
@@ -115,7 +115,7 @@ class Bank(Workload):
                 raise Broken(f"of the accounts {source} and {target} only {balances} are there")
             if balances[source] < amount:
                 is_refused = True
-                raise GiveUp
+                raise RollBackOnPurpose
             for account, balance in (
                 (source, balances[source] - amount),
                 (target, balances[target] + amount),

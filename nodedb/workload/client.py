@@ -18,7 +18,7 @@ from nodedb.workload.failure import (
     FAILURES,
     NOT_YET,
     Failed,
-    Kind,
+    FailureKind,
     failure_of,
     failure_to_connect,
 )
@@ -34,7 +34,7 @@ _CLOSE_SECONDS: Final = 2.0
 _Answer = TypeVar("_Answer")
 
 
-class GiveUp(Exception):
+class RollBackOnPurpose(Exception):
     """Raised by the body of a block that is to be rolled back on purpose."""
 
 
@@ -167,7 +167,7 @@ class Client:
             await connection.execute(begin)
             try:
                 answer = await body(connection)
-            except (GiveUp, Broken) as reason:
+            except (RollBackOnPurpose, Broken) as reason:
                 await connection.execute("ROLLBACK")
                 if isinstance(reason, Broken):
                     raise
@@ -182,7 +182,7 @@ class Client:
             watchdog.cancel()
         if tag != "COMMIT":
             sentence = f"COMMIT was answered with {tag}"
-            raise Failed(Kind.UNEXPECTED, "25P02", sentence, may_be_done=False)
+            raise Failed(FailureKind.UNEXPECTED, "25P02", sentence, may_be_done=False)
         return answer
 
     def _open_connection(self) -> asyncpg.Connection:
@@ -208,7 +208,12 @@ class Client:
         is_closed = self._connection is None or self._connection.is_closed()
         is_of_server = isinstance(error, asyncpg.PostgresError)
         # A node that says 57P03 has no majority; another one may have.
-        if is_closed or failed.kind is Kind.LOST or failed.sqlstate == NOT_YET or not is_of_server:
+        if (
+            is_closed
+            or failed.kind is FailureKind.LOST
+            or failed.sqlstate == NOT_YET
+            or not is_of_server
+        ):
             self._leave()
         return failed
 
@@ -224,4 +229,4 @@ class Client:
 
 def _ended_while_idle() -> Failed:
     """Return what is told of a session that its node ended when nothing was asked of it."""
-    return Failed(Kind.LOST, BROKEN, "the session was ended while idle", may_be_done=False)
+    return Failed(FailureKind.LOST, BROKEN, "the session was ended while idle", may_be_done=False)

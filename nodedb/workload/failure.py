@@ -37,7 +37,7 @@ FAILURES: Final = (
 """What the driver raises."""
 
 
-class Kind(StrEnum):
+class FailureKind(StrEnum):
     """Who has to act."""
 
     LOST = "lost"
@@ -50,7 +50,9 @@ class Kind(StrEnum):
 class Failed(Exception):
     """A transaction was not acknowledged; ``may_be_done`` says that it may be committed."""
 
-    def __init__(self, kind: Kind, sqlstate: str, message: str, *, may_be_done: bool) -> None:
+    def __init__(
+        self, kind: FailureKind, sqlstate: str, message: str, *, may_be_done: bool
+    ) -> None:
         super().__init__(f"{sqlstate} {message}")
         self.kind = kind
         self.sqlstate = sqlstate
@@ -61,7 +63,7 @@ class Failed(Exception):
 def failure_to_connect(error: BaseException) -> Failed:
     """Say what a refused connection means."""
     sqlstate = sqlstate_of(error, REFUSED)
-    kind = Kind.LOST if sqlstate in _LOST or sqlstate == NOT_YET else Kind.UNEXPECTED
+    kind = FailureKind.LOST if sqlstate in _LOST or sqlstate == NOT_YET else FailureKind.UNEXPECTED
     return Failed(kind, sqlstate, message_of(error), may_be_done=False)
 
 
@@ -74,11 +76,11 @@ def failure_of(
     """
     sqlstate = sqlstate_of(error, BROKEN)
     if sqlstate in _LOST:
-        kind = Kind.LOST
+        kind = FailureKind.LOST
     elif sqlstate in _AGAIN and (in_block or not server_runs_again):
-        kind = Kind.AGAIN
+        kind = FailureKind.AGAIN
     else:
-        kind = Kind.UNEXPECTED
+        kind = FailureKind.UNEXPECTED
     # An error that the server sent in answer to COMMIT means not committed, but for 40003.
     may_be_done = (
         is_committing

@@ -13,7 +13,7 @@ _LARGEST_SECONDS: Final = 10_000.0
 BUCKET_COUNT: Final = 2 + int(math.log(_LARGEST_SECONDS / _SMALLEST_SECONDS) / _LOG_GROWTH)
 
 
-class Histogram:
+class LatencyHistogram:
     """Counts durations by magnitude; mean and longest are exact."""
 
     __slots__ = ("_counts", "count", "longest_seconds", "total_seconds")

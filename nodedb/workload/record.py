@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.workload.failure import Failed, Kind
-from nodedb.workload.histogram import Histogram
+from nodedb.workload.failure import Failed, FailureKind
+from nodedb.workload.histogram import LatencyHistogram
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -35,7 +35,7 @@ class Sentences:
         return [*self.first, *([f"and {more} more"] if more else [])]
 
 
-class Record:
+class RunRecord:
     """The counts of a run. Times are monotonic seconds."""
 
     def __init__(self) -> None:
@@ -44,9 +44,9 @@ class Record:
         self.reconnects = 0
         self.not_begun = 0
         """Pieces of work that fell due in an open loop and found no free client until the end."""
-        self.latency = Histogram()
-        self.by_operation: dict[str, Histogram] = {}
-        self.errors: dict[Kind, Counter[str]] = {kind: Counter() for kind in Kind}
+        self.latency = LatencyHistogram()
+        self.by_operation: dict[str, LatencyHistogram] = {}
+        self.errors: dict[FailureKind, Counter[str]] = {kind: Counter() for kind in FailureKind}
         self.unexpected = Sentences()
         self.violations = Sentences()
         """What clients saw while they ran."""
@@ -55,7 +55,7 @@ class Record:
         self.longest_pause_seconds = 0.0
         self._last_done = 0.0
         self._second_began = 0.0
-        self._second = Histogram()
+        self._second = LatencyHistogram()
         self._second_errors: Counter[str] = Counter()
         self._second_reconnects = 0
 
@@ -66,7 +66,7 @@ class Record:
     def done(self, operation: str, seconds: float, now: float) -> None:
         """Count an acknowledged transaction."""
         if operation not in self.by_operation:
-            self.by_operation[operation] = Histogram()
+            self.by_operation[operation] = LatencyHistogram()
         for histogram in (self.latency, self.by_operation[operation], self._second):
             histogram.add(seconds)
         self.longest_pause_seconds = max(self.longest_pause_seconds, now - self._last_done)
@@ -76,7 +76,7 @@ class Record:
         """Count an error, and keep its text if no client should see such."""
         self.errors[failed.kind][failed.sqlstate] += 1
         self._second_errors[failed.sqlstate] += 1
-        if failed.kind is Kind.UNEXPECTED:
+        if failed.kind is FailureKind.UNEXPECTED:
             self.unexpected.add(f"{doing}: {failed}")
 
     def reconnected(self) -> None:
@@ -106,7 +106,7 @@ class Record:
             "reconnects": self._second_reconnects,
         }
         self._second_began = now
-        self._second = Histogram()
+        self._second = LatencyHistogram()
         self._second_errors = Counter()
         self._second_reconnects = 0
         return taken
@@ -137,7 +137,7 @@ class Record:
         }
 
 
-def latencies_of(histogram: Histogram) -> dict[str, float]:
+def latencies_of(histogram: LatencyHistogram) -> dict[str, float]:
     """Return mean and quantiles in milliseconds."""
     quantiles = {name: _ms(histogram.quantile_seconds(share)) for name, share in _QUANTILES}
     return {"mean_ms": _ms(histogram.mean_seconds), **quantiles}
@@ -182,10 +182,10 @@ def summary_lines(summary: dict[str, Any]) -> list[str]:
     lines += [f"{name}: {figure}" for name, figure in summary["figures"].items()]
     if summary["not_begun"]:
         lines.append(f"due, but not begun for want of a free client: {summary['not_begun']}")
-    lost = _counted(errors[Kind.LOST]) or "none"
+    lost = _counted(errors[FailureKind.LOST]) or "none"
     lines.append(f"connections lost: {lost}; {summary['reconnects']} reconnects")
-    lines.append(f"transactions tried again: {_counted(errors[Kind.AGAIN]) or 'none'}")
-    lines.append(f"unexpected errors: {_counted(errors[Kind.UNEXPECTED]) or 'none'}")
+    lines.append(f"transactions tried again: {_counted(errors[FailureKind.AGAIN]) or 'none'}")
+    lines.append(f"unexpected errors: {_counted(errors[FailureKind.UNEXPECTED]) or 'none'}")
     lines += _indented(summary["unexpected"])
     lines.append(f"violations: {'' if summary['violations'] else 'none'}".rstrip())
     return lines + _indented(summary["violations"])

@@ -19,12 +19,12 @@ from nodedb.workload.failure import (
     FAILURES,
     TRANSIENT,
     Failed,
-    Kind,
+    FailureKind,
     failure_to_connect,
     message_of,
     sqlstate_of,
 )
-from nodedb.workload.record import Record
+from nodedb.workload.record import RunRecord
 from nodedb.workload.tables import scale_of
 from nodedb.workload.workload import Options, Workload, WorkloadFailed, schema_of
 
@@ -49,7 +49,7 @@ _now: Final = SystemClock.monotonic
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
+class RunPace:
     """How long and how fast. ``rate``: transactions a second over all clients; 0 for no limit."""
 
     duration_seconds: float
@@ -61,7 +61,7 @@ class Run:
     """One run; ``stop`` ends it early, and it is checked all the same."""
 
     def __init__(
-        self, workload_type: type[Workload], hosts: Hosts, options: Options, pace: Pace
+        self, workload_type: type[Workload], hosts: Hosts, options: Options, pace: RunPace
     ) -> None:
         self._workload_type = workload_type
         self._hosts = hosts
@@ -79,7 +79,7 @@ class Run:
     async def run(self, show: Callable[[dict[str, Any]], None]) -> dict[str, Any]:
         """Run to the end and return the summary; ``show`` is given a dict for each second."""
         name = self._workload_type.name
-        record = Record()
+        record = RunRecord()
 
         def add_violation(sentence: str) -> None:
             # Logs of nodes tell what else happened then.
@@ -141,7 +141,7 @@ class Run:
             timeout_seconds=self._pace.timeout_seconds,
         )
 
-    async def _serve(self, client: Client, workload: Workload, record: Record) -> None:
+    async def _serve(self, client: Client, workload: Workload, record: RunRecord) -> None:
         """Do a client's work until the time is over."""
 
         def note_refusal(failed: Failed) -> None:
@@ -162,7 +162,7 @@ class Run:
                     await operation.run(client)
                 except Failed as failed:
                     record.fail(failed, operation.name)
-                    if failed.kind is Kind.AGAIN and not is_over():
+                    if failed.kind is FailureKind.AGAIN and not is_over():
                         continue
                 except Broken as broken:
                     workload.violation(f"{operation.name}: {broken}")
@@ -197,7 +197,7 @@ class Run:
                     return None
         return due
 
-    async def _report(self, record: Record, show: Callable[[dict[str, Any]], None]) -> None:
+    async def _report(self, record: RunRecord, show: Callable[[dict[str, Any]], None]) -> None:
         while True:
             # On the whole second, also after one that came late; timers may ring a little early.
             left = _PROGRESS_SECONDS - (_now() - self._began) % _PROGRESS_SECONDS
@@ -258,7 +258,7 @@ async def _ask(
 
 def _may_pass(error: BaseException) -> bool:
     """Tell whether the node, or another one, may answer a little later."""
-    return failure_to_connect(error).kind is Kind.LOST or sqlstate_of(error, "") in TRANSIENT
+    return failure_to_connect(error).kind is FailureKind.LOST or sqlstate_of(error, "") in TRANSIENT
 
 
 def _failed_check(host: Host, error: BaseException) -> WorkloadFailed:

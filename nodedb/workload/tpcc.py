@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
-from nodedb.workload.client import Broken, GiveUp
+from nodedb.workload.client import Broken, RollBackOnPurpose
 from nodedb.workload.failure import Failed
 from nodedb.workload.tpcc_rows import (
     CUSTOMER_CONSTANT,
@@ -338,7 +338,7 @@ async def _order(connection: asyncpg.Connection, order: Order) -> int:
     entered = []
     for place, (supply, item, quantity) in enumerate(lines, 1):
         if item not in prices:
-            raise GiveUp
+            raise RollBackOnPurpose
         text = await connection.fetchval(
             "UPDATE stock SET s_ytd = s_ytd + $3, s_order_cnt = s_order_cnt + 1,"
             " s_remote_cnt = s_remote_cnt + $4, s_quantity = s_quantity - $3"

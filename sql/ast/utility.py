@@ -49,7 +49,7 @@ class Begin(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-class Commit(Node, frozen=True):
+class CommitStatement(Node, frozen=True, tag="Commit"):
     """COMMIT or END [AND [NO] CHAIN]."""
 
     chain: bool = False
@@ -159,7 +159,7 @@ class Discard(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-class Prepare(Node, frozen=True):
+class PrepareStatement(Node, frozen=True, tag="Prepare"):
     """``PREPARE name [(types)] AS statement``."""
 
     name: str
@@ -282,7 +282,7 @@ class Notify(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-class LockTable(Node, frozen=True):
+class LockStatement(Node, frozen=True, tag="LockTable"):
     """``LOCK [TABLE] names [IN mode MODE] [NOWAIT]``; mode in lower case, e.g.
 
     "access exclusive".
@@ -406,7 +406,7 @@ class EmptyStatement(Node, frozen=True):
 
 UtilityStatement = Union[
     Begin,
-    Commit,
+    CommitStatement,
     Rollback,
     Savepoint,
     ReleaseSavepoint,
@@ -419,7 +419,7 @@ UtilityStatement = Union[
     ShowCluster,
     ResetVariable,
     Discard,
-    Prepare,
+    PrepareStatement,
     ExecutePrepared,
     CreateFromPrepared,
     Deallocate,
@@ -431,7 +431,7 @@ UtilityStatement = Union[
     Listen,
     Unlisten,
     Notify,
-    LockTable,
+    LockStatement,
     Analyze,
     Vacuum,
     Checkpoint,

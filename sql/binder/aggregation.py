@@ -25,7 +25,7 @@ from sql.binder.state import Tracker, note_bound, var_of
 from sql.binder.tree import expression_key, location
 from sql.binder.windows import bind_window_aggregate
 from sql.errors import FeatureNotSupported, GroupingError, InvalidColumnReference, WrongObjectType
-from sql.functions.registry import Aggregate
+from sql.functions.registry import AggregateFunction
 from sql.types.base import SqlType
 from sql.types.catalog import INT4, TEXT, VARCHAR
 
@@ -63,7 +63,7 @@ def bind_aggregate_or_window(
         candidate = Candidate(HYPOTHETICAL[node.name[-1]], ())
     else:
         candidate = resolve_call(state, node, everything)
-    if isinstance(candidate, SqlType) or not isinstance(candidate.routine, Aggregate):
+    if isinstance(candidate, SqlType) or not isinstance(candidate.routine, AggregateFunction):
         return None
     _check_call(node, candidate.routine)
     if node.over is not None:
@@ -72,7 +72,7 @@ def bind_aggregate_or_window(
     return _register(state, node, candidate, everything, order_by, filter_, tracker, scope)
 
 
-def _check_call(node: FunctionCall, aggregate: Aggregate) -> None:
+def _check_call(node: FunctionCall, aggregate: AggregateFunction) -> None:
     shown = ".".join(node.name)
     if node.star:
         return
@@ -132,7 +132,7 @@ def _register(
     scope: Scope,
 ) -> BoundExpr:
     aggregate = candidate.routine
-    assert isinstance(aggregate, Aggregate)
+    assert isinstance(aggregate, AggregateFunction)
     depth = _level(tracker, scope)
     target = _scope_at(depth, scope)
     _check_placement(node, tracker, target, depth)
@@ -174,7 +174,7 @@ def _add_aggregate(state: BindState, select: SelectContext, call: AggregateCall)
 
 def _ordered_set(
     node: FunctionCall,
-    aggregate: Aggregate,
+    aggregate: AggregateFunction,
     prepared: tuple[BoundExpr, ...],
     result: SqlType,
     filter_: BoundExpr | None,

@@ -14,7 +14,7 @@ from typing import Literal, Union
 from sql.ast.query import WindowFrame
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table
-from sql.functions.registry import Aggregate, Cast, Function, Operator, WindowFunction
+from sql.functions.registry import AggregateFunction, Cast, Function, Operator, WindowFunction
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, Datum, SqlType
 
@@ -384,7 +384,7 @@ class AggregateCall:
     ``direct`` arguments only for ordered sets (whose sort is ``order_by``).
     """
 
-    aggregate: Aggregate
+    aggregate: AggregateFunction
     args: tuple[BoundExpr, ...]
     type: SqlType
     distinct: bool = False
@@ -397,7 +397,7 @@ class AggregateCall:
 class WindowCall:
     """One window function or aggregate over a window."""
 
-    function: WindowFunction | Aggregate
+    function: WindowFunction | AggregateFunction
     args: tuple[BoundExpr, ...]
     type: SqlType
     filter: BoundExpr | None = None

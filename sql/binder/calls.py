@@ -34,7 +34,7 @@ from sql.binder.tree import expression_key, walk
 from sql.binder.windows import bind_window_function
 from sql.errors import DatatypeMismatch, FeatureNotSupported, WrongObjectType
 from sql.functions.json_records import RECORD_READERS, record_reader
-from sql.functions.registry import Aggregate, Function, Operator, WindowFunction
+from sql.functions.registry import AggregateFunction, Function, Operator, WindowFunction
 from sql.functions.variadic import spread
 from sql.types.base import SqlType
 from sql.types.catalog import RECORD
@@ -227,7 +227,7 @@ def bind_from_function(
     candidate = resolve_call(state, node, args)
     if isinstance(candidate, SqlType):
         return _function_cast(state, args[0], candidate, node.span), None
-    if isinstance(candidate.routine, Aggregate | WindowFunction):
+    if isinstance(candidate.routine, AggregateFunction | WindowFunction):
         return bind(state, node, scope), None
     routine: Routine | Operator = candidate.routine
     assert isinstance(routine, Function)

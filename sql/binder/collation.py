@@ -34,7 +34,7 @@ from sql.functions.collated import (
     without_collation,
 )
 from sql.functions.collated import DEFAULT as DEFAULT_COLLATION
-from sql.functions.registry import Aggregate
+from sql.functions.registry import AggregateFunction
 from sql.span import NO_SPAN, Span
 from sql.types.catalog import TEXT, UNKNOWN
 
@@ -419,7 +419,7 @@ class _Pass:
             inputs = combine(inputs, found)
             args.append(new)
         function = call.function
-        if isinstance(function, Aggregate):
+        if isinstance(function, AggregateFunction):
             function = _aggregate_for(function, inputs)
         filter_ = None if call.filter is None else self.expression(call.filter)
         new_call = replace(call, function=function, args=tuple(args), filter=filter_)
@@ -560,7 +560,7 @@ def _require_determined(found: Derivation) -> None:
         raise implicit_mismatch(found)
 
 
-def _aggregate_for(aggregate: Aggregate, inputs: Derivation) -> Aggregate:
+def _aggregate_for(aggregate: AggregateFunction, inputs: Derivation) -> AggregateFunction:
     return extreme_without_collation(aggregate) if inputs.strength == CONFLICT else aggregate
 
 

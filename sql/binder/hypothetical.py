@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.binder.coerce import coerce_to_common, common_type_of
 from sql.errors import UndefinedFunction
-from sql.functions.registry import Aggregate
+from sql.functions.registry import AggregateFunction
 from sql.types.catalog import FLOAT8, INT8
 
 if TYPE_CHECKING:
@@ -38,8 +38,8 @@ class HypotheticalRank(NamedTuple):
 
 def _aggregate(
     oid: int, name: str, result: SqlType, finish: Callable[[HypotheticalRank], int | float]
-) -> Aggregate:
-    return Aggregate(
+) -> AggregateFunction:
+    return AggregateFunction(
         oid, name, (), result, create=list, step=_step, finish=finish, strict=False,
         ordered_set=True, hypothetical=True,
     )  # fmt: skip

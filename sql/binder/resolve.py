@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from sql.functions.registry import (
-    Aggregate,
+    AggregateFunction,
     Cast,
     CastContext,
     Function,
@@ -44,7 +44,7 @@ from sql.types.catalog import (
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-Routine = Function | Aggregate | WindowFunction
+Routine = Function | AggregateFunction | WindowFunction
 Types = tuple[SqlType, ...]
 Pathway = Literal["none", "relabel", "function", "array", "text"]
 EXACT_FAMILY: Final = frozenset(
@@ -446,7 +446,7 @@ def _lay_out(
 ) -> Candidate | None:
     declared = routine.arg_types
     is_variadic = not isinstance(routine, WindowFunction) and routine.variadic
-    defaults = 0 if isinstance(routine, Aggregate) else routine.defaults
+    defaults = 0 if isinstance(routine, AggregateFunction) else routine.defaults
     if any(names):
         return _lay_out_named(routine, count, names, defaults)
     if is_variadic and not variadic:

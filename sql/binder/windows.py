@@ -27,7 +27,7 @@ from sql.errors import (
     WindowingError,
     WrongObjectType,
 )
-from sql.functions.registry import Aggregate, WindowFunction
+from sql.functions.registry import AggregateFunction, WindowFunction
 from sql.types.catalog import (
     DATE,
     FLOAT4,
@@ -146,7 +146,7 @@ def _bind_over(
                     "into a LATERAL FROM item.",
                 )
     routine = candidate.routine
-    assert isinstance(routine, Aggregate | WindowFunction)
+    assert isinstance(routine, AggregateFunction | WindowFunction)
     prepared, result = prepare_arguments(state, candidate, args, node.span)
     if node.star:
         prepared = ()

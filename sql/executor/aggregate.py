@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from sql.executor.partition import Source
     from sql.executor.scan import PushdownSource
     from sql.functions.context import ExecutionContext
-    from sql.functions.registry import Aggregate
+    from sql.functions.registry import AggregateFunction
     from sql.types.base import Row, SqlType
 
 _GROUP_BYTES: Final = 200
@@ -41,7 +41,7 @@ _SAMPLE_ROWS: Final = 4
 
 
 def state_creator(
-    aggregate: Aggregate, types: tuple[SqlType, ...], context: ExecutionContext
+    aggregate: AggregateFunction, types: tuple[SqlType, ...], context: ExecutionContext
 ) -> Callable[[], Any]:
     """Return what makes an aggregate's first state: ``create([context][, types])``."""
     arguments: list[Any] = [context] if aggregate.needs_context else []
@@ -61,7 +61,7 @@ class AggregateSlot:
 
     def __init__(
         self,
-        aggregate: Aggregate,
+        aggregate: AggregateFunction,
         types: tuple[SqlType, ...],
         *,
         args: int,

@@ -24,7 +24,7 @@ from sql.executor.node import (
 )
 from sql.executor.scan import StagedNode
 from sql.executor.set_operations import unseen_rows
-from sql.executor.spill import KeptRows, ReadPosition
+from sql.executor.spill import ReadPosition, SpooledRows
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -55,7 +55,7 @@ class CteState:
 
     __slots__ = ("_finished", "_operator", "rows")
 
-    def __init__(self, operator: RunningNode, rows: KeptRows) -> None:
+    def __init__(self, operator: RunningNode, rows: SpooledRows) -> None:
         self._operator = operator
         self._finished = False
         self.rows = rows
@@ -93,7 +93,7 @@ class WithNode(PlanNode):
         operator: RunningNode | None = None
         try:
             for definition in self.definitions:
-                state = CteState(definition.node.open(context), KeptRows(context))
+                state = CteState(definition.node.open(context), SpooledRows(context))
                 states.append(state)
                 context.cache[CTE_STATE, definition.cte_id] = state
             for definition, state in zip(self.definitions, states, strict=True):

@@ -98,13 +98,13 @@ def logged_lines(
 
 
 @dataclass(slots=True)
-class Entry:
+class ExplainEntry:
     """A node as EXPLAIN shows it: stages that only compute have melted into their input."""
 
     node: PlanNode
     title: str
     details: list[tuple[str, str]]
-    children: list[tuple[str, Entry]]
+    children: list[tuple[str, ExplainEntry]]
     space_of: PlanNode | None = None
     """Whose memory and disk are shown here."""
 
@@ -129,10 +129,10 @@ def _walk(node: PlanNode) -> Iterator[PlanNode]:
         yield from _walk(child)
 
 
-def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: Any) -> Entry:
+def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: Any) -> ExplainEntry:
     details: list[tuple[str, str]] = []
-    children: list[tuple[str, Entry]] = []
-    definitions: list[tuple[str, Entry]] = []
+    children: list[tuple[str, ExplainEntry]] = []
+    definitions: list[tuple[str, ExplainEntry]] = []
     sub_plans: list[Any] = []
     while True:
         details += [(label, _detail(label, value, deparser)) for label, value in node.details]
@@ -152,11 +152,11 @@ def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: An
     for number, child in enumerate(node.children):
         entry = _entry(child, deparser, options, plan)
         if isinstance(node, HashJoinNode) and number == 1:
-            entry = Entry(child, "Hash", [], [("", entry)], node)
+            entry = ExplainEntry(child, "Hash", [], [("", entry)], node)
         elif isinstance(node, IndexJoinNode) and number == 1:
             entry.title = _inner_index_title(child)
         elif isinstance(node, NestedLoopNode) and number == 1 and entry.children:
-            entry = Entry(child, "Materialize", [], [("", entry)])
+            entry = ExplainEntry(child, "Materialize", [], [("", entry)])
         children.append(("", entry))
     seen: set[int] = set()
     for sub_plan in sub_plans:
@@ -172,7 +172,7 @@ def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: An
         output = ", ".join(deparser.column_name(c) for c in node.layout)
         details.insert(0, ("Output", output))
     space_of = None if isinstance(node, HashJoinNode) else node
-    return Entry(node, node.title(), details, definitions + children, space_of)
+    return ExplainEntry(node, node.title(), details, definitions + children, space_of)
 
 
 def _inner_index_title(child: PlanNode) -> str:
@@ -192,7 +192,12 @@ def _detail(label: str, value: Any, deparser: Deparser) -> str:
 
 
 def _write(
-    entry: Entry, lines: list[str], column: int, label: str, options: ExplainOptions, measures: Any
+    entry: ExplainEntry,
+    lines: list[str],
+    column: int,
+    label: str,
+    options: ExplainOptions,
+    measures: Any,
 ) -> None:
     """Write a node whose title begins at ``column``."""
     arrow = "" if column == 0 else "->  "
@@ -265,7 +270,7 @@ def _scan_properties(node: TableScanNode, title: str) -> Properties:
 
 
 def _node_properties(
-    entry: Entry, label: str, options: ExplainOptions, measures: Any, place: str = ""
+    entry: ExplainEntry, label: str, options: ExplainOptions, measures: Any, place: str = ""
 ) -> dict[str, Any]:
     node = entry.node
     title = entry.title

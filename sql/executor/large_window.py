@@ -1,8 +1,8 @@
 """Window functions over a partition that does not fit in memory.
 
-Its rows are on disk (``KeptRows``), and every call reads them for itself, as far ahead of the row
-that is put out as it has to. So a call holds no more than its frame's state, or the rows of a frame
-of so many ROWS. What would have to hold or go back over more (``can_do``) stays in memory.
+Its rows are on disk (``SpooledRows``), and every call reads them for itself, as far ahead of the
+row that is put out as it has to. So a call holds no more than its frame's state, or the rows of a
+frame of so many ROWS. What would have to hold or go back over more (``can_do``) stays in memory.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from sql.executor.window_frame import ntile_values
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from sql.executor.spill import KeptRows
+    from sql.executor.spill import SpooledRows
     from sql.executor.window_frame import FrameSpec, WindowCallSpec, WindowLoop
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
@@ -60,7 +60,7 @@ class LargePartition:
 
     def __init__(
         self,
-        rows: KeptRows,
+        rows: SpooledRows,
         loop: WindowLoop,
         offsets: tuple[Any, Any],
         context: ExecutionContext,

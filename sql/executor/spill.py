@@ -75,7 +75,7 @@ class SpillFile:
             self.size = 0
 
 
-class KeptRows:
+class SpooledRows:
     """Rows that are read again and again, or later: in memory while they fit.
 
     They may grow while they are read.
@@ -140,7 +140,7 @@ class KeptRows:
 
 
 class ReadPosition:
-    """Where one reader of ``KeptRows`` is."""
+    """Where one reader of ``SpooledRows`` is."""
 
     __slots__ = ("batch", "row")
 

@@ -23,7 +23,7 @@ from sql.executor.aggregate import state_creator
 from sql.executor.join import run_code
 from sql.executor.large_window import LargePartition, can_do
 from sql.executor.node import Batches, PlanNode, RowMeter, chunks
-from sql.executor.spill import KeptRows
+from sql.executor.spill import SpooledRows
 from sql.executor.window_frame import ntile_values
 from sql.types.compare import HIGHEST, is_nan
 
@@ -60,7 +60,7 @@ class WindowNode(PlanNode):
         meter = RowMeter(context)
         held: list[Row] = []
         """The current partition's rows, but for those in ``kept``."""
-        kept = KeptRows(context)
+        kept = SpooledRows(context)
         current: Any = None
         operator = self.children[0].open(context)
         try:
@@ -104,7 +104,11 @@ class WindowNode(PlanNode):
         return [(key, [row for _, row in pairs]) for key, pairs in found]
 
     async def _finish(
-        self, held: list[Row], kept: KeptRows, offsets: tuple[Any, Any], context: ExecutionContext
+        self,
+        held: list[Row],
+        kept: SpooledRows,
+        offsets: tuple[Any, Any],
+        context: ExecutionContext,
     ) -> Iterable[list[Row]]:
         """Return a partition's rows with the calls' values behind them."""
         if not kept:

@@ -47,7 +47,7 @@ from sql.functions.implementation import AGGREGATES, FUNCTIONS
 from sql.functions.information_schema import INFORMATION_SCHEMA_FUNCTIONS
 from sql.functions.orderings import register_orderings
 from sql.functions.registry import (
-    Aggregate,
+    AggregateFunction,
     Cast,
     CastContext,
     Function,
@@ -179,7 +179,7 @@ def _add_aggregates(registry: Registry) -> None:
     for key, implementation in AGGREGATES.items():
         row = SIGNATURE_BY_KEY[key]
         registry.add_aggregate(
-            Aggregate(
+            AggregateFunction(
                 oid=row.oid,
                 name=row.name,
                 arg_types=row.arguments,

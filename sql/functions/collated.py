@@ -16,7 +16,7 @@ from typing import Any, Final
 from sql.errors import IndeterminateCollation
 from sql.functions.patterns import like_matcher
 from sql.functions.regex_translate import RegexFlags, compile_regex
-from sql.functions.registry import Aggregate, Function, Operator
+from sql.functions.registry import AggregateFunction, Function, Operator
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import NAME
@@ -125,7 +125,7 @@ def operator_without_collation(operator: Operator) -> Operator:
 
 
 @lru_cache(maxsize=32)
-def extreme_without_collation(aggregate: Aggregate) -> Aggregate:
+def extreme_without_collation(aggregate: AggregateFunction) -> AggregateFunction:
     """Return max or min for such inputs: its second value is one too many."""
     if aggregate.name not in ("max", "min"):
         return aggregate

@@ -68,13 +68,13 @@ from sql.types.jsonpath.node import (
     MemberAccessor,
     Method,
     Negation,
+    PathVariable,
     Predicate,
     Root,
     Sign,
     StartsWith,
     Step,
     Subscripts,
-    Variable,
 )
 from sql.types.scalar_text import float_in
 
@@ -174,7 +174,7 @@ class Evaluation:
                 return (self._document,)
             case Literal(value):
                 return (value,)
-            case Variable(name):
+            case PathVariable(name):
                 return (self._variable(name),)
             case Last():
                 return (scope.size - 1,)

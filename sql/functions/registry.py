@@ -53,7 +53,7 @@ class Function:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Aggregate:
+class AggregateFunction:
     """An aggregate.
 
     ``create()`` makes a state, ``step(state, *args)`` returns the new one, ``finish(state)`` the
@@ -152,11 +152,11 @@ class Registry:
 
     def __init__(self) -> None:
         self.functions: dict[str, list[Function]] = {}
-        self.aggregates: dict[str, list[Aggregate]] = {}
+        self.aggregates: dict[str, list[AggregateFunction]] = {}
         self.windows: dict[str, list[WindowFunction]] = {}
         self.operators: dict[str, list[Operator]] = {}
         self.casts: dict[tuple[int, int], Cast] = {}
-        self.by_oid: dict[int, Function | Aggregate | WindowFunction] = {}
+        self.by_oid: dict[int, Function | AggregateFunction | WindowFunction] = {}
         self.operator_by_oid: dict[int, Operator] = {}
 
     def add_function(self, function: Function) -> None:
@@ -166,7 +166,7 @@ class Registry:
         self.functions.setdefault(outside + function.name, []).append(function)
         self.by_oid[function.oid] = function
 
-    def add_aggregate(self, aggregate: Aggregate) -> None:
+    def add_aggregate(self, aggregate: AggregateFunction) -> None:
         """Register; OIDs are unique."""
         assert aggregate.oid not in self.by_oid, aggregate
         self.aggregates.setdefault(aggregate.name, []).append(aggregate)

@@ -23,7 +23,7 @@ from sql.ast.utility import (
     Analyze,
     Begin,
     Checkpoint,
-    Commit,
+    CommitStatement,
     Copy,
     CopyOption,
     Deallocate,
@@ -35,9 +35,9 @@ from sql.ast.utility import (
     IsolationLevel,
     Listen,
     Load,
-    LockTable,
+    LockStatement,
     Notify,
-    Prepare,
+    PrepareStatement,
     PrepareTransaction,
     Rebalance,
     ReleaseSavepoint,
@@ -184,7 +184,7 @@ class SessionParser(CursorStatementParser):
         if self.kinds[start] == "commit" and self.accept("prepared"):
             return PrepareTransaction("commit", self.parse_string(), self.span(start))
         self.accept_any(("work", "transaction"))
-        return Commit(self._chain(), self.span(start))
+        return CommitStatement(self._chain(), self.span(start))
 
     def _chain(self) -> bool:
         if not self.accept("and"):
@@ -442,7 +442,7 @@ class SessionParser(CursorStatementParser):
             types = self.parse_list(self.parse_type_name)
             self.expect(")")
         self.expect("as")
-        return Prepare(name, types, self.parse_dml(), self.span(start))
+        return PrepareStatement(name, types, self.parse_dml(), self.span(start))
 
     def parse_execute(self) -> ExecutePrepared:
         """EXECUTE."""
@@ -673,7 +673,7 @@ class SessionParser(CursorStatementParser):
             else:
                 raise self.unexpected()
         nowait = self.accept("nowait")
-        return LockTable(names, mode, nowait, self.span(start))
+        return LockStatement(names, mode, nowait, self.span(start))
 
     def parse_analyze(self) -> Statement:
         """ANALYZE."""

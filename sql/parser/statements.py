@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from sql.ast.ddl import CreateTableAs
 from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation, TypeName
-from sql.ast.utility import Explain, Prepare, Statement
+from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
 from sql.parser.cursor import too_deep
 from sql.parser.null_tests import with_null_tests
@@ -89,7 +89,9 @@ class Parser(ObjectParser):
 
     def _check_as_of(self, statement: Statement) -> None:
         """Refuse AS OF SYSTEM TIME anywhere but on a SELECT that is the whole statement (42601)."""
-        query = statement.statement if isinstance(statement, (Explain, Prepare)) else statement
+        query = (
+            statement.statement if isinstance(statement, (Explain, PrepareStatement)) else statement
+        )
         if len(self.as_ofs) > 1 or not (isinstance(query, Select) and query.as_of):
             raise SqlSyntaxError(
                 "AS OF SYSTEM TIME must be provided on a top-level statement", span=self.as_ofs[-1]

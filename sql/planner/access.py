@@ -59,7 +59,7 @@ class Sargable:
 
 
 @dataclass(slots=True)
-class KeyColumn:
+class AccessKey:
     """One key of an index as the planner sees it."""
 
     column: int
@@ -79,7 +79,7 @@ class AccessPath:
 
     table: Table
     index: Index | None
-    keys: list[KeyColumn]
+    keys: list[AccessKey]
     fixed: list[Sargable] = field(default_factory=list)
     ranges: list[Sargable] = field(default_factory=list)
     implied: list[Any] = field(default_factory=list)
@@ -275,7 +275,7 @@ def _call(signature: str, *args: Any) -> b.CallExpr:
 
 def index_keys(
     scan: b.TableScan, index: Index | None, pseudo: Sequence[tuple[int, SqlType]] = ()
-) -> list[KeyColumn]:
+) -> list[AccessKey]:
     """Return an index's keys in terms of the scan's columns.
 
     ``pseudo`` has the columns that stand for its expressions, in order, if they may be used.
@@ -284,7 +284,7 @@ def index_keys(
     expressions = iter(pseudo)
     if index is None:
         return [
-            KeyColumn(scan.columns[p].id, table.columns[p].type, False, False, True)  # noqa: FBT003
+            AccessKey(scan.columns[p].id, table.columns[p].type, False, False, True)  # noqa: FBT003
             for p in table.clustering_key
         ]
     keys = []
@@ -292,12 +292,12 @@ def index_keys(
         if key.position < 0:
             column_id, sql_type = next(expressions, (-1, scan.columns[0].type))
             keys.append(
-                KeyColumn(column_id, sql_type, key.descending, key.nulls_first, not_null=False)
+                AccessKey(column_id, sql_type, key.descending, key.nulls_first, not_null=False)
             )
         else:
             column = table.columns[key.position]
             keys.append(
-                KeyColumn(
+                AccessKey(
                     scan.columns[key.position].id,
                     column.type,
                     key.descending,

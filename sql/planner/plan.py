@@ -74,7 +74,7 @@ ANY_ORDER: Final = Want(any_order=True)
 
 
 @dataclass(slots=True)
-class Stage:
+class PendingStage:
     """A filter and projection that wait to be compiled into their node."""
 
     node: StagedNode
@@ -115,8 +115,8 @@ class Planner:
         self.non_null: dict[int, frozenset[int]] = {}
         self.constants: dict[int, frozenset[int]] = {}
         self.nodes: list[PlanNode] = []
-        self.stages: dict[int, Stage] = {}
-        self.pending: list[Stage] = []
+        self.stages: dict[int, PendingStage] = {}
+        self.pending: list[PendingStage] = []
         self.cte_columns: dict[int, tuple[b.OutputColumn, ...]] = {}
         self.cte_inline: dict[int, b.CteDefinition] = {}
         self.cte_rows: dict[int, float] = {}
@@ -297,8 +297,8 @@ class Planner:
         self.inherit(result, node)
         return result
 
-    def _new_stage(self, node: StagedNode) -> Stage:
-        stage = Stage(node, node.layout)
+    def _new_stage(self, node: StagedNode) -> PendingStage:
+        stage = PendingStage(node, node.layout)
         self.stages[id(node)] = stage
         self.pending.append(stage)
         self.nodes.append(node)  # Ids must not be reused while the maps live.
@@ -457,7 +457,7 @@ class Planner:
         return code(key_rows_function(expressions, node.layout, self.plan_subquery, hashed=True))
 
 
-def _is_identity(stage: Stage) -> bool:
+def _is_identity(stage: PendingStage) -> bool:
     """Tell whether a projection only renames columns."""
     assert stage.expressions is not None
     ids = [e.id if isinstance(e, b.ColumnVar) else -1 for e in stage.expressions]

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
-    from sql.functions.registry import Aggregate, Function, Operator
+    from sql.functions.registry import AggregateFunction, Function, Operator
     from sql.planner.codegen import Compiled
     from sql.types.base import Datum, Row, SqlType
 
@@ -274,7 +274,7 @@ def can_merge(groups: Sequence[Any], calls: Sequence[b.AggregateCall]) -> bool:
 
 
 def _is_mergeable(call: b.AggregateCall) -> bool:
-    aggregate: Aggregate = call.aggregate
+    aggregate: AggregateFunction = call.aggregate
     if call.distinct or call.order_by or call.direct or aggregate.combine is None:
         return False
     if REGISTRY.by_oid.get(aggregate.oid) is not aggregate:

@@ -13,7 +13,7 @@ from sql.types.compare import sort_key
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.planner.access import AccessPath, KeyColumn, Sargable
+    from sql.planner.access import AccessKey, AccessPath, Sargable
     from sql.types.base import Datum, SqlType
 
     MakeSpans = Callable[[tuple[Datum, ...]], list[KeySpan]]
@@ -72,7 +72,7 @@ def span_maker(path: AccessPath) -> tuple[list[Any], MakeSpans]:
     return expressions, make
 
 
-def _prefix_maker(keys: list[KeyColumn]) -> MakeSpans:
+def _prefix_maker(keys: list[AccessKey]) -> MakeSpans:
     """Return what makes the one span of keys that begin with some values."""
     bounds = [INT_BOUNDS.get(key.type.name) for key in keys]
     limited = [(at, *each) for at, each in enumerate(bounds) if each is not None]
@@ -103,7 +103,7 @@ def _union_maker(parts: list[tuple[list[Any], MakeSpans]]) -> tuple[list[Any], M
     return expressions, make
 
 
-def _shared_keys(sargable: Sargable, keys: list[KeyColumn]) -> list[KeyColumn]:
+def _shared_keys(sargable: Sargable, keys: list[AccessKey]) -> list[AccessKey]:
     """Return the keys that a range is about: several where rows are compared in their order."""
     count = 1
     for column, key in zip(sargable.row[1:], keys[1:], strict=False):
@@ -113,7 +113,7 @@ def _shared_keys(sargable: Sargable, keys: list[KeyColumn]) -> list[KeyColumn]:
     return keys[:count]
 
 
-def _fixed_values(kind: str, values: tuple[Datum, ...], at: int, key: KeyColumn) -> list[Datum]:
+def _fixed_values(kind: str, values: tuple[Datum, ...], at: int, key: AccessKey) -> list[Datum]:
     if kind == "null":
         return [None]
     if kind == "=":
@@ -138,7 +138,7 @@ def _representable(value: Any, sql_type: SqlType) -> bool:
 
 
 def _edges(
-    part: Sargable, values: Sequence[Any], keys: list[KeyColumn]
+    part: Sargable, values: Sequence[Any], keys: list[AccessKey]
 ) -> tuple[_Edge | None, _Edge | None]:
     """Return the least and the greatest key of one condition. Raises _NoRow."""
     if part.comparison == "not null":
@@ -169,7 +169,7 @@ def _edges(
 
 
 def _range_span(
-    prefix: tuple[Datum, ...], key: KeyColumn, low: _Edge | None, high: _Edge | None
+    prefix: tuple[Datum, ...], key: AccessKey, low: _Edge | None, high: _Edge | None
 ) -> KeySpan:
     first, last = (high, low) if key.descending else (low, high)
     # NULLs lie at one end of the index: a range never includes them.

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from sql.executor.join import LoopCode
 from sql.executor.window_frame import FrameSpec, RangeArithmetic, WindowCallSpec, WindowLoop
 from sql.functions.builtin import REGISTRY
-from sql.functions.registry import Aggregate
+from sql.functions.registry import AggregateFunction
 from sql.planner.codegen import condition_function, positions, row_function, value_function
 from sql.planner.loops import key_rows_function
 from sql.planner.walk import is_volatile, used_columns
@@ -44,7 +44,7 @@ def window_loop(planner: Planner, plan: b.WindowPlan, child: PlanNode) -> Window
                 tuple(a.type for a in call.args),
                 _code(args),
                 condition,
-                is_aggregate=isinstance(call.function, Aggregate),
+                is_aggregate=isinstance(call.function, AggregateFunction),
                 has_constant_offset=not used_columns(call.args[1:2])
                 and not is_volatile(call.args[1:2]),
             )

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from cluster.membership.catalog import Identity, Routing, Topology
+from cluster.membership.catalog import Identity, RoutingSnapshot, Topology
 from nodedb.kv.fault_points import VARIABLE
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 from tests.e2e.cluster_process import ClusterProcess, free_ports, query, wait_for
 from tests.e2e.node_process import NodeFailed, NodeProcess
 
@@ -137,11 +137,11 @@ def attempt(path: Path) -> None:
 
     It wrote the files of a founder, without nodes, and no member into the metadata group.
     """
-    store = Store(str(path))
+    store = StoreDirectory(str(path))
     file = MembershipFile(store)
     file.save_identity(Identity(store.manifest.cluster_id, 1, is_founder=True))
     file.save_topology(Topology(0, ()))
-    file.save_routing(Routing(0, (1,) * 1024, ()))
+    file.save_routing(RoutingSnapshot(0, (1,) * 1024, ()))
     store.close()
 
 

@@ -77,7 +77,7 @@ def test_debug_shows_tasks_and_stacks(store: Path) -> None:
     with running(store, "--debug") as node:
         status, tasks = ask(node, "/debug/tasks")
         assert status == 200
-        assert any("node.py:Node.run" in " ".join(task["stack"]) for task in tasks), tasks
+        assert any("node.py:NodeServer.run" in " ".join(task["stack"]) for task in tasks), tasks
         assert "thread MainThread" in ask(node, "/debug/stacks")[1]
         assert ask(node, "/debug/tasks", X_Forwarded_For="10.0.0.1")[0] == 403
         status, profile = ask(node, "/debug/profile?seconds=0.3")

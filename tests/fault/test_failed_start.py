@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from nodedb.config import load_config
-from nodedb.errors import DiskFull, StorageError
-from nodedb.node import Node
+from nodedb.errors import StorageError, StorageFull
+from nodedb.node import NodeServer
 from nodedb.storage.log_file import RealLogFile
 
 ANY_PORT = "127.0.0.1:0"
@@ -17,7 +17,7 @@ ANY_PORT = "127.0.0.1:0"
 def start(store: Path) -> list[str]:
     """Run a node until it is ready; returns its announcements."""
     addresses = dict.fromkeys(("sql_addr", "http_addr", "rpc_addr"), ANY_PORT)
-    node = Node(load_config({"store": str(store), "insecure": True, **addresses}, {}, None))
+    node = NodeServer(load_config({"store": str(store), "insecure": True, **addresses}, {}, None))
     lines: list[str] = []
 
     def announce(line: str) -> None:
@@ -34,7 +34,7 @@ def test_a_new_store_on_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
     with monkeypatch.context() as patch:
         patch.setattr(RealLogFile, "fallocate", full)
-        with pytest.raises(DiskFull, match="first catalog"):
+        with pytest.raises(StorageFull, match="first catalog"):
             start(tmp_path / "store")
     assert start(tmp_path / "store")
 

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal
 
 SEGMENT_BYTES = 256 * 1024
@@ -53,7 +53,7 @@ def test_acknowledged_entries_survive_sigkill(tmp_path, seed):
             break
     acknowledged = max([acknowledged, *map(int, writer.stdout.read().split())])
     writer.wait()
-    store = Store(path)
+    store = StoreDirectory(path)
     engine = LmdbEngine(store.engine_path, map_bytes=1 << 26, disk_reserve_bytes=0)
     wal = Wal(store.log_directory(), segment_bytes=SEGMENT_BYTES)
     applied, _ = engine.applied(1)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.errors import DiskFull, StorageError
+from nodedb.errors import StorageError, StorageFull
 from nodedb.storage.wal import Wal
 
 sys.path.insert(0, str(Path(__file__).parent))
@@ -189,7 +189,7 @@ def test_full_disk_refuses_and_loses_nothing(seed):
     for _ in range(200):
         try:
             run.step()
-        except DiskFull:
+        except StorageFull:
             refused += 1
             run.disk.quota += 40 * SEGMENT_BYTES
             run.flush()

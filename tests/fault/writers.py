@@ -22,7 +22,7 @@ from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, HEADER_BYTES, SCHEMA_CHANGE_STORAGE_ID, index_prefix
 from nodedb.kv.replicator import Replicator
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal
 from nodedb.txn.sequences import sequence_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
@@ -203,7 +203,7 @@ def recovered(path: Path) -> Iterator[tuple[MetadataState, DataGroup]]:
 
     Nothing of this recovery is kept, so the node's own has the same work before it.
     """
-    store = Store(str(path))
+    store = StoreDirectory(str(path))
     engine = LmdbEngine(store.engine_path)
     wal = Wal(store.log_directory(), segment_bytes=SEGMENT_BYTES)
     failures: list[Exception] = []

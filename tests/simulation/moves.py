@@ -79,7 +79,7 @@ OLD_REQUEST_TAGS, OLD_ENTRY_TAGS = range(1, 19), range(1, 13)
 
 
 class MovingMember(PlacementMember):
-    """A node that may coordinate transactions; also what ``DataGroups`` wants of a ``Member``."""
+    """A node that may coordinate; stands for the ``ClusterMember`` of ``DataGroups``."""
 
     world: MovingWorld
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from nodedb.errors import DiskFull, MapFull
+from nodedb.errors import MapFull, StorageFull
 from nodedb.storage.snapshot_format import (
     SnapshotError,
     decode_chunk,
@@ -114,7 +114,7 @@ class Snapshots:
                 self._on_chunk(node, sender, group_id, data)
             else:
                 self._on_installed(node, sender, group_id, data)
-        except (SnapshotError, DiskFull, MapFull):
+        except (SnapshotError, StorageFull, MapFull):
             pass  # The leader's timer ends the transfer.
 
     def _inbox(self, node: SimulatedMember) -> SnapshotInbox:
@@ -169,7 +169,7 @@ class Snapshots:
                 )
                 return
             installed = load.switch()
-        except (SnapshotError, DiskFull, MapFull):
+        except (SnapshotError, StorageFull, MapFull):
             node.replicator.cancel_install(group_id)
             return
         self.matched_count += node.wal.term_at(group_id, installed.index) == installed.term

@@ -152,9 +152,9 @@ class LockLeaseIgnored(Leaseholder):
 class IntentIgnored(Leaseholder):
     """Reads past what is prepared (rule 7)."""
 
-    async def _read(self, request: r.Read) -> r.Values:
+    async def _read(self, request: r.Read) -> r.Payloads:
         await self._enter()
-        return r.Values([self.group.read(key, request.timestamp) for key in request.keys])
+        return r.Payloads([self.group.read(key, request.timestamp) for key in request.keys])
 
 
 class AbsentIntentIgnored(Leaseholder):

@@ -44,6 +44,8 @@ NEVER_WORDS = {
     "nodedb/txn": {"epoch", "shard", "partition", "region", "prepared"},
     "nodedb/pgwire": {"packet", "cursor"},
 }
+# In every package: say leader's term or lock lease, gateway transaction, pushdown.
+NEVER_WORDS_ANYWHERE = {"tenure", "tenures", "guest", "guests", "sieve", "sieves"}
 NEVER_WORDS_FOUND = {"nodedb/txn": 4}
 LEFTOVERS = {
     "breakpoint": re.compile(r"^\s*breakpoint\(", re.M),
@@ -217,6 +219,25 @@ def test_never_words() -> None:
                 if words_of(identifier) & words:
                     found.setdefault(folder, []).append(f"{name}:{line} {identifier}")
     check_ratchet(found, NEVER_WORDS_FOUND)
+
+
+def test_never_words_of_all_packages() -> None:
+    found = [
+        f"{name}:{line} {identifier}"
+        for name in python_files(*PACKAGES)
+        for line, identifier in [(1, name), *identifiers(name)]
+        if words_of(identifier) & NEVER_WORDS_ANYWHERE
+    ]
+    assert not found
+
+
+def test_a_class_name_has_one_meaning() -> None:
+    files: dict[str, list[str]] = {}
+    for name in python_files(*PACKAGES):
+        for class_name in re.findall(r"^class ([A-Z]\w*)", text_of(name), re.M):
+            files.setdefault(class_name, []).append(name)
+    assert len(files) > 500, "the pattern finds nothing any more"
+    assert not {class_name: names for class_name, names in files.items() if len(names) > 1}
 
 
 # Errors and settings

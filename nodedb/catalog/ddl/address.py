@@ -5,7 +5,7 @@ from typing import Literal, NamedTuple
 PartKind = Literal["object", "column", "default", "constraint", "index"]
 
 
-class Address(NamedTuple):
+class ObjectAddress(NamedTuple):
     """``kind`` object: ``id`` alone.
 
     Column, default: ``part`` is the row position. constraint: its OID. index: index_id.

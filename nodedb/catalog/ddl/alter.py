@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, assert_never
 import msgspec
 
 from nodedb.catalog.ddl import owner
-from nodedb.catalog.ddl.address import Address
+from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.column_type import alter_type
 from nodedb.catalog.ddl.columns import (
     add_column,
@@ -245,7 +245,7 @@ class _Alteration:
             if key.id == key_id and parent is not None:
                 self.env.require_unused(parent, "ALTER TABLE")
 
-    def _column_to_drop(self, table: Table, action: DropColumn) -> Address | None:
+    def _column_to_drop(self, table: Table, action: DropColumn) -> ObjectAddress | None:
         column = table.column_by_name.get(action.name)
         if column is None and action.name in SYSTEM_COLUMNS:
             raise FeatureNotSupported(f'cannot drop system column "{action.name}"')
@@ -255,9 +255,9 @@ class _Alteration:
                 raise UndefinedColumn(what)
             self.env.notice("NOTICE", "00000", f"{what}, skipping")
             return None
-        return Address("column", table.id, column.position)
+        return ObjectAddress("column", table.id, column.position)
 
-    def _constraint_to_drop(self, table: Table, action: DropConstraint) -> Address | None:
+    def _constraint_to_drop(self, table: Table, action: DropConstraint) -> ObjectAddress | None:
         found = constraint_id(table, action.name)
         if found is None:
             what = f'constraint "{action.name}" of relation "{table.name}" does not exist'
@@ -265,7 +265,7 @@ class _Alteration:
                 raise UndefinedObject(what)
             self.env.notice("NOTICE", "00000", f"{what}, skipping")
             return None
-        return Address("constraint", table.id, found)
+        return ObjectAddress("constraint", table.id, found)
 
     async def _edit(self, action: AlterTableAction) -> None:
         editor = self.editor

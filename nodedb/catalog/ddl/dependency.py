@@ -1,6 +1,6 @@
 """What depends on what, and DROP with RESTRICT and CASCADE.
 
-An object is an ``Address``: a descriptor, or a part of a table (column, default, constraint,
+An object is an ``ObjectAddress``: a descriptor, or a part of a table (column, default, constraint,
 index). Dependents come in two strengths: automatic ones go silently with what they belong to (an
 index with its table, a serial's sequence with its column), normal ones need CASCADE. The order of
 messages is PostgreSQL's: what was made first comes first.
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from nodedb.catalog.ddl.address import Address
+from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.objects import describe, qualified, shown_name
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.type_use import type_uses
@@ -53,13 +53,13 @@ DETAIL_LINES_MAX = 100
 class Dependent(NamedTuple):
     """Something that goes with, or stands in the way of, what it depends on."""
 
-    address: Address
+    address: ObjectAddress
     automatic: bool
     order: int
     """OID, or something close to it: creation order."""
 
 
-def dependents(snapshot: CatalogSnapshot, address: Address) -> list[Dependent]:
+def dependents(snapshot: CatalogSnapshot, address: ObjectAddress) -> list[Dependent]:
     """Return the direct dependents of an object."""
     match address.kind:
         case "object":
@@ -87,7 +87,7 @@ def _of_type(snapshot: CatalogSnapshot, enum: Enum) -> Iterator[Dependent]:
     for relation in relations(snapshot):
         for use in type_uses(relation):
             if use.type_id == enum.id:
-                address = Address(use.kind, relation.id, use.part)
+                address = ObjectAddress(use.kind, relation.id, use.part)
                 yield Dependent(address, automatic=False, order=relation.id)
 
 
@@ -96,10 +96,12 @@ def _in_schema(snapshot: CatalogSnapshot, schema: Schema) -> Iterator[Dependent]
         if relation.schema_id == schema.id and not (
             isinstance(relation, Sequence) and relation.owned_by
         ):
-            yield Dependent(Address("object", relation.id), automatic=False, order=relation.id)
+            yield Dependent(
+                ObjectAddress("object", relation.id), automatic=False, order=relation.id
+            )
     for enum in snapshot.all(Enum):
         if enum.schema_id == schema.id:
-            yield Dependent(Address("object", enum.id), automatic=False, order=enum.id)
+            yield Dependent(ObjectAddress("object", enum.id), automatic=False, order=enum.id)
 
 
 def _of_table(snapshot: CatalogSnapshot, table: Table) -> Iterator[Dependent]:
@@ -110,11 +112,11 @@ def _of_table(snapshot: CatalogSnapshot, table: Table) -> Iterator[Dependent]:
         for key in other.foreign_keys:
             if key.referenced_table_id == table.id:
                 yield Dependent(
-                    Address("constraint", other_id, key.id), automatic=False, order=key.id
+                    ObjectAddress("constraint", other_id, key.id), automatic=False, order=key.id
                 )
     yield from _views_over(snapshot, table.id, None)
     for sequence in snapshot.users(table.id, Sequence):
-        yield Dependent(Address("object", sequence.id), automatic=True, order=sequence.id)
+        yield Dependent(ObjectAddress("object", sequence.id), automatic=True, order=sequence.id)
 
 
 def _views_over(
@@ -125,7 +127,7 @@ def _views_over(
             on == relation_id and (position is None or position == at)
             for on, at in stored.depends_on
         ):
-            yield Dependent(Address("object", view.id), automatic=False, order=view.id)
+            yield Dependent(ObjectAddress("object", view.id), automatic=False, order=view.id)
 
 
 def _of_sequence(snapshot: CatalogSnapshot, sequence: Sequence) -> Iterator[Dependent]:
@@ -133,18 +135,20 @@ def _of_sequence(snapshot: CatalogSnapshot, sequence: Sequence) -> Iterator[Depe
         for column in table.visible_columns:
             if column.default is not None and sequence.id in relations_in(column.default):
                 yield Dependent(
-                    Address("default", table.id, column.position), automatic=False, order=table.id
+                    ObjectAddress("default", table.id, column.position),
+                    automatic=False,
+                    order=table.id,
                 )
     for view in snapshot.users(sequence.id, View):
         for position, shown in enumerate(view.columns):
             if shown.default is not None and sequence.id in relations_in(shown.default):
                 yield Dependent(
-                    Address("default", view.id, position), automatic=False, order=view.id
+                    ObjectAddress("default", view.id, position), automatic=False, order=view.id
                 )
     yield from _views_over(snapshot, sequence.id, None)
 
 
-def _of_column(snapshot: CatalogSnapshot, address: Address) -> Iterator[Dependent]:
+def _of_column(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Dependent]:
     table = snapshot.table(address.id)
     assert table is not None, address
     position = address.part
@@ -153,31 +157,33 @@ def _of_column(snapshot: CatalogSnapshot, address: Address) -> Iterator[Dependen
     for column in table.visible_columns:
         if column.generated is not None and name in columns_in(column.generated):
             yield Dependent(
-                Address("column", table.id, column.position), automatic=False, order=table.id
+                ObjectAddress("column", table.id, column.position), automatic=False, order=table.id
             )
     for sequence in snapshot.users(table.id, Sequence):
         if sequence.owned_by == (table.id, position):
-            yield Dependent(Address("object", sequence.id), automatic=True, order=sequence.id)
+            yield Dependent(ObjectAddress("object", sequence.id), automatic=True, order=sequence.id)
     for check in table.checks:
         if name in columns_in(check.expression):
             yield Dependent(
-                Address("constraint", table.id, check.id), automatic=True, order=check.id
+                ObjectAddress("constraint", table.id, check.id), automatic=True, order=check.id
             )
     for key in table.foreign_keys:
         if position in key.columns:
-            yield Dependent(Address("constraint", table.id, key.id), automatic=True, order=key.id)
+            yield Dependent(
+                ObjectAddress("constraint", table.id, key.id), automatic=True, order=key.id
+            )
     if table.primary_name and position in (*table.clustering_key, *table.primary_include):
         yield Dependent(
-            Address("constraint", table.id, table.primary_id + 1),
+            ObjectAddress("constraint", table.id, table.primary_id + 1),
             automatic=True,
             order=table.primary_id,
         )
     for index in table.indexes:
         if index_uses(table, index, position):
             part = (
-                Address("constraint", table.id, index.constraint_id)
+                ObjectAddress("constraint", table.id, index.constraint_id)
                 if index.constraint
-                else Address("index", table.id, index.index_id)
+                else ObjectAddress("index", table.id, index.index_id)
             )
             yield Dependent(part, automatic=True, order=index.id)
 
@@ -195,7 +201,7 @@ def index_uses(table: Table, index: Index, position: int) -> bool:
     )
 
 
-def _of_key(snapshot: CatalogSnapshot, address: Address) -> Iterator[Dependent]:
+def _of_key(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Dependent]:
     """Foreign keys, and views, that rely on a primary key or unique index."""
     table = snapshot.table(address.id)
     assert table is not None, address
@@ -217,7 +223,7 @@ def _of_key(snapshot: CatalogSnapshot, address: Address) -> Iterator[Dependent]:
         for key in other.foreign_keys:
             if key.referenced_table_id == table.id and key.referenced_index_id == index_id:
                 yield Dependent(
-                    Address("constraint", other_id, key.id), automatic=False, order=key.id
+                    ObjectAddress("constraint", other_id, key.id), automatic=False, order=key.id
                 )
 
 
@@ -234,7 +240,9 @@ def constraint_name(table: Table, constraint_id: int) -> str:
     return table.primary_name
 
 
-def describe_address(env: DdlEnvironment, address: Address, *, key_as_index: bool = False) -> str:
+def describe_address(
+    env: DdlEnvironment, address: ObjectAddress, *, key_as_index: bool = False
+) -> str:
     """Return an object as dependency messages name it."""
     found = env.overlay.snapshot.get(address.id)
     assert found is not None, address
@@ -263,23 +271,25 @@ def describe_address(env: DdlEnvironment, address: Address, *, key_as_index: boo
 
 
 class _Target(NamedTuple):
-    address: Address
+    address: ObjectAddress
     automatic: bool
-    because: Address | None
+    because: ObjectAddress | None
 
 
 class DropPlan:
     """Everything that one DROP removes, found before anything is removed."""
 
-    def __init__(self, env: DdlEnvironment, roots: list[Address]) -> None:
+    def __init__(self, env: DdlEnvironment, roots: list[ObjectAddress]) -> None:
         self.env = env
         self.roots = roots
-        self._targets: dict[Address, _Target] = {}
-        self._order: list[Address] = []
+        self._targets: dict[ObjectAddress, _Target] = {}
+        self._order: list[ObjectAddress] = []
         for root in roots:
             self._visit(root, automatic=False, because=None)
 
-    def _visit(self, address: Address, *, automatic: bool, because: Address | None) -> None:
+    def _visit(
+        self, address: ObjectAddress, *, automatic: bool, because: ObjectAddress | None
+    ) -> None:
         known = self._targets.get(address)
         if known is not None:
             if automatic and not known.automatic and known.because is not None:
@@ -292,11 +302,11 @@ class DropPlan:
                 self._visit(item.address, automatic=item.automatic, because=address)
         self._order.append(address)
 
-    def _is_inside(self, address: Address) -> bool:
+    def _is_inside(self, address: ObjectAddress) -> bool:
         """Tell whether it is a part of a table that goes as a whole: no need to mention it."""
         if address.kind == "object":
             return False
-        return Address("object", address.id) in self._targets
+        return ObjectAddress("object", address.id) in self._targets
 
     def run_checks(self, *, cascade: bool) -> None:
         """DependentObjectsStillExist (2BP01) without CASCADE.
@@ -349,7 +359,7 @@ class DropPlan:
     async def execute(self) -> None:
         """Remove everything in the plan from the overlay and mark storages for clearing."""
         whole = {a.id for a in self._targets if a.kind == "object"}
-        parts: dict[int, list[Address]] = {}
+        parts: dict[int, list[ObjectAddress]] = {}
         for address in self._targets:
             if address.kind != "object" and address.id not in whole:
                 parts.setdefault(address.id, []).append(address)
@@ -371,7 +381,7 @@ class DropPlan:
         for descriptor_id in whole:
             await self._remove(descriptor_id)
 
-    def _tell_views(self, table: Table, addresses: list[Address]) -> None:
+    def _tell_views(self, table: Table, addresses: list[ObjectAddress]) -> None:
         """Take dropped columns out of the lists of names by which views know the table's."""
         gone = {table.columns[a.part].name for a in addresses if a.kind == "column"}
         places = places_of(table)
@@ -428,7 +438,7 @@ async def _unlink(env: DdlEnvironment, old: Table, new: Table) -> None:
             env.overlay.put(msgspec.structs.replace(target, referenced_by=ids))
 
 
-async def remove_parts(env: DdlEnvironment, table: Table, addresses: list[Address]) -> Table:
+async def remove_parts(env: DdlEnvironment, table: Table, addresses: list[ObjectAddress]) -> Table:
     """Return the table without the given columns, defaults, constraints and indexes."""
     columns = list(table.columns)
     gone_constraints = {a.part for a in addresses if a.kind == "constraint"}
@@ -515,6 +525,6 @@ def _without_self_reference(table: Table) -> Table:
     return table
 
 
-def relation_address(relation: Relation) -> Address:
+def relation_address(relation: Relation) -> ObjectAddress:
     """Return a relation's address."""
-    return Address("object", relation.id)
+    return ObjectAddress("object", relation.id)

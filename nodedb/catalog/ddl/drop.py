@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.catalog.ddl.address import Address
+from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.dependency import DropPlan, constraint_name
 from nodedb.catalog.ddl.drop_foreign import drop_foreign
 from nodedb.catalog.ddl.enums import find_enum
@@ -96,8 +96,8 @@ def _check_concurrently(env: DdlEnvironment, statement: Drop) -> None:
         raise FeatureNotSupported("DROP INDEX CONCURRENTLY does not support CASCADE")
 
 
-def _find_schemas(env: DdlEnvironment, statement: Drop) -> list[Address]:
-    roots: list[Address] = []
+def _find_schemas(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
+    roots: list[ObjectAddress] = []
     for name in statement.names:
         if name.name in BUILTIN_SCHEMA_NAMES:
             raise DependentObjectsStillExist(
@@ -110,12 +110,12 @@ def _find_schemas(env: DdlEnvironment, statement: Drop) -> list[Address]:
             skip_missing(env, f'schema "{name.name}"')
             continue
         require_owner(env, schema)
-        _add(roots, Address("object", schema.id))
+        _add(roots, ObjectAddress("object", schema.id))
     return roots
 
 
-def _find_types(env: DdlEnvironment, statement: Drop) -> list[Address]:
-    roots: list[Address] = []
+def _find_types(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
+    roots: list[ObjectAddress] = []
     for name in statement.names:
         shown = f"{name.schema}.{name.name}" if name.schema else name.name
         if name.schema and env.catalog.schema_id(name.schema) is None:
@@ -137,7 +137,7 @@ def _find_types(env: DdlEnvironment, statement: Drop) -> list[Address]:
         schema = env.overlay.snapshot.get(found.schema_id)
         if not (schema is not None and env.catalog.owns(schema)):
             require_owner(env, found)
-        _add(roots, Address("object", found.id))
+        _add(roots, ObjectAddress("object", found.id))
     return roots
 
 
@@ -155,14 +155,14 @@ def _refuse_row_type(env: DdlEnvironment, name: QualifiedName, *, is_domain: boo
     )
 
 
-def _add(roots: list[Address], address: Address) -> None:
+def _add(roots: list[ObjectAddress], address: ObjectAddress) -> None:
     if address not in roots:
         roots.append(address)
 
 
-def _find_relations(env: DdlEnvironment, statement: Drop) -> list[Address]:
+def _find_relations(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
     kind = statement.kind
-    roots: list[Address] = []
+    roots: list[ObjectAddress] = []
     for name in statement.names:
         found = find_any(env, name)
         if found is None:
@@ -180,7 +180,7 @@ def _find_relations(env: DdlEnvironment, statement: Drop) -> list[Address]:
             if not (schema is not None and env.catalog.owns(schema)):
                 require_owner(env, found)
             _refuse_identity(env, found)
-            _add(roots, Address("object", found.id))
+            _add(roots, ObjectAddress("object", found.id))
     return roots
 
 
@@ -196,7 +196,7 @@ def _refuse_identity(env: DdlEnvironment, found: Table | View | Sequence) -> Non
         )
 
 
-def _index_address(env: DdlEnvironment, place: IndexPlace, name: str) -> Address:
+def _index_address(env: DdlEnvironment, place: IndexPlace, name: str) -> ObjectAddress:
     table, index = place
     require_owner(
         env, table if index is None else msgspec.structs.replace(index, owner=table.owner), "index"
@@ -209,7 +209,7 @@ def _index_address(env: DdlEnvironment, place: IndexPlace, name: str) -> Address
             f"cannot drop index {quote_identifier(name)} because {what} requires it",
             hint=f"You can drop {what} instead.",
         )
-    return Address("index", table.id, index.index_id)
+    return ObjectAddress("index", table.id, index.index_id)
 
 
 def _missing(env: DdlEnvironment, name: QualifiedName, kind: str, *, if_exists: bool) -> None:

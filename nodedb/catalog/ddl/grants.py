@@ -18,7 +18,6 @@ from nodedb.catalog.ddl.objects import (
     role_id,
     undefined,
 )
-from nodedb.catalog.ddl.roles import InvalidGrantOperation
 from nodedb.catalog.derived import relations
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import VirtualTable
@@ -39,6 +38,7 @@ from sql.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
     InvalidCatalogName,
+    InvalidGrantOperation,
     InvalidSchemaName,
     SqlSyntaxError,
     UndefinedColumn,

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from nodedb.catalog import acl
-from nodedb.catalog.ddl.address import Address
+from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.dependency import DropPlan
 from nodedb.catalog.ddl.objects import describe, named_role, role_id, skip_missing
 from nodedb.catalog.ddl.owner import give, require_create_schema
@@ -35,10 +35,10 @@ from sql.errors import (
     InsufficientPrivilege,
     InternalError,
     InvalidCatalogName,
+    InvalidGrantOperation,
     InvalidParameterValue,
     ObjectInUse,
     ReservedName,
-    SqlError,
     SqlSyntaxError,
     UndefinedObject,
 )
@@ -71,12 +71,6 @@ _FLAGS: Final = {
 }
 _SCRAM: Final = re.compile(r"SCRAM-SHA-256\$\d+:[A-Za-z0-9+/=]+\$[A-Za-z0-9+/=]+:[A-Za-z0-9+/=]+")
 _MD5: Final = re.compile(r"md5[0-9a-f]{32}")
-
-
-class InvalidGrantOperation(SqlError):
-    """0LP01: a grant that makes no sense."""
-
-    sqlstate = "0LP01"
 
 
 def check_role_name(name: str) -> None:
@@ -523,7 +517,7 @@ async def drop_owned(env: DdlEnvironment, statement: DropOwned) -> str:
     """
     ids = _role_ids(env, statement.roles, "permission denied to drop objects")
     roots = [
-        Address("object", item.id)
+        ObjectAddress("object", item.id)
         for item in _all_objects(env)
         if item.owner in ids
         and not isinstance(item, Database)

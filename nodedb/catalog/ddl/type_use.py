@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class TypeUse(NamedTuple):
-    """A part of a relation that needs a type; ``kind`` and ``part`` as in ``Address``."""
+    """A part of a relation that needs a type; ``kind`` and ``part`` as in ``ObjectAddress``."""
 
     type_id: int
     kind: PartKind

@@ -59,7 +59,7 @@ class _Entry(NamedTuple):
     rows: list[Row]
 
 
-class KeptRows:
+class RowsByRelation:
     """A table's newest rows about each relation."""
 
     def __init__(self, name: str, produce: Callable[[CatalogView], list[Row]]) -> None:

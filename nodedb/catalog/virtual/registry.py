@@ -17,7 +17,14 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.catalog.derived import derived
-from nodedb.catalog.virtual.by_relation import KEPT, LOCATED, KeptRows, Rows, RowsByValue, grouped
+from nodedb.catalog.virtual.by_relation import (
+    KEPT,
+    LOCATED,
+    Rows,
+    RowsByRelation,
+    RowsByValue,
+    grouped,
+)
 from nodedb.catalog.virtual.catalog_view import CatalogView, catalog_view
 from nodedb.catalog.virtual.system_columns import system_tables
 from sql.catalog.catalog import VirtualTable
@@ -145,7 +152,7 @@ class _Source:
         producer = _PRODUCERS.get(name)
         self._kept = None
         if producer is not None and name in KEPT:
-            self._kept = KeptRows(name, lambda view: _arrange(producer(view), self._columns))
+            self._kept = RowsByRelation(name, lambda view: _arrange(producer(view), self._columns))
         self._built_in: list[Row] | None = None
         self._built_in_by: dict[int, RowsByValue] = {}
         self._others: tuple[tuple[object, ...], list[Row]] = (), []

@@ -18,7 +18,7 @@ class Literal:
 
 
 @dataclass(frozen=True, slots=True)
-class Variable:
+class PathVariable:
     """``$name``."""
 
     name: str
@@ -115,7 +115,7 @@ class StartsWith:
     """``operand starts with prefix``."""
 
     operand: "Expression"
-    prefix: Literal | Variable
+    prefix: Literal | PathVariable
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,7 +188,7 @@ class JsonPath:
     strict: bool = False
 
 
-Expression = Literal | Variable | Root | Current | Last | Arithmetic | Sign | Chain
+Expression = Literal | PathVariable | Root | Current | Last | Arithmetic | Sign | Chain
 Predicate = (
     Comparison | Both | Either | Negation | IsUnknown | ExistsPredicate | StartsWith | LikeRegex
 )

@@ -32,13 +32,13 @@ from sql.types.jsonpath.node import (
     MemberAccessor,
     Method,
     Negation,
+    PathVariable,
     Predicate,
     Root,
     Sign,
     StartsWith,
     Step,
     Subscripts,
-    Variable,
 )
 from sql.types.numeric import numeric_out
 
@@ -84,7 +84,7 @@ def _text(node: Node) -> str:
     match node:
         case Literal(value):
             return _constant(value)
-        case Variable(name):
+        case PathVariable(name):
             return f"${quote_json(name)}"
         case Root():
             return "$"

@@ -43,13 +43,13 @@ from sql.types.jsonpath.node import (
     MemberAccessor,
     Method,
     Negation,
+    PathVariable,
     Predicate,
     Root,
     Sign,
     StartsWith,
     Step,
     Subscripts,
-    Variable,
 )
 from sql.types.jsonpath.output import jsonpath_text
 from sql.types.numeric import numeric_in
@@ -243,7 +243,7 @@ class _Parser:
             raise self._error()
         self._advance()
         is_string = token.kind is Kind.STRING
-        return StartsWith(operand, Literal(token.text) if is_string else Variable(token.text))
+        return StartsWith(operand, Literal(token.text) if is_string else PathVariable(token.text))
 
     def _like_regex(self, operand: Expression) -> LikeRegex:
         pattern = self._expect_string()
@@ -336,7 +336,7 @@ class _Parser:
             case ((Kind.INTEGER | Kind.NUMBER), text):
                 found = Literal(numeric_in(text))
             case Kind.VARIABLE, name:
-                found = Variable(name)
+                found = PathVariable(name)
             case Kind.OPERATOR, "$":
                 found = Root()
             case Kind.OPERATOR, "@":

@@ -7,7 +7,7 @@ import typing
 import msgspec
 
 from cluster.metadata import command as c
-from cluster.metadata.outcome import Applied, Refused
+from cluster.metadata.outcome import Applied, CommandRefused
 from cluster.metadata.state import ClusterState
 
 INTEGERS = (-(2**63), -1, 0, 1, 2, 1023, 1024, 2**31, 2**63 - 1, 2**64 - 1)
@@ -41,7 +41,7 @@ def value(kind: object, chance: random.Random, depth: int) -> object:
 
 def odd(cls: type, chance: random.Random, depth: int = 0) -> c.Command:
     if cls is c.Batch and depth > 8:
-        cls = c.Fence
+        cls = c.CatalogFence
     hints = typing.get_type_hints(cls)
     made: c.Command = cls(
         *(value(hints[f.name], chance, depth) for f in msgspec.structs.fields(cls))
@@ -63,7 +63,7 @@ def test_odd_commands_are_applied_or_refused() -> None:
             decoded = c.decode_command(c.encode_command(command))
             assert decoded == command
             outcome = state.apply(decoded, index)
-            assert isinstance(outcome, (Applied, Refused)), f"seed {seed}"
+            assert isinstance(outcome, (Applied, CommandRefused)), f"seed {seed}"
         assert ClusterState.decode(state.encode()).digest() == state.digest(), f"seed {seed}"
 
 
@@ -82,4 +82,6 @@ def test_damaged_payloads_are_unknown_or_other_commands() -> None:
                 command = c.decode_command(bytes(damaged))
             except c.UnknownCommand:
                 continue
-            assert isinstance(state.apply(command, index), (Applied, Refused)), f"seed {seed}"
+            assert isinstance(state.apply(command, index), (Applied, CommandRefused)), (
+                f"seed {seed}"
+            )

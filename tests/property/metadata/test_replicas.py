@@ -9,7 +9,7 @@ import pytest
 
 from cluster.ids import VSHARD_COUNT
 from cluster.metadata import command as c
-from cluster.metadata.outcome import APPLIED, Outcome, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused, Outcome
 from cluster.metadata.state import ClusterState
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ class Generator:
         self.random = random.Random(seed)
         self.makers: list[Callable[[], c.Command]] = [
             lambda: c.TimestampWindow(self.at()),
-            lambda: c.CatalogChange(self.some_bytes(), self.small(), self.small()),
+            lambda: c.CatalogCommand(self.some_bytes(), self.small(), self.small()),
             lambda: c.NodeJoin(*self.node()),
             lambda: c.NodeJoin(*self.node()),
             lambda: c.NodeUpdate(*self.node()),
@@ -67,7 +67,7 @@ class Generator:
                 self.word(),
             ),
             lambda: c.FoundGroup(self.small(), (self.small(), self.small())),
-            lambda: c.Fence(self.small(), self.small()),
+            lambda: c.CatalogFence(self.small(), self.small()),
             lambda: c.ForgetDecisions((self.small(), self.small())),
         ]
 
@@ -153,7 +153,7 @@ def run(seed: int) -> None:
         outcome: Outcome = straight.apply(command, index)
         assert replaying.apply(c.decode_command(log[-1]), index) == outcome, f"seed {seed}"
         assert straight.applied_index == index
-        if isinstance(outcome, Refused):
+        if isinstance(outcome, CommandRefused):
             straight.applied_index -= 1
             assert straight.encode() == before, f"seed {seed}: a refused {command} left a trace"
             straight.applied_index += 1

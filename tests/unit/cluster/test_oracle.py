@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from cluster.metadata.command import (
     Batch,
-    CatalogChange,
+    CatalogCommand,
     Command,
     TimestampWindow,
     UnknownCommand,
@@ -171,8 +171,8 @@ def test_a_clock_past_the_last_year_is_refused() -> None:
     "command",
     [
         TimestampWindow(1 << 62),
-        CatalogChange(b"\0\xff"),
-        Batch((CatalogChange(b"x"), TimestampWindow(5))),
+        CatalogCommand(b"\0\xff"),
+        Batch((CatalogCommand(b"x"), TimestampWindow(5))),
     ],
 )
 def test_commands_survive_the_log(command: Command) -> None:

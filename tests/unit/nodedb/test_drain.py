@@ -6,27 +6,35 @@ import random
 import pytest
 
 from nodedb.clock import SystemClock
-from nodedb.drain import Drain, DrainCore, DrainSettings, Effect, NodeParts, Observed, Phase
+from nodedb.drain import (
+    Drain,
+    DrainCore,
+    DrainObstacles,
+    DrainPhase,
+    DrainSettings,
+    Effect,
+    NodeParts,
+)
 
 SETTINGS = DrainSettings(
     unready_seconds=5, connections_seconds=10, transactions_seconds=30, leases_seconds=5
 )
-BUSY = Observed(connection_count=2, lease_count=1)
-IDLE = Observed(0, 0)
+BUSY = DrainObstacles(connection_count=2, lease_count=1)
+IDLE = DrainObstacles(0, 0)
 
 
 def test_every_phase_lasts_its_wait_when_nobody_leaves() -> None:
     core = DrainCore(SETTINGS)
     assert core.step(BUSY, 0.0) == []
     assert core.start("SIGTERM", 100.0) == [Effect.BECOME_UNREADY]
-    assert (core.step(BUSY, 104.9), core.phase) == ([], Phase.UNREADY)
+    assert (core.step(BUSY, 104.9), core.phase) == ([], DrainPhase.UNREADY)
     assert core.step(BUSY, 105.0) == [Effect.STOP_LISTENING]
-    assert (core.step(BUSY, 114.9), core.phase) == ([], Phase.CONNECTIONS)
+    assert (core.step(BUSY, 114.9), core.phase) == ([], DrainPhase.CONNECTIONS)
     assert core.step(BUSY, 115.0) == [Effect.END_SESSIONS_WHEN_IDLE]
-    assert (core.step(BUSY, 144.9), core.phase) == ([], Phase.TRANSACTIONS)
+    assert (core.step(BUSY, 144.9), core.phase) == ([], DrainPhase.TRANSACTIONS)
     assert core.step(BUSY, 145.0) == [Effect.END_SESSIONS_NOW, Effect.HAND_OVER_LEASES]
-    assert (core.step(BUSY, 149.9), core.phase) == ([Effect.HAND_OVER_LEASES], Phase.LEASES)
-    assert (core.step(BUSY, 150.0), core.phase) == ([], Phase.DRAINED)
+    assert (core.step(BUSY, 149.9), core.phase) == ([Effect.HAND_OVER_LEASES], DrainPhase.LEASES)
+    assert (core.step(BUSY, 150.0), core.phase) == ([], DrainPhase.DRAINED)
     assert core.step(BUSY, 151.0) == []
 
 
@@ -34,20 +42,20 @@ def test_a_phase_ends_as_soon_as_nothing_is_left_for_it() -> None:
     core = DrainCore(SETTINGS)
     core.start("SIGTERM", 0.0)
     core.step(BUSY, 5.0)
-    assert core.step(Observed(0, 1), 5.1) == [
+    assert core.step(DrainObstacles(0, 1), 5.1) == [
         Effect.END_SESSIONS_WHEN_IDLE,
         Effect.HAND_OVER_LEASES,
     ]
-    assert core.phase is Phase.LEASES
+    assert core.phase is DrainPhase.LEASES
     assert core.step(IDLE, 5.2) == []
-    assert core.phase is Phase.DRAINED
+    assert core.phase is DrainPhase.DRAINED
 
 
 def test_load_balancers_get_their_time_even_if_nobody_is_connected() -> None:
     core = DrainCore(SETTINGS)
     core.start("SIGTERM", 0.0)
     core.step(IDLE, 4.9)
-    assert core.phase is Phase.UNREADY
+    assert core.phase is DrainPhase.UNREADY
 
 
 def test_with_the_default_waits_an_idle_node_is_drained_at_its_first_look() -> None:
@@ -58,7 +66,7 @@ def test_with_the_default_waits_an_idle_node_is_drained_at_its_first_look() -> N
         Effect.END_SESSIONS_WHEN_IDLE,
         Effect.HAND_OVER_LEASES,
     ]
-    assert core.phase is Phase.DRAINED
+    assert core.phase is DrainPhase.DRAINED
 
 
 def test_beginning_again_changes_nothing() -> None:
@@ -67,18 +75,18 @@ def test_beginning_again_changes_nothing() -> None:
     core.step(BUSY, 5.0)
     assert core.start("POST /health/drain", 6.0) == []
     progress = core.progress(6.0)
-    assert (progress.phase, progress.reason) == (Phase.CONNECTIONS, "SIGTERM")
+    assert (progress.phase, progress.reason) == (DrainPhase.CONNECTIONS, "SIGTERM")
     assert (progress.elapsed_seconds, progress.phase_seconds_left) == (6.0, 9.0)
     assert (progress.connection_count, progress.lease_count) == BUSY
 
 
 def test_progress_before_and_after() -> None:
     core = DrainCore(SETTINGS)
-    assert core.progress(7.0)[:4] == (Phase.SERVING, "", 0.0, 0.0)
+    assert core.progress(7.0)[:4] == (DrainPhase.SERVING, "", 0.0, 0.0)
     assert not core.progress(7.0).is_draining
     core.start("x", 10.0)
     core.stop_now()
-    assert core.progress(12.0)[:4] == (Phase.DRAINED, "x", 2.0, 0.0)
+    assert core.progress(12.0)[:4] == (DrainPhase.DRAINED, "x", 2.0, 0.0)
 
 
 @pytest.mark.parametrize("seed", range(200))
@@ -86,15 +94,15 @@ def test_whatever_is_seen_phases_only_advance_and_the_end_comes_in_time(seed: in
     chance = random.Random(seed)
     waits = [chance.choice([0.0, chance.uniform(0, 20)]) for _ in range(4)]
     core = DrainCore(DrainSettings(**dict(zip(DrainSettings.__slots__, waits, strict=True))))
-    order = list(Phase)
+    order = list(DrainPhase)
     now, started = 0.0, 3.0
     seen = [core.phase]
     effects: list[Effect] = []
-    while core.phase is not Phase.DRAINED:
+    while core.phase is not DrainPhase.DRAINED:
         now += chance.uniform(0.01, 1.0)
         if now >= started:
             effects += core.start("x", now)
-        effects += core.step(Observed(chance.randrange(3), chance.randrange(3)), now)
+        effects += core.step(DrainObstacles(chance.randrange(3), chance.randrange(3)), now)
         seen.append(core.phase)
         # A late look enters each phase late: at most one look per phase.
         assert now <= started + sum(waits) + 6.0, f"seed {seed}: {core.phase}"
@@ -151,7 +159,7 @@ def test_the_driver_does_it_in_order_and_asks_for_each_transfer_until_it_is_done
         drain.start("SIGTERM")
         assert drain.is_draining
         await asyncio.wait_for(running, 10)
-        assert drain.progress().phase is Phase.DRAINED
+        assert drain.progress().phase is DrainPhase.DRAINED
 
     asyncio.run(run())
     assert node.calls == ["unready", "closed", "idle", "now", "leases", "leases"]

@@ -8,7 +8,7 @@ import pytest
 
 from nodedb.clock import FaultClock, SystemClock
 from nodedb.faults import NodeFaults
-from nodedb.http.faults import DelayedLink, Faults, Link, LossyLink, Transfer
+from nodedb.http.faults import DelayedLink, Faults, LinkFault, LossyLink, Transfer
 
 
 class StandingClock(SystemClock):
@@ -28,7 +28,7 @@ def test_links_by_peer_and_direction() -> None:
     faults, _, _ = node()
     faults.set_faults(
         Faults(
-            cut=(Link(peer="a:1", direction="in"),),
+            cut=(LinkFault(peer="a:1", direction="in"),),
             delay=(DelayedLink(peer="*", direction="out", seconds=0.2),),
             drop=(LossyLink(peer="b:1", probability=0.5),),
         )
@@ -50,7 +50,7 @@ def test_clock_and_disk() -> None:
 
 def test_the_next_post_replaces_everything() -> None:
     faults, clock, directory = node()
-    faults.set_faults(Faults(cut=(Link(peer="a:1"),), clock_offset_ms=5, disk_full=True))
+    faults.set_faults(Faults(cut=(LinkFault(peer="a:1"),), clock_offset_ms=5, disk_full=True))
     faults.set_faults(Faults())
     assert not faults.policy.is_active
     assert clock.offset_us == 0
@@ -71,10 +71,12 @@ def test_what_a_node_cannot_do_is_refused_and_changes_nothing() -> None:
     clock = SystemClock()
     faults = NodeFaults(clock)
     with pytest.raises(ValueError, match="clock"):
-        faults.set_faults(Faults(clock_offset_ms=1, cut=(Link(peer="a:1"),)))
+        faults.set_faults(Faults(clock_offset_ms=1, cut=(LinkFault(peer="a:1"),)))
     with pytest.raises(ValueError, match="disk"):
-        faults.set_faults(Faults(disk_full=True, cut=(Link(peer="a:1"),)))
+        faults.set_faults(Faults(disk_full=True, cut=(LinkFault(peer="a:1"),)))
     with pytest.raises(ValueError, match="hand"):
-        faults.set_faults(Faults(transfer=(Transfer(group=1, target=3),), cut=(Link(peer="a:1"),)))
+        faults.set_faults(
+            Faults(transfer=(Transfer(group=1, target=3),), cut=(LinkFault(peer="a:1"),))
+        )
     assert not faults.policy.is_active
     assert faults.faults() == Faults()

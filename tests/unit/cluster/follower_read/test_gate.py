@@ -12,7 +12,7 @@ from cluster.follower_read import (
     Eventual,
     InvalidLevel,
     ReadLevel,
-    Refusal,
+    ReadRefusal,
     Strong,
     choose,
     choose_at,
@@ -58,24 +58,24 @@ def test_rule_48_one_timestamp_for_all_groups() -> None:
 
 
 def test_rule_48_never_less_than_the_session_has_seen() -> None:
-    assert choose(Eventual(), [90, 120], age=3.0, seen=91).refusal is Refusal.BEHIND_SESSION
+    assert choose(Eventual(), [90, 120], age=3.0, seen=91).refusal is ReadRefusal.BEHIND_SESSION
     assert choose(Eventual(), [90, 120], age=3.0, seen=90).timestamp == 90
 
 
 def test_rule_47_the_bound() -> None:
     level = BoundedStaleness(2)
     assert choose(level, [90], age=2.0, seen=0).timestamp == 90
-    assert choose(level, [90], age=2.001, seen=0).refusal is Refusal.TOO_OLD
-    assert choose(level, [90], age=math.inf, seen=0).refusal is Refusal.TOO_OLD
+    assert choose(level, [90], age=2.001, seen=0).refusal is ReadRefusal.TOO_OLD
+    assert choose(level, [90], age=math.inf, seen=0).refusal is ReadRefusal.TOO_OLD
 
 
 def test_what_is_for_the_leader() -> None:
-    assert choose(Strong(), [90], age=0.0, seen=0).refusal is Refusal.STRONG
-    assert choose(Eventual(), [90, 0], age=0.0, seen=0).refusal is Refusal.NOTHING_CLOSED
-    assert choose(Eventual(), [], age=0.0, seen=0).refusal is Refusal.NOTHING_CLOSED
+    assert choose(Strong(), [90], age=0.0, seen=0).refusal is ReadRefusal.STRONG
+    assert choose(Eventual(), [90, 0], age=0.0, seen=0).refusal is ReadRefusal.NOTHING_CLOSED
+    assert choose(Eventual(), [], age=0.0, seen=0).refusal is ReadRefusal.NOTHING_CLOSED
 
 
 def test_a_given_timestamp() -> None:
     assert choose_at(90, [90, 120], age=1.0) == Choice(90, 1.0)
-    assert choose_at(91, [90, 120], age=1.0).refusal is Refusal.NOTHING_CLOSED
-    assert choose_at(0, [90], age=1.0).refusal is Refusal.NOTHING_CLOSED
+    assert choose_at(91, [90, 120], age=1.0).refusal is ReadRefusal.NOTHING_CLOSED
+    assert choose_at(0, [90], age=1.0).refusal is ReadRefusal.NOTHING_CLOSED

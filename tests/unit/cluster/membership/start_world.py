@@ -23,7 +23,7 @@ from cluster.membership.admission import (
 )
 from cluster.membership.catalog import (
     Identity,
-    Routing,
+    RoutingSnapshot,
     SavedMembership,
     Topology,
     founding_records,
@@ -43,7 +43,7 @@ from cluster.membership.message import (
     encode_message,
 )
 from cluster.metadata.command import FoundCluster, NodeJoin
-from cluster.metadata.outcome import Refused
+from cluster.metadata.outcome import CommandRefused
 from cluster.metadata.state import ClusterState
 from cluster.raft.message import Configuration
 from cluster.transport.methods import GREET, JOIN
@@ -86,7 +86,7 @@ class Disk:
         assert self.saved.identity is not None
         self.saved = self.saved._replace(topology=topology)
 
-    def save_routing(self, routing: Routing) -> None:
+    def save_routing(self, routing: RoutingSnapshot) -> None:
         self._count()
         assert self.saved.topology is not None
         self.saved = self.saved._replace(routing=routing)
@@ -418,7 +418,7 @@ class SimNode:
         verdict = decide(request, data, view)
         if isinstance(verdict, Admit):
             outcome = world.commit(cluster_id, join_command(verdict, request, view.now_ms))
-            assert not isinstance(outcome, Refused), outcome
+            assert not isinstance(outcome, CommandRefused), outcome
         if isinstance(verdict, (Admit, Known)):
             configurations = {
                 group_id: Configuration((1,), tuple(sorted(set(data.nodes) - {1})))

@@ -30,7 +30,7 @@ from cluster.metadata.command import (
     PromoteToActive,
     StartDecommission,
 )
-from cluster.metadata.outcome import Refused
+from cluster.metadata.outcome import CommandRefused
 from cluster.metadata.state import ClusterState
 from cluster.raft.message import Configuration
 
@@ -51,7 +51,7 @@ class Cluster(ClusterState):
     def commit(self, *commands: Any) -> str:
         for command in commands:
             outcome = self.apply(command, self.applied_index + 1)
-            if isinstance(outcome, Refused):
+            if isinstance(outcome, CommandRefused):
                 return outcome.reason
         return ""
 

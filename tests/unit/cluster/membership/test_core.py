@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.ids import VSHARD_COUNT
-from cluster.membership.catalog import Identity, Routing, SavedMembership, Topology
+from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembership, Topology
 from cluster.membership.config import StartSettings
 from cluster.membership.core import (
     Effect,
@@ -369,14 +369,18 @@ def test_a_list_that_dns_has_not_filled_yet_founds_nothing() -> None:
 
 
 def saved(*, is_founder: bool = False, parts: int = 3) -> SavedMembership:
-    records = (Identity("c1", 2, is_founder=is_founder), Topology(5, ()), Routing(4, (), ()))
+    records = (
+        Identity("c1", 2, is_founder=is_founder),
+        Topology(5, ()),
+        RoutingSnapshot(4, (), ()),
+    )
     return SavedMembership(*records[:parts])
 
 
 def test_a_complete_record_restarts_without_the_network() -> None:
     core = core_at(saved=saved())
     assert core.decision == Restart(
-        Identity("c1", 2, is_founder=False), Topology(5, ()), Routing(4, (), ())
+        Identity("c1", 2, is_founder=False), Topology(5, ()), RoutingSnapshot(4, (), ())
     )
     assert core.effects() == []
     assert isinstance(core_at(seeds=(), saved=saved()).decision, Restart)

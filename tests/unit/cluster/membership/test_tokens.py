@@ -27,7 +27,7 @@ from cluster.membership.tokens import (
     registration,
 )
 from cluster.metadata.command import JoinTokenTransition
-from cluster.metadata.outcome import Refused
+from cluster.metadata.outcome import CommandRefused
 from cluster.metadata.state import ClusterState
 from cluster.metadata.trust import IN_FLIGHT_SECONDS
 
@@ -101,7 +101,7 @@ class Group:
     def apply(self, command: object) -> str:
         self.index += 1
         outcome = self.state.apply(command, self.index)  # type: ignore[arg-type]
-        return outcome.reason if isinstance(outcome, Refused) else ""
+        return outcome.reason if isinstance(outcome, CommandRefused) else ""
 
     def check(self, node_id: int = 3) -> str:
         record = self.state.tokens.get(self.token.token_hash)

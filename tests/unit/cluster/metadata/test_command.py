@@ -6,8 +6,9 @@ import pytest
 from cluster.metadata.command import (
     BATCH_DEPTH_MAX,
     Batch,
-    CatalogChange,
     CatalogChangeWithRows,
+    CatalogCommand,
+    CatalogFence,
     CaTrustChange,
     ClusterVersionBump,
     Command,
@@ -15,7 +16,6 @@ from cluster.metadata.command import (
     DescriptorDrainStart,
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
-    Fence,
     FinishDecommission,
     ForgetDecisions,
     FoundCluster,
@@ -59,11 +59,11 @@ _NODE = {
 _NODE_BYTES = "03a27333a3683a31a3683a32a3683a3392a26575a161a466756c6c02c40101cd012c"
 GOLDEN: list[tuple[Command, str]] = [
     (TimestampWindow(1 << 60), "029201cf1000000000000000"),
-    (CatalogChange(b"xy"), "029402c40278790000"),
-    (CatalogChange(b"", 7, 1 << 40), "029402c40007cf0000010000000000"),
+    (CatalogCommand(b"xy"), "029402c40278790000"),
+    (CatalogCommand(b"", 7, 1 << 40), "029402c40007cf0000010000000000"),
     (CatalogChangeWithRows(b"x", 7, 9, 1 << 40), "02951ac401780709cf0000010000000000"),
     (
-        Batch((PromoteToActive(2), Batch((Fence(4, 2),)))),
+        Batch((PromoteToActive(2), Batch((CatalogFence(4, 2),)))),
         "02920392920602920391" + "93180402",
     ),
     (NodeJoin(**_NODE), "029b04" + _NODE_BYTES),  # type: ignore[arg-type]
@@ -99,7 +99,7 @@ GOLDEN: list[tuple[Command, str]] = [
         JoinTokenTransition(b"\x01\x02", "begin", 5, 9, 3, "h:1"),
         "029717c4020102a5626567696e050903a3683a31",
     ),
-    (Fence(4, 2), "0293180402"),
+    (CatalogFence(4, 2), "0293180402"),
     (ForgetDecisions((1, 300)), "0292199201cd012c"),
 ]
 
@@ -121,10 +121,10 @@ def test_what_version_1_wrote_is_still_read() -> None:
     """Entries of stores from before there were clusters; their bytes, not our encoder's."""
     for golden, command in (
         ("019201cf1000000000000000", TimestampWindow(1 << 60)),
-        ("019202c4027879", CatalogChange(b"xy")),
+        ("019202c4027879", CatalogCommand(b"xy")),
         (
             "019203929201049202c40178",
-            Batch((TimestampWindow(4), CatalogChange(b"x"))),
+            Batch((TimestampWindow(4), CatalogCommand(b"x"))),
         ),
     ):
         assert decode_command(bytes.fromhex(golden)) == command

@@ -4,14 +4,14 @@ import pytest
 
 from cluster.metadata.command import (
     Batch,
-    CatalogChange,
+    CatalogCommand,
+    CatalogFence,
     CaTrustChange,
     ClusterVersionBump,
     DescriptorDrainEnd,
     DescriptorDrainStart,
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
-    Fence,
     ForgetDecisions,
     FoundCluster,
     FoundGroup,
@@ -31,7 +31,7 @@ from cluster.metadata.command import (
 )
 from cluster.metadata.data import DamagedState, GroupRecord, MovedVshard, fingerprint
 from cluster.metadata.oracle import pack_timestamp
-from cluster.metadata.outcome import APPLIED, Applied, Outcome, Refused
+from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
 from cluster.metadata.state import SETTING_BYTES_MAX, ClusterState
 from cluster.metadata.trust import CERTIFICATE_BYTES_MAX, IN_FLIGHT_SECONDS
 
@@ -67,7 +67,7 @@ class Log:
         """Apply what must be refused, and leave no trace; return the sentence."""
         before = self.state.encode()
         outcome = self.apply(command)
-        assert isinstance(outcome, Refused), command
+        assert isinstance(outcome, CommandRefused), command
         assert self.state.applied_index == self.index
         self.state.applied_index -= 1
         assert self.state.encode() == before, command
@@ -92,10 +92,10 @@ def test_every_member_of_a_batch_applies() -> None:
             (
                 TimestampWindow(50),
                 node_join(1),
-                Batch((PromoteToActive(1), Setting(1, "x", "1"), CatalogChange(b"first"))),
+                Batch((PromoteToActive(1), Setting(1, "x", "1"), CatalogCommand(b"first"))),
                 SetGroups((GroupReplicas(1, (1,)),)),
                 Setting(0, "y", "2"),
-                Fence(3, 1),
+                CatalogFence(3, 1),
             )
         )
     )
@@ -107,7 +107,7 @@ def test_every_member_of_a_batch_applies() -> None:
     assert state.groups[1].voters == (1,)
     assert state.fence == (3, 1)
     outcome = log.apply(
-        Batch((CatalogChange(b"a"), Batch((CatalogChange(b"b"),)), CatalogChange(b"c")))
+        Batch((CatalogCommand(b"a"), Batch((CatalogCommand(b"b"),)), CatalogCommand(b"c")))
     )
     assert outcome == Applied((b"a", b"b", b"c"))
 
@@ -118,7 +118,7 @@ def test_a_batch_with_a_refused_member_leaves_no_trace() -> None:
         Batch(
             (
                 TimestampWindow(1 << 50),
-                CatalogChange(b"x", 0, 99),
+                CatalogCommand(b"x", 0, 99),
                 node_join(4),
                 SetGroups((GroupReplicas(2, (4,)),)),
                 ReassignVshards((VshardRange(0, 9, 2),)),
@@ -127,7 +127,7 @@ def test_a_batch_with_a_refused_member_leaves_no_trace() -> None:
                 DescriptorDrainStart(5, 1, at(0), at(9)),
                 CaTrustChange(b"certificate"),
                 JoinTokenTransition(b"t", "register", at(0), at(9)),
-                Fence(9, 4),
+                CatalogFence(9, 4),
                 Batch((PromoteToActive(77),)),
             )
         )
@@ -141,7 +141,7 @@ def test_an_entry_applies_once() -> None:
     before = state.encode()
     for index in (0, 1):
         assert state.apply(node_join(2), index) == APPLIED
-        assert state.apply(CatalogChange(b"x"), index) == APPLIED, "no payload a second time"
+        assert state.apply(CatalogCommand(b"x"), index) == APPLIED, "no payload a second time"
     assert state.encode() == before
     assert state.apply(node_join(2), 7) == APPLIED
     assert state.applied_index == 7
@@ -163,7 +163,7 @@ def test_the_topology_version_is_an_index_and_moves_with_the_topology_only() -> 
     for harmless in (
         TimestampWindow(9),
         Setting(0, "a", "b"),
-        Fence(1, 1),
+        CatalogFence(1, 1),
         node_join(2),
         SetGroups((GroupReplicas(1, (1,)),)),
     ):
@@ -182,33 +182,33 @@ def test_the_topology_version_is_an_index_and_moves_with_the_topology_only() -> 
 
 def test_a_change_of_an_earlier_term_is_void() -> None:
     log = three_nodes()
-    assert log.apply(Fence(5, 1)) == APPLIED
-    assert log.apply(CatalogChange(b"a", 5)) == Applied((b"a",))
-    assert log.apply(Fence(6, 2)) == APPLIED
-    assert "term 5" in log.refuse(CatalogChange(b"late", 5))
-    assert "in term 6 by now" in log.refuse(CatalogChange(b"late", 5, 77))
+    assert log.apply(CatalogFence(5, 1)) == APPLIED
+    assert log.apply(CatalogCommand(b"a", 5)) == Applied((b"a",))
+    assert log.apply(CatalogFence(6, 2)) == APPLIED
+    assert "term 5" in log.refuse(CatalogCommand(b"late", 5))
+    assert "in term 6 by now" in log.refuse(CatalogCommand(b"late", 5, 77))
     assert log.state.decisions == {}
-    assert log.apply(CatalogChange(b"b", 6)) == Applied((b"b",))
-    assert log.apply(CatalogChange(b"unchecked", 0)) == Applied((b"unchecked",))
+    assert log.apply(CatalogCommand(b"b", 6)) == Applied((b"b",))
+    assert log.apply(CatalogCommand(b"unchecked", 0)) == Applied((b"unchecked",))
 
 
 def test_a_term_has_one_leader() -> None:
     log = three_nodes()
-    log.apply(Fence(5, 1))
-    assert log.apply(Fence(5, 1)) == APPLIED
-    assert "node 1 does in term 5" in log.refuse(Fence(5, 2))
-    assert "node 2 does not lead" in log.refuse(Fence(4, 2))
+    log.apply(CatalogFence(5, 1))
+    assert log.apply(CatalogFence(5, 1)) == APPLIED
+    assert "node 1 does in term 5" in log.refuse(CatalogFence(5, 2))
+    assert "node 2 does not lead" in log.refuse(CatalogFence(4, 2))
     assert log.state.fence == (5, 1)
 
 
 def test_a_transaction_is_decided_once() -> None:
-    log = Log(Fence(1, 1))
-    assert log.apply(CatalogChange(b"x", 1, 700)) == Applied((b"x",))
+    log = Log(CatalogFence(1, 1))
+    assert log.apply(CatalogCommand(b"x", 1, 700)) == Applied((b"x",))
     assert log.state.decisions == {700: 2}
-    assert log.apply(CatalogChange(b"x", 1, 700)) == APPLIED, "a copy has no payload to apply"
-    log.apply(Fence(2, 2))
-    assert log.apply(CatalogChange(b"x", 1, 700)) == APPLIED, "decided is decided"
-    log.apply(CatalogChange(b"y", 2, 701))
+    assert log.apply(CatalogCommand(b"x", 1, 700)) == APPLIED, "a copy has no payload to apply"
+    log.apply(CatalogFence(2, 2))
+    assert log.apply(CatalogCommand(b"x", 1, 700)) == APPLIED, "decided is decided"
+    log.apply(CatalogCommand(b"y", 2, 701))
     assert log.apply(ForgetDecisions((700, 999))) == APPLIED
     assert log.state.decisions == {701: 6}
 
@@ -309,7 +309,7 @@ def test_vshards_move_and_it_is_known_where_they_were() -> None:
     assert log.refuse(MoveVshards(2, (1024,), 1)) == "vshards are numbered from 0 to 1023"
     assert log.refuse(MoveVshards(0, (1,), 1)) == "the metadata group holds no vshards"
     assert log.refuse(WantVshards(9, (1,))) == "group 9 does not exist"
-    log.apply(Fence(4, 2))
+    log.apply(CatalogFence(4, 2))
     assert "under term 3" in log.refuse(MoveVshards(2, (1,), 5000, 79, 3))
     month = 31 * 86_400_000 << 18
     log.apply(MoveVshards(2, (1,), month))

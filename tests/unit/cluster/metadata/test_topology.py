@@ -16,7 +16,7 @@ from cluster.metadata.command import (
     Setting,
     StartDecommission,
 )
-from cluster.metadata.outcome import APPLIED, Outcome, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused, Outcome
 from cluster.metadata.state import ClusterState
 
 
@@ -39,7 +39,7 @@ class Members:
     def refuse(self, command: object) -> str:
         before = (self.state.nodes.copy(), self.state.removed.copy(), self.state.topology_version)
         outcome = self.apply(command)
-        assert isinstance(outcome, Refused), command
+        assert isinstance(outcome, CommandRefused), command
         now = (self.state.nodes, self.state.removed, self.state.topology_version)
         assert now == before
         return outcome.reason
@@ -168,7 +168,7 @@ def test_a_node_is_decommissioned_step_by_step() -> None:
     assert members.refuse(StartDecommission(3)) == "node 3 is already decommissioned"
     assert members.refuse(join(3)) == "node_id 3 was decommissioned"
     outcome = members.apply(SetGroups((GroupReplicas(1, (1, 3)),)))
-    assert isinstance(outcome, Refused)
+    assert isinstance(outcome, CommandRefused)
     assert members.apply(NodeLeave(3)) == APPLIED
     assert members.apply(NodeLeave(3)) == APPLIED
     assert 3 not in members.states()

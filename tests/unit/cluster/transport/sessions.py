@@ -12,7 +12,7 @@ from cluster.transport.api import Peer
 from cluster.transport.config import TransportSettings
 from cluster.transport.environment import Counters
 from cluster.transport.faults import FaultPolicy
-from cluster.transport.session import Session
+from cluster.transport.session import PeerSession
 from tests.lib.without_loop import run_without_loop
 
 
@@ -63,7 +63,7 @@ class Side:
         self.run = run_without_loop
         name = "dialler:1" if is_dialler else "accepter:1"
         self.peer = Peer(1 if is_dialler else 2, "c", name, 1, 1)
-        self.session = Session(
+        self.session = PeerSession(
             self,
             "accepter:1" if is_dialler else "dialler:1",
             is_dialler=is_dialler,

@@ -9,9 +9,9 @@ import pytest
 
 from cluster.metadata.command import (
     Batch,
-    CatalogChange,
+    CatalogCommand,
+    CatalogFence,
     Command,
-    Fence,
     GroupReplicas,
     NodeJoin,
     PromoteToActive,
@@ -22,7 +22,7 @@ from cluster.metadata.command import (
     encode_command,
 )
 from cluster.metadata.data import DamagedState
-from cluster.metadata.outcome import APPLIED, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.changes import CatalogChange as Change
 from nodedb.catalog.metadata import OUTCOMES_MAX, MetadataState
@@ -34,13 +34,13 @@ if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
 
 
-def schema(number: int) -> CatalogChange:
+def schema(number: int) -> CatalogCommand:
     made = Schema(id=20_000 + number, name=f"s{number}", owner=10, version=1, database_id=5)
-    return CatalogChange(Change(puts=(made,), next_id=20_001 + number).encode())
+    return CatalogCommand(Change(puts=(made,), next_id=20_001 + number).encode())
 
 
 FOUNDING: tuple[Command, ...] = (
-    CatalogChange(bootstrap_catalog("").encode()),
+    CatalogCommand(bootstrap_catalog("").encode()),
     Batch(
         (
             NodeJoin(1, "s1", "h:1"),
@@ -91,23 +91,23 @@ def test_members_of_a_batch_reach_catalog_and_cluster_alike() -> None:
 
 def test_a_refused_entry_changes_no_catalog_and_its_reason_is_known() -> None:
     state = founded(MemoryEngine())
-    state.apply(Fence(7, 1), 3)
+    state.apply(CatalogFence(7, 1), 3)
     catalog = state.catalog
     late = schema(1)
-    state.apply(CatalogChange(late.payload, 6), 4)
+    state.apply(CatalogCommand(late.payload, 6), 4)
     state.apply(Batch((schema(2), StartDecommission(9))), 5)
     assert state.catalog is catalog
     assert state.change_count == 1
     assert "term 6" in state.refusal(4)
     assert state.refusal(5) == "node 9 does not exist"
-    assert isinstance(state.outcome(5), Refused)
+    assert isinstance(state.outcome(5), CommandRefused)
     assert (state.outcome(3), state.refusal(3)) == (APPLIED, "")
     assert (state.outcome(99), state.refusal(99)) == (None, "")
 
 
 def test_a_decided_transaction_changes_the_catalog_once() -> None:
     state = founded(MemoryEngine())
-    change = CatalogChange(schema(1).payload, 0, 700)
+    change = CatalogCommand(schema(1).payload, 0, 700)
     state.apply(change, 3)
     state.apply(change, 4)
     assert state.change_count == 2

@@ -13,7 +13,7 @@ import pytest
 
 from cluster.metadata.command import (
     Batch,
-    CatalogChange,
+    CatalogCommand,
     FoundCluster,
     NodeJoin,
     Setting,
@@ -30,11 +30,11 @@ from nodedb.kv.effects import ClearStorage, RowWrites, encode_effects
 from nodedb.kv.group import DataGroup
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.stopped_store import StoppedStore
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal
 
 JOIN = NodeJoin(2, "store-2", "127.0.0.1:9402", sql_address="127.0.0.1:5402")
-CHANGE = CatalogChange(Change(statements=("CREATE TABLE",), user="ann", next_id=12).encode())
+CHANGE = CatalogCommand(Change(statements=("CREATE TABLE",), user="ann", next_id=12).encode())
 METADATA = [
     b"",
     encode_command(FoundCluster("c1")),
@@ -57,7 +57,7 @@ ROWS = [
 def path(tmp_path):
     """A store whose node was killed: the log is ahead of the engine, with a torn tail behind it."""
     path = tmp_path / "store"
-    store = Store(str(path))
+    store = StoreDirectory(str(path))
     store.set_cluster_id("c1")
     engine = LmdbEngine(store.engine_path, map_bytes=1 << 26, disk_reserve_bytes=0)
     wal = Wal(store.log_directory(), segment_bytes=1 << 16)
@@ -244,7 +244,7 @@ class TestRaft:
 
 class TestRefused:
     def test_while_a_node_runs(self, path, capsys):
-        node = Store(str(path))
+        node = StoreDirectory(str(path))
         status, out, err = run(capsys, "raft", path)
         assert (status, out) == (1, "")
         assert "a node runs on the store" in err
@@ -254,13 +254,13 @@ class TestRefused:
     def test_no_node_starts_meanwhile_but_others_may_look(self, path):
         store = StoppedStore(str(path))
         with pytest.raises(StorageError, match="another process has the store open"):
-            Store(str(path))
+            StoreDirectory(str(path))
         command = [sys.executable, "-m", "nodedb", "debug", "raft", str(path)]
         other = subprocess.run(command, check=False, capture_output=True, text=True, timeout=60)
         assert (other.returncode, other.stderr) == (0, "")
         assert "  voters 1, learners 2" in other.stdout
         store.close()
-        Store(str(path)).close()
+        StoreDirectory(str(path)).close()
 
     def test_where_no_store_is(self, tmp_path, capsys):
         before = everything(tmp_path)
@@ -327,7 +327,7 @@ def test_a_node_starts_from_the_store_afterwards(path, capsys):
     """With the torn tail still there for it to cut."""
     for what in ("log", "metadata", "raft"):
         assert run(capsys, what, path)[0] == 0
-    store = Store(str(path))
+    store = StoreDirectory(str(path))
     wal = Wal(store.log_directory(), segment_bytes=1 << 16)
     assert wal.last_index(1) == 6
     wal.append_entries(1, [(7, 3, b"next")])

@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 
 from nodedb.cli.formats import as_csv, as_json, distinct
-from nodedb.cli.sql_client import Column
+from nodedb.cli.sql_client import ColumnHeading
 from sql.types.catalog import type_by_name
 
 
-def column(name: str, type_name: str) -> Column:
+def column(name: str, type_name: str) -> ColumnHeading:
     found = type_by_name(type_name)
     assert found is not None
-    return Column(name, found.oid)
+    return ColumnHeading(name, found.oid)
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ import pytest
 from nodedb.cli.main import main
 from nodedb.cli.node import admin_token
 from nodedb.cli.token import seconds_of
-from nodedb.drain import DrainProgress, Phase
+from nodedb.drain import DrainPhase, DrainProgress
 from nodedb.http.phases import StartPhases
 from nodedb.http.port import HttpPort
 from nodedb.http.services import HttpServices, IssuedToken, TokenRefused
@@ -22,7 +22,7 @@ from tests.lib.fake_cluster import FakeView
 class ScriptedDrain:
     """After the begin, each question finds it one phase further."""
 
-    def __init__(self, phases: list[Phase]) -> None:
+    def __init__(self, phases: list[DrainPhase]) -> None:
         self._phases = phases
         self.is_started = False
 
@@ -31,7 +31,7 @@ class ScriptedDrain:
 
     def progress(self) -> DrainProgress:
         if not self.is_started:
-            return DrainProgress(Phase.SERVING, "", 0.0, 0.0, 0, 0)
+            return DrainProgress(DrainPhase.SERVING, "", 0.0, 0.0, 0, 0)
         phase = self._phases.pop(0) if len(self._phases) > 1 else self._phases[0]
         return DrainProgress(phase, "x", 1.0, 1.0, 2, 0)
 
@@ -106,7 +106,7 @@ def test_status(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPa
         )
         assert "connection refused" in peers[4]
 
-    with_port(services_of(ScriptedDrain([Phase.DRAINED])), act)
+    with_port(services_of(ScriptedDrain([DrainPhase.DRAINED])), act)
 
 
 def test_info(capsys: pytest.CaptureFixture[str]) -> None:
@@ -122,7 +122,7 @@ def test_info(capsys: pytest.CaptureFixture[str]) -> None:
             "seed_errors  -",
         ]
 
-    with_port(services_of(ScriptedDrain([Phase.DRAINED])), act)
+    with_port(services_of(ScriptedDrain([DrainPhase.DRAINED])), act)
 
 
 def test_info_of_a_store(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -145,7 +145,9 @@ def test_info_of_a_store(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> 
 def test_drain_waits_for_the_end(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    drain = ScriptedDrain([Phase.UNREADY, Phase.UNREADY, Phase.TRANSACTIONS, Phase.DRAINED])
+    drain = ScriptedDrain(
+        [DrainPhase.UNREADY, DrainPhase.UNREADY, DrainPhase.TRANSACTIONS, DrainPhase.DRAINED]
+    )
 
     def act(url: str) -> None:
         monkeypatch.setenv("NODEDB_HTTP_ADDR", url.removeprefix("http://"))
@@ -165,11 +167,11 @@ def test_a_drain_that_takes_too_long_fails(capsys: pytest.CaptureFixture[str]) -
             f"nodedb: {url} is not drained after 0.3 s (transactions, 2 connections)\n"
         )
 
-    with_port(services_of(ScriptedDrain([Phase.TRANSACTIONS])), act)
+    with_port(services_of(ScriptedDrain([DrainPhase.TRANSACTIONS])), act)
 
 
 def test_ready(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    services = services_of(ScriptedDrain([Phase.DRAINED]))
+    services = services_of(ScriptedDrain([DrainPhase.DRAINED]))
     view = services.cluster
     assert isinstance(view, FakeView)
 
@@ -223,7 +225,7 @@ def test_tokens(capsys: pytest.CaptureFixture[str]) -> None:
         assert "503: the metadata group has no leader" in capsys.readouterr().err
         assert main(["token", "create", "--url", url, "--for-node", "-1"]) == 1
 
-    with_port(services_of(ScriptedDrain([Phase.DRAINED])), act)
+    with_port(services_of(ScriptedDrain([DrainPhase.DRAINED])), act)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from prompt_toolkit.output import DummyOutput
 from nodedb.cli.address import SqlTarget
 from nodedb.cli.prompt import WordCompleter, is_complete, make_session, prompt_until_quit
 from nodedb.cli.shell import Shell, format_message
-from nodedb.cli.sql_client import Column, ResultSet, SqlFailed
+from nodedb.cli.sql_client import ColumnHeading, ResultSet, SqlFailed
 
 
 class FakeClient:
@@ -30,7 +30,9 @@ class FakeClient:
         self.statements.append(statement)
         if "nosuch" in statement:
             raise SqlFailed({"S": "ERROR", "C": "42703", "M": "no", "P": "8"})
-        return ResultSet([Column("name", 25)], [["account"], ["accounting"], ["city"]], "SELECT 3")
+        return ResultSet(
+            [ColumnHeading("name", 25)], [["account"], ["accounting"], ["city"]], "SELECT 3"
+        )
 
     def take_notices(self) -> list[dict[str, str]]:
         return []

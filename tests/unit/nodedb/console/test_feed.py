@@ -3,7 +3,7 @@
 import asyncio
 import json
 
-from nodedb.console.client import Answer, StatementFailed
+from nodedb.console.client import StatementAnswer, StatementFailed
 from nodedb.console.feed import FORGET_SECONDS, Feed
 from nodedb.console.sections import Section
 from tests.unit.nodedb.console.test_sign_in import Clock
@@ -16,13 +16,13 @@ class Server:
         self.asked: list[str] = []
         self.value = 1
 
-    async def ask(self, role: str, section: Section) -> Answer:
+    async def ask(self, role: str, section: Section) -> StatementAnswer:
         del section
         self.asked.append(role)
         await asyncio.sleep(0)
         if role == "clerk":
             raise StatementFailed("42501", "must be superuser")
-        return Answer(["value"], [[self.value]], [])
+        return StatementAnswer(["value"], [[self.value]], [])
 
 
 async def watch() -> None:

@@ -3,7 +3,7 @@
 from nodedb.context.vshard_load import (
     EXACT_PER_SECOND,
     PERIOD_SECONDS,
-    VshardLoad,
+    VshardCounters,
     by_vshard,
     quantile_ms,
 )
@@ -17,7 +17,7 @@ class Busy:
     def __init__(self) -> None:
         self.schedule = SimulatedSchedule()
         self.latency = Latency()
-        self.load = VshardLoad(self.latency, self.schedule, self.schedule)
+        self.load = VshardCounters(self.latency, self.schedule, self.schedule)
         self.load.run()
         self.looked_at = 0
 

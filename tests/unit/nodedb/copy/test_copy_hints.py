@@ -3,8 +3,8 @@
 import pytest
 
 from nodedb.copy.copy_fields import FieldReader
-from nodedb.copy.copy_format import CopyOptions, CsvCopyDecoder, Fault, TextCopyDecoder
-from nodedb.copy.copy_hints import Source, hint
+from nodedb.copy.copy_format import CopyOptions, CsvCopyDecoder, RowFault, TextCopyDecoder
+from nodedb.copy.copy_hints import DataSample, hint
 from sql.catalog.descriptor import Column
 from sql.types.catalog import INT4, NUMERIC, TEXT
 from sql.types.io import FormatContext
@@ -26,8 +26,8 @@ def hint_for(data: bytes, *, columns=COLUMNS, is_csv: bool = True, **options) ->
     if fault is None and decoder.short_row:
         _, fault = reader.read_one(decoder.short_row, decoder.fault.number)
     fault = fault or decoder.fault
-    assert isinstance(fault, Fault)
-    return hint(fault, Source(data, is_csv, chosen, columns))
+    assert isinstance(fault, RowFault)
+    return hint(fault, DataSample(data, is_csv, chosen, columns))
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, cast
 import msgspec
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogChange, encode_command
+from cluster.metadata.command import CatalogCommand, encode_command
 from cluster.transport.api import CallUnanswered, Peer, PeerHealth, PeerUnavailable
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.virtual import virtual_tables
@@ -168,7 +168,7 @@ class World:
 
     def __init__(self) -> None:
         self.node = SimulatedNode()
-        command = CatalogChange(bootstrap_catalog("").encode())
+        command = CatalogCommand(bootstrap_catalog("").encode())
         self.node.replicator.propose(METADATA_GROUP, encode_command(command), command)
         self.node.schedule.run()
         self.network = Loopback()

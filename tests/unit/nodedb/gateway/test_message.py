@@ -47,11 +47,11 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     ),
     (
         f.BATCH,
-        f.BatchBegin(3, request=f.Request(7, 8, 9, is_repeated=True)),
+        f.BatchBegin(3, request=f.RequestName(7, 8, 9, is_repeated=True)),
         b"Q",
         "420000000b9603c0c00094070809c3a051",
     ),
-    (f.REFUSED, f.Refusal("no"), b"", "520000000693a26e6fc2c2"),
+    (f.REFUSED, f.RefusalHeader("no"), b"", "520000000693a26e6fc2c2"),
     (f.NOTIFY, f.Notifications(((7, "c", "p"),)), b"", "4e00000008919193" + "07a163a170"),
 ]
 

@@ -6,7 +6,7 @@ import pytest
 from forwarding_world import SYNC, Client, World, bind, execute, message, parse, query
 
 from cluster.metadata.oracle import pack_timestamp
-from nodedb.kv.completions import BYTES_MAX, KEPT_MS, Completion, CompletionTable
+from nodedb.kv.completions import BYTES_MAX, KEPT_MS, CompletionRecord, CompletionTable
 from nodedb.kv.replica import ReplicaLog
 from nodedb.waiter import Interrupts
 from sql.errors import SerializationFailure
@@ -188,7 +188,7 @@ def test_two_runs_that_commit_at_once_are_one(world: World) -> None:
     first, second = manager.begin(1, interrupts), manager.begin(2, interrupts)
     for key, transaction in ((b"k1", first), (b"k2", second)):
         transaction.put(key, b"row", 0)
-        transaction.completion = Completion(7, 1, b"answer")
+        transaction.completion = CompletionRecord(7, 1, b"answer")
     waiter = manager.commit_rows(first)
     assert manager.is_under_way(7, 1)
     with pytest.raises(SerializationFailure):
@@ -279,11 +279,11 @@ def test_records_are_kept_for_a_while() -> None:
     table.reset(pack_timestamp(1000))
     assert table.covers(pack_timestamp(1000))
     assert not table.covers(pack_timestamp(999))
-    table.add(Completion(1, 1, b"a"), pack_timestamp(2000))
-    table.add(Completion(1, 2, b"b"), pack_timestamp(3000))
+    table.add(CompletionRecord(1, 1, b"a"), pack_timestamp(2000))
+    table.add(CompletionRecord(1, 2, b"b"), pack_timestamp(3000))
     assert table.find(1, 1) == b"a"
     assert table.find(2, 1) is None
-    table.add(Completion(1, 3, b"c"), pack_timestamp(2500 + KEPT_MS))
+    table.add(CompletionRecord(1, 3, b"c"), pack_timestamp(2500 + KEPT_MS))
     assert (table.find(1, 1), table.find(1, 2), table.find(1, 3)) == (None, b"b", b"c")
     assert not table.covers(pack_timestamp(1999))
     assert table.covers(pack_timestamp(2000))
@@ -292,7 +292,9 @@ def test_records_are_kept_for_a_while() -> None:
 def test_records_take_a_bounded_room() -> None:
     table = CompletionTable()
     for number in range(100):
-        table.add(Completion(1, number, bytes(BYTES_MAX // 10)), pack_timestamp(1000 + number))
+        table.add(
+            CompletionRecord(1, number, bytes(BYTES_MAX // 10)), pack_timestamp(1000 + number)
+        )
     assert len(table) == 9
     assert table.find(1, 99) is not None
     assert not table.covers(pack_timestamp(1000))

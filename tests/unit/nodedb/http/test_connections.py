@@ -15,13 +15,13 @@ from typing import cast
 import pytest
 from aiohttp import web
 
-from nodedb.http.connections import Connection, Connections, Limits
+from nodedb.http.connections import ClientTimeouts, Connections, HttpConnection
 from nodedb.http.port import HttpPort
 from nodedb.http.services import HttpServices
 from nodedb.http.starting import listen
 from tests.unit.nodedb.http.test_port import Port
 
-LONG = Limits(*[600.0] * 4)
+LONG = ClientTimeouts(*[600.0] * 4)
 HEAD = b"HTTP/1.1\r\nHost: 127.0.0.1\r\n"
 WAIT_SECONDS = 20.0
 
@@ -29,7 +29,7 @@ WAIT_SECONDS = 20.0
 def serving(
     ask: Callable[[int], None],
     services: HttpServices | None = None,
-    limits: Limits = LONG,
+    limits: ClientTimeouts = LONG,
     connections_max: int = 256,
     install: Callable[[web.Application], object] | None = None,
 ) -> None:
@@ -86,9 +86,9 @@ def test_a_silent_connection_is_ended(sent: bytes) -> None:
 
 def test_how_long_a_client_may_take() -> None:
     clock = [0.0]
-    limits = Limits(head_seconds=10, idle_seconds=75, answer_seconds=20)
+    limits = ClientTimeouts(head_seconds=10, idle_seconds=75, answer_seconds=20)
     owner = SimpleNamespace(now=lambda: clock[0])
-    connection = Connection(cast("Connections", owner), asyncio.Protocol())
+    connection = HttpConnection(cast("Connections", owner), asyncio.Protocol())
 
     def is_overdue(seconds: float) -> bool:
         clock[0] += seconds

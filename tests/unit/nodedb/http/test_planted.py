@@ -5,7 +5,7 @@ import random
 import pytest
 
 from cluster.transport.faults import FaultPolicy
-from nodedb.http.faults import DelayedLink, Faults, Link, LossyLink
+from nodedb.http.faults import DelayedLink, Faults, LinkFault, LossyLink
 from nodedb.http.planted import DatagramFaults, PlantedFaults
 
 ONE = "127.0.0.1:9401"
@@ -17,7 +17,7 @@ def test_faults_reach_transport_clock_and_disk_and_an_empty_post_heals() -> None
     policy = FaultPolicy(random.Random(1))
     controller = PlantedFaults(policy, set_clock_offset_ms=seen.append, set_disk_full=seen.append)
     faults = Faults(
-        cut=(Link(peer=ONE, direction="in"),),
+        cut=(LinkFault(peer=ONE, direction="in"),),
         delay=(DelayedLink(peer="*", seconds=0.5),),
         drop=(LossyLink(peer=TWO, direction="out", probability=1.0),),
         clock_offset_ms=3600000,
@@ -38,9 +38,9 @@ def test_what_this_node_cannot_do_is_refused_and_nothing_is_planted() -> None:
     policy = FaultPolicy(random.Random(1))
     controller = PlantedFaults(policy)
     for faults, reason in (
-        (Faults(cut=(Link(peer=ONE),), clock_offset_ms=1), "clock"),
-        (Faults(cut=(Link(peer=ONE),), disk_full=True), "disk"),
-        (Faults(cut=(Link(peer=ONE), Link(peer="two"))), "HOST:PORT"),
+        (Faults(cut=(LinkFault(peer=ONE),), clock_offset_ms=1), "clock"),
+        (Faults(cut=(LinkFault(peer=ONE),), disk_full=True), "disk"),
+        (Faults(cut=(LinkFault(peer=ONE), LinkFault(peer="two"))), "HOST:PORT"),
     ):
         with pytest.raises(ValueError, match=reason):
             controller.set_faults(faults)
@@ -55,7 +55,7 @@ def test_datagrams_meet_the_same_faults() -> None:
     assert datagrams.outgoing(ONE) == 0.0
     controller.set_faults(
         Faults(
-            cut=(Link(peer=ONE, direction="in"),),
+            cut=(LinkFault(peer=ONE, direction="in"),),
             delay=(DelayedLink(peer=ONE, direction="out", seconds=0.25),),
         )
     )

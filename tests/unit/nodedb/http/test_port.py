@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from nodedb.drain import DrainProgress, Phase
+from nodedb.drain import DrainPhase, DrainProgress
 from nodedb.http.faults import Faults
 from nodedb.http.phases import StartPhases
 from nodedb.http.port import HttpPort
@@ -22,11 +22,11 @@ class FakeDrain:
 
     def __init__(self) -> None:
         self.reasons: list[str] = []
-        self.phase = Phase.SERVING
+        self.phase = DrainPhase.SERVING
 
     def start(self, reason: str) -> None:
         self.reasons.append(reason)
-        self.phase = Phase.UNREADY
+        self.phase = DrainPhase.UNREADY
 
     def progress(self) -> DrainProgress:
         return DrainProgress(self.phase, "".join(self.reasons[:1]), 1.23456, 2.0, 4, 1)

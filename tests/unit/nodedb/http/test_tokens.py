@@ -6,7 +6,7 @@ import pytest
 
 from cluster.membership.tokens import read_token
 from cluster.metadata.command import JoinTokenTransition
-from cluster.metadata.outcome import APPLIED, Outcome, Refused
+from cluster.metadata.outcome import APPLIED, CommandRefused, Outcome
 from cluster.transport.api import PeerUnavailable
 from nodedb.http.services import TokenRefused
 from nodedb.http.tokens import SPREAD_SECONDS, TokenIssuer
@@ -30,7 +30,7 @@ def test_tokens_are_registered_and_never_twice_the_same() -> None:
 
     async def order(command: JoinTokenTransition) -> Outcome:
         if command.token_hash in commands:
-            return Refused("the join token is already registered", "conflict")
+            return CommandRefused("the join token is already registered", "conflict")
         commands[command.token_hash] = command
         return APPLIED
 
@@ -63,7 +63,7 @@ def test_without_the_metadata_group_there_is_no_token(failure: Exception, reason
 
 def test_a_refusal_is_told_and_so_is_a_missing_secret() -> None:
     async def order(command: JoinTokenTransition) -> Outcome:
-        return Refused("there are 1000 join tokens", "limit")
+        return CommandRefused("there are 1000 join tokens", "limit")
 
     with pytest.raises(TokenRefused, match="there are 1000 join tokens"):
         asyncio.run(TokenIssuer(SECRET, order, FixedClock())(0, 60))

@@ -8,7 +8,7 @@ import pytest
 
 from cluster.metadata.command import (
     Batch,
-    CatalogChange,
+    CatalogCommand,
     TimestampWindow,
     UnknownCommand,
     encode_command,
@@ -26,7 +26,7 @@ def test_the_catalog_comes_back_from_the_engine() -> None:
     state = MetadataState(engine)
     seen: list[CatalogSnapshot] = []
     state.on_catalog_change.append(seen.append)
-    state.apply(CatalogChange(bootstrap_catalog("").encode()), 7)
+    state.apply(CatalogCommand(bootstrap_catalog("").encode()), 7)
     state.apply(TimestampWindow(500), 8)
     assert seen == [state.catalog]
     assert state.catalog.schema_version == 7
@@ -41,7 +41,7 @@ def test_the_catalog_comes_back_from_the_engine() -> None:
 
 def test_a_window_never_falls_and_a_batch_takes_effect_together() -> None:
     state = MetadataState(MemoryEngine())
-    change = CatalogChange(bootstrap_catalog("").encode())
+    change = CatalogCommand(bootstrap_catalog("").encode())
     state.apply_payload(encode_command(Batch((TimestampWindow(9), change))), 3)
     state.apply(TimestampWindow(4), 4)
     assert state.timestamp_window == 9

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.command import Fence, TimestampWindow
+from cluster.metadata.command import CatalogFence, TimestampWindow
 from cluster.metadata.oracle import pack_timestamp
 from cluster.raft.config import RaftConfig
 from cluster.raft.message import ConfChange
@@ -81,7 +81,7 @@ def _spy(node: Any, order: list[str]) -> None:
 
         def spied(value: Any, index: int, apply: Any = apply) -> Any:
             match value:
-                case Fence():
+                case CatalogFence():
                     order.append(f"fence at {node.node_id}")
                 case TimestampWindow():
                     order.append(f"window at {node.node_id}")
@@ -162,7 +162,7 @@ def test_a_take_over_that_the_disk_refuses_is_tried_again() -> None:
 
     def full(group_id: int, payload: bytes, value: Any) -> Any:
         # A window that no segment has room for goes with the fence.
-        if isinstance(value, Fence) and fill[0] < 3:
+        if isinstance(value, CatalogFence) and fill[0] < 3:
             fill[0] += 1
             node.disk.quota = 0
             propose(FIRST_DATA_GROUP, bytes([1]) * 70_000, PreparedRows(1, ()))

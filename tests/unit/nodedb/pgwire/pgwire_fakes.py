@@ -26,7 +26,7 @@ from nodedb.context.api import (
     ResultColumn,
     StatementDescription,
 )
-from nodedb.errors import DiskFull, LogCorrupted, MapFull, StorageError, StoreCorrupted
+from nodedb.errors import LogCorrupted, MapFull, StorageError, StorageFull, StoreCorrupted
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.connection import Connection
@@ -50,7 +50,7 @@ ONE = (ResultColumn("?column?", catalog.INT4),)
 NUMBERS = (ResultColumn("n", catalog.INT4, -1, 16384, 1), ResultColumn("word", catalog.TEXT))
 BATCH = 100
 STORAGE_ERRORS = {
-    "full": DiskFull("no room in /secret/path"),
+    "full": StorageFull("no room in /secret/path"),
     "map": MapFull("the map is full"),
     "page": StoreCorrupted("page 7"),
     "log": LogCorrupted("segment", 4096, "bad crc"),

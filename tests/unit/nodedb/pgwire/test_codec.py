@@ -51,7 +51,7 @@ messages = st.one_of(
             (FLUSH, m.Flush()),
             (TERMINATE, m.Terminate()),
             (COPY_DONE, m.CopyDone()),
-            (frame("F", b"any"), m.FunctionCall()),
+            (frame("F", b"any"), m.FunctionCallMessage()),
         ]
     ),
 )

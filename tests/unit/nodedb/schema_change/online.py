@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogChange as CatalogChangeCommand
-from cluster.metadata.command import encode_command
+from cluster.metadata.command import CatalogCommand, encode_command
 from nodedb.catalog.changes import CatalogOverlay
 from nodedb.kv.keys import HEADER_BYTES, index_prefix, prefix_range
 from nodedb.kv.locks import ROW_EXCLUSIVE
@@ -103,7 +102,7 @@ class World:
             overlay.put(descriptor)
         changes = overlay.changes()
         assert changes is not None
-        command = CatalogChangeCommand(changes.encode())
+        command = CatalogCommand(changes.encode())
         self.node.replicator.propose(METADATA_GROUP, encode_command(command), command)
         self.node.schedule.run()
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogChange, encode_command
+from cluster.metadata.command import CatalogCommand, encode_command
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.virtual import virtual_tables
 from nodedb.session.manager import SessionManager
@@ -34,7 +34,7 @@ class Sessions:
 
     def __init__(self, **defaults: str) -> None:
         self.node = SimulatedNode()
-        command = CatalogChange(bootstrap_catalog("").encode())
+        command = CatalogCommand(bootstrap_catalog("").encode())
         self.node.replicator.propose(METADATA_GROUP, encode_command(command), command)
         self.node.schedule.run()
         self.manager = SessionManager(

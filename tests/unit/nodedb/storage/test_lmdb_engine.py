@@ -6,7 +6,7 @@ import sys
 import lmdb
 import pytest
 
-from nodedb.errors import DiskFull, MapFull, StorageError, TooManySnapshots
+from nodedb.errors import MapFull, StorageError, StorageFull, TooManySnapshots
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.memory_engine import MemoryEngine
 
@@ -200,7 +200,7 @@ class TestFullMap:
 
     def test_disk_reserve(self, path):
         engine = open_engine(path, disk_reserve_bytes=1 << 60)
-        with pytest.raises(DiskFull):
+        with pytest.raises(StorageFull):
             engine.ensure_room(1)
         engine.space("rows").put(b"deleting", b"goes on")
         engine.close()

@@ -115,7 +115,7 @@ def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
     before = engine.room().file_bytes
     if way == "no copy":
         monkeypatch.setattr(
-            "nodedb.storage.lmdb_rewrite.Environment",
+            "nodedb.storage.lmdb_rewrite.LmdbEnvironment",
             lambda *_, **__: (_ for _ in ()).throw(OSError()),
         )
     assert engine.begin_rewrite()

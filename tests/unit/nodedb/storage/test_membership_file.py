@@ -17,7 +17,7 @@ from cluster.membership.catalog import (
 from cluster.membership.message import MemberNode
 from nodedb.errors import StorageError, StoreMismatch
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -29,8 +29,8 @@ COMPLETE = SavedMembership(IDENTITY, TOPOLOGY, ROUTING)
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Iterator[Store]:
-    opened = Store(str(tmp_path / "store"))
+def store(tmp_path: Path) -> Iterator[StoreDirectory]:
+    opened = StoreDirectory(str(tmp_path / "store"))
     yield opened
     opened.close()
 
@@ -105,11 +105,11 @@ class CrashingDirectory:
         return survivor
 
 
-def test_nothing_is_there_at_first(store: Store) -> None:
+def test_nothing_is_there_at_first(store: StoreDirectory) -> None:
     assert MembershipFile(store).load() == SavedMembership()
 
 
-def test_what_was_saved_is_there_after_a_restart(store: Store) -> None:
+def test_what_was_saved_is_there_after_a_restart(store: StoreDirectory) -> None:
     record_membership(MembershipFile(store), IDENTITY, TOPOLOGY, ROUTING)
     assert MembershipFile(store).load() == COMPLETE
     assert MembershipFile(store).load().is_complete
@@ -120,7 +120,9 @@ def test_what_was_saved_is_there_after_a_restart(store: Store) -> None:
 
 @pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize("operations", range(13))
-def test_a_crash_at_any_operation_leaves_a_prefix(store: Store, operations: int, seed: int) -> None:
+def test_a_crash_at_any_operation_leaves_a_prefix(
+    store: StoreDirectory, operations: int, seed: int
+) -> None:
     directory = CrashingDirectory(random.Random(f"{operations} {seed}"), operations)
     catalog = MembershipFile(store, directory)
     try:
@@ -140,7 +142,7 @@ def test_a_crash_at_any_operation_leaves_a_prefix(store: Store, operations: int,
     assert after.load() == COMPLETE
 
 
-def test_records_of_an_attempt_are_forgotten(store: Store) -> None:
+def test_records_of_an_attempt_are_forgotten(store: StoreDirectory) -> None:
     file = MembershipFile(store)
     assert file.raise_incarnation() == 1
     record_membership(file, IDENTITY, TOPOLOGY, ROUTING)
@@ -150,7 +152,7 @@ def test_records_of_an_attempt_are_forgotten(store: Store) -> None:
     file.forget()
 
 
-def test_a_crash_while_replacing_leaves_the_old_or_the_new(store: Store) -> None:
+def test_a_crash_while_replacing_leaves_the_old_or_the_new(store: StoreDirectory) -> None:
     newer = TOPOLOGY.__class__(9, TOPOLOGY.nodes)
     found = set()
     for seed in range(60):
@@ -181,7 +183,7 @@ def test_the_simulated_disk_would_see_a_missing_fsync() -> None:
     assert torn
 
 
-def test_an_identity_is_for_ever(store: Store) -> None:
+def test_an_identity_is_for_ever(store: StoreDirectory) -> None:
     catalog = MembershipFile(store)
     catalog.save_identity(IDENTITY)
     catalog.save_identity(IDENTITY)
@@ -191,7 +193,7 @@ def test_an_identity_is_for_ever(store: Store) -> None:
     assert catalog.load().identity == IDENTITY
 
 
-def test_the_manifest_follows_the_identity(store: Store) -> None:
+def test_the_manifest_follows_the_identity(store: StoreDirectory) -> None:
     """A crash came between the two: the next start repairs it."""
     directory = CrashingDirectory(random.Random(1), -1)
     MembershipFile(store, directory)._replace("identity.json", IDENTITY)
@@ -200,7 +202,7 @@ def test_the_manifest_follows_the_identity(store: Store) -> None:
     assert store.manifest.cluster_id == "c1"
 
 
-def test_the_store_of_a_node_by_itself_is_a_founders(store: Store) -> None:
+def test_the_store_of_a_node_by_itself_is_a_founders(store: StoreDirectory) -> None:
     store.set_cluster_id("c9")
     catalog = MembershipFile(store)
     assert catalog.load() == SavedMembership(Identity("c9", 1, is_founder=True))
@@ -211,19 +213,19 @@ def test_the_store_of_a_node_by_itself_is_a_founders(store: Store) -> None:
 
 @pytest.mark.parametrize("name", ["identity.json", "topology.json", "routing.json"])
 @pytest.mark.parametrize("content", [b"", b"{", b"[]", b'{"cluster_id": 5}', b"\xff\xfe"])
-def test_a_damaged_file_stops_the_node(store: Store, name: str, content: bytes) -> None:
+def test_a_damaged_file_stops_the_node(store: StoreDirectory, name: str, content: bytes) -> None:
     record_membership(MembershipFile(store), IDENTITY, TOPOLOGY, ROUTING)
     Path(store.path, "membership", name).write_bytes(content)
     with pytest.raises(StoreMismatch, match=f'{name}" is damaged'):
         MembershipFile(store).load()
 
 
-def test_incarnations_rise_with_every_start(store: Store) -> None:
+def test_incarnations_rise_with_every_start(store: StoreDirectory) -> None:
     assert [MembershipFile(store).raise_incarnation() for _ in range(3)] == [1, 2, 3]
 
 
 @pytest.mark.parametrize("operations", range(5))
-def test_an_incarnation_is_never_given_twice(store: Store, operations: int) -> None:
+def test_an_incarnation_is_never_given_twice(store: StoreDirectory, operations: int) -> None:
     directory = CrashingDirectory(random.Random(operations), operations)
     given = []
     try:
@@ -234,7 +236,7 @@ def test_an_incarnation_is_never_given_twice(store: Store, operations: int) -> N
     assert after.raise_incarnation() > max(given, default=0)
 
 
-def test_a_path_that_cannot_be_used(tmp_path: Path, store: Store) -> None:
+def test_a_path_that_cannot_be_used(tmp_path: Path, store: StoreDirectory) -> None:
     Path(store.path, "membership").write_text("in the way")
     with pytest.raises(StorageError, match="cannot open"):
         MembershipFile(store)

@@ -5,7 +5,7 @@ from zlib import crc32
 
 import pytest
 
-from nodedb.errors import DiskFull, MapFull
+from nodedb.errors import MapFull, StorageFull
 from nodedb.kv.effects import RowWrites
 from nodedb.kv.group import DataGroup
 from nodedb.storage.lmdb_databases import _DROP_PAGES_MAX, PIECES
@@ -372,7 +372,7 @@ class TestFull:
     def test_no_room_on_the_disk(self, source, tmp_path, inbox):
         target = open_lmdb(tmp_path / "other", disk_reserve_bytes=1 << 60)
         received = receive(inbox, read(source))
-        with pytest.raises(DiskFull):
+        with pytest.raises(StorageFull):
             install(target, received)
         target.space("group1.rows").put(b"the node", b"lives on")
         target.commit()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.errors import DiskFull
+from nodedb.errors import StorageFull
 from nodedb.storage.log_file import RealLogDirectory
 from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_format import (
@@ -274,7 +274,7 @@ class TestFullDisk:
         disk = SimulatedDisk(1, quota=1 << 20)
         inbox = new_inbox(disk, disk_reserve_bytes=(1 << 20) - 50_000)
         receiver = begin(inbox, reader)
-        with pytest.raises(DiskFull):
+        with pytest.raises(StorageFull):
             for chunk in chunks(reader):
                 receiver.accept(chunk, 0.0)
         assert disk.names() == []
@@ -286,7 +286,7 @@ class TestFullDisk:
     @pytest.mark.parametrize("operation", ["pwrite", "fdatasync", "fallocate"])
     @pytest.mark.parametrize(
         ("number", "expected"),
-        [(errno.ENOSPC, DiskFull), (errno.EDQUOT, DiskFull), (errno.EIO, SnapshotFailed)],
+        [(errno.ENOSPC, StorageFull), (errno.EDQUOT, StorageFull), (errno.EIO, SnapshotFailed)],
     )
     def test_a_failing_operation_ends_the_transfer_only(self, reader, operation, number, expected):
         disk = SimulatedDisk(1)
@@ -304,7 +304,7 @@ class TestFullDisk:
     def test_so_does_one_at_the_beginning(self, reader, operation):
         disk = SimulatedDisk(1)
         inbox = new_inbox(disk)
-        for number, expected in ((errno.ENOSPC, DiskFull), (errno.EIO, SnapshotFailed)):
+        for number, expected in ((errno.ENOSPC, StorageFull), (errno.EIO, SnapshotFailed)):
             disk.fail_next[operation] = number
             with pytest.raises(expected):
                 begin(inbox, reader)

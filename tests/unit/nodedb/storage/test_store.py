@@ -7,16 +7,16 @@ import pytest
 
 from nodedb.errors import StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
 
 def test_identity_survives(tmp_path):
     path = str(tmp_path / "store")
-    store = Store(path, new_id=lambda: "first")
+    store = StoreDirectory(path, new_id=lambda: "first")
     store.set_cluster_id("blue")
     store.close()
-    store = Store(path, new_id=lambda: "second")
+    store = StoreDirectory(path, new_id=lambda: "second")
     assert (store.manifest.store_id, store.manifest.cluster_id) == ("first", "blue")
     store.set_cluster_id("blue")
     with pytest.raises(StoreMismatch, match="belongs to cluster blue, not to red"):
@@ -26,7 +26,7 @@ def test_identity_survives(tmp_path):
 
 def test_second_process_is_refused_and_told_where(tmp_path):
     path = str(tmp_path)
-    store = Store(path)
+    store = StoreDirectory(path)
     script = f"""
 from nodedb.errors import StoreLocked
 from nodedb.storage.store import Store
@@ -42,36 +42,36 @@ except StoreLocked as error:
         f'another process has the store open: "{path}/LOCK" is locked'
     ), result.stderr
     store.close()
-    Store(path).close()
+    StoreDirectory(path).close()
 
 
 def test_second_opening_in_one_process_is_refused_too(tmp_path):
-    store = Store(str(tmp_path))
+    store = StoreDirectory(str(tmp_path))
     with pytest.raises(StoreLocked):
-        Store(str(tmp_path))
+        StoreDirectory(str(tmp_path))
     store.close()
 
 
 def test_newer_format_is_refused_and_leaves_the_lock(tmp_path):
-    Store(str(tmp_path)).close()
+    StoreDirectory(str(tmp_path)).close()
     manifest = tmp_path / "manifest.json"
     newer = manifest.read_text().replace('"format_version": 2', '"format_version": 3')
     manifest.write_text(newer)
     for _ in range(2):
         with pytest.raises(StoreTooNew, match="has format 3, newest known is 2"):
-            Store(str(tmp_path))
+            StoreDirectory(str(tmp_path))
     assert manifest.read_text() == newer
 
 
 @pytest.mark.parametrize("is_edited", [False, True])
 def test_an_older_format_is_raised(tmp_path, is_edited):
-    Store(str(tmp_path)).close()
+    StoreDirectory(str(tmp_path)).close()
     manifest = tmp_path / "manifest.json"
     newest = manifest.read_text()
     older = newest.replace('"format_version": 2', '"format_version": 1')
     assert older != newest
     manifest.write_text(older.replace("\n", " ") if is_edited else older)
-    store = Store(str(tmp_path))
+    store = StoreDirectory(str(tmp_path))
     assert store.manifest.format_version == 2
     assert manifest.read_text() == newest
     store.close()
@@ -79,14 +79,14 @@ def test_an_older_format_is_raised(tmp_path, is_edited):
 
 def test_small_files_are_replaced_on_a_full_disk(tmp_path):
     with small_disk(tmp_path / "disk", 4 << 20) as disk:
-        store = Store(str(disk / "store"))
+        store = StoreDirectory(str(disk / "store"))
         membership = MembershipFile(store)
         for _ in range(3):
             fill_to_the_last_byte(disk / "somebody's")
             before = membership.raise_incarnation()
             store.set_cluster_id("c1")
             store.close()
-            store = Store(str(disk / "store"))
+            store = StoreDirectory(str(disk / "store"))
             assert store.manifest.cluster_id == "c1"
             membership = MembershipFile(store)
             assert membership.raise_incarnation() == before + 1
@@ -96,14 +96,14 @@ def test_small_files_are_replaced_on_a_full_disk(tmp_path):
 
 
 def test_other_engine_is_refused(tmp_path):
-    Store(str(tmp_path)).close()
+    StoreDirectory(str(tmp_path)).close()
     manifest = tmp_path / "manifest.json"
     manifest.write_text(manifest.read_text().replace("lmdb-0.9", "lmdb-1.0"))
     with pytest.raises(StoreTooNew, match="lmdb"):
-        Store(str(tmp_path))
+        StoreDirectory(str(tmp_path))
 
 
 def test_broken_manifest(tmp_path):
     (tmp_path / "manifest.json").write_text("{")
     with pytest.raises(StoreMismatch, match="is not a manifest"):
-        Store(str(tmp_path))
+        StoreDirectory(str(tmp_path))

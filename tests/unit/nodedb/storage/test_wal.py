@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.errors import DiskFull, LogCorrupted, StorageError, StoreTooNew
+from nodedb.errors import LogCorrupted, StorageError, StorageFull, StoreTooNew
 from nodedb.storage import wal_format
 from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.wal import HardState, Wal
+from nodedb.storage.wal import StoredHardState, Wal
 from nodedb.storage.wal_format import (
     BLOCK_BYTES,
     SegmentHeader,
@@ -116,7 +116,7 @@ class TestReadingBack:
         assert not wal.needs_flush
         log = open_wal(disk)
         assert log.last_index(1) == 1
-        assert log.hard_state(1) == HardState(term=3, vote=2, commit=1)
+        assert log.hard_state(1) == StoredHardState(term=3, vote=2, commit=1)
 
     def test_reset_to_a_snapshot(self):
         disk = SimulatedDisk(1)
@@ -326,7 +326,7 @@ class TestRecycling:
                 wal.recycle()
         assert wal.disk_bytes() <= 10 * SEGMENT
         for log in (wal, open_wal(disk)):
-            assert log.hard_state(7) == HardState(5, 2, 0)
+            assert log.hard_state(7) == StoredHardState(5, 2, 0)
             assert log.entries(8, 1, 3) == [(1, 1, payload(8, 1)), (2, 1, payload(8, 2))]
             assert log.entries(1, 1991, 2001)[-1] == (2000, 1, payload(1, 2000))
 
@@ -370,7 +370,7 @@ class TestRecycling:
         disk = SimulatedDisk(1, quota=SEGMENT)
         wal = filled(disk, 14)
         append(wal, 1, 15, 16, size=3 * BLOCK_BYTES)
-        with pytest.raises(DiskFull):
+        with pytest.raises(StorageFull):
             wal.flush()
         assert wal.durable_index(1) == 14
         assert open_wal(disk).last_index(1) == 14
@@ -402,7 +402,7 @@ class TestRecycling:
         wal.flush_bytes_max = 100
         append(wal, 1, 4, size=200)
         mark = wal.mark()
-        with pytest.raises(DiskFull):
+        with pytest.raises(StorageFull):
             wal.flush()
         wal.discard(mark)
         assert wal.durable_index(1) == 3
@@ -433,7 +433,7 @@ class TestRecycling:
         append(wal, 1, 13, 14, size=3 * BLOCK_BYTES)
         append(wal, 2, 2)
         append(wal, 1, 15)
-        with pytest.raises(DiskFull):
+        with pytest.raises(StorageFull):
             wal.flush()
         wal.discard(mark)
         assert (wal.last_index(1), wal.last_index(2)) == (12, 1)
@@ -444,7 +444,7 @@ class TestRecycling:
         for log in (wal, open_wal(disk)):
             assert log.entries(1, 13, 14) == [(13, 8, payload(1, 13))]
             assert log.entries(2, 1, 2) == [(1, 1, payload(2, 1))]
-            assert log.hard_state(1) == HardState(7, 0, 12)
+            assert log.hard_state(1) == StoredHardState(7, 0, 12)
 
     def test_discarding_leaves_the_accounts_as_they_were(self):
         wal = filled(SimulatedDisk(1), 3)
@@ -477,7 +477,7 @@ class TestRecycling:
             wal.flush()
         wal.compact(1, 23)
         pending = wal.pending_bytes
-        with pytest.raises(DiskFull):
+        with pytest.raises(StorageFull):
             wal.recycle()
         assert wal.pending_bytes == pending
         append(wal, 1, 24)

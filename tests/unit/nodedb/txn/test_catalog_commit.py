@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.command import CatalogChange, Fence, encode_command
+from cluster.metadata.command import CatalogCommand, CatalogFence, encode_command
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.changes import Author, CatalogOverlay
 from nodedb.kv.effects import FinishPrepared, PreparedRows, encode_effects
@@ -296,7 +296,7 @@ def test_a_transfer_that_comes_to_nothing_does_not_lose_the_decided_rows() -> No
 def test_what_a_deposed_leader_decides_is_refused() -> None:
     cluster, leader = started()
     leader_term = leader.manager.leader_term
-    fence = Fence(leader_term + 1, 2)
+    fence = CatalogFence(leader_term + 1, 2)
     waiter = leader.replicator.propose(METADATA_GROUP, encode_command(fence), fence)
     cluster.wait_for(lambda: waiter.done)
     task = begin(leader)
@@ -308,7 +308,7 @@ def test_what_a_deposed_leader_decides_is_refused() -> None:
 
 def test_a_catalog_change_without_rows_is_refused_too() -> None:
     cluster, leader = started()
-    fence = Fence(leader.manager.leader_term + 1, 2)
+    fence = CatalogFence(leader.manager.leader_term + 1, 2)
     waiter = leader.replicator.propose(METADATA_GROUP, encode_command(fence), fence)
     cluster.wait_for(lambda: waiter.done)
     transaction = leader.manager.begin(1, Interrupts())
@@ -320,7 +320,7 @@ def test_a_catalog_change_without_rows_is_refused_too() -> None:
 
 def test_a_decision_that_is_repeated_changes_nothing() -> None:
     cluster, leader = started()
-    change = CatalogChange(change_of(leader, TABLE)(), leader.manager.fence, 77)
+    change = CatalogCommand(change_of(leader, TABLE)(), leader.manager.fence, 77)
     for _ in range(2):
         waiter = leader.replicator.propose(METADATA_GROUP, encode_command(change), change)
         cluster.wait_for(lambda w=waiter: w.done)

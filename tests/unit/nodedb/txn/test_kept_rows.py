@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.kv.kept_rows import KEPT_SHARE, Batch, KeptRows
+from nodedb.kv.kept_rows import KEPT_SHARE, KeptBatch, KeptRows
 from nodedb.memory import NodeMemory, Usage
 from sql.executor.node import row_bytes
 from sql.executor.store import KeySpan
@@ -119,7 +119,7 @@ def test_every_reader_finds_what_the_engine_has(seed: int) -> None:
 
 
 def test_tables_that_do_not_fit_together_do_not_drive_each_other_out() -> None:
-    batch = Batch(ROWS, None, 1)
+    batch = KeptBatch(ROWS, None, 1)
     size = len(ROWS) * row_bytes(ROWS)
     memory = NodeMemory(Usage(*[KEPT_SHARE * size * 3 // 2] * 3))
     kept = KeptRows()

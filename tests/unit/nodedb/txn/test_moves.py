@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from nodedb.txn.moves import MOVES_MAX, Move, Moves
+from nodedb.txn.moves import MOVES_MAX, Moves, RowMove
 
 
-def moved(*pairs: tuple[bytes, bytes | None]) -> list[Move]:
-    return [Move(number, key, new_key) for number, (key, new_key) in enumerate(pairs)]
+def moved(*pairs: tuple[bytes, bytes | None]) -> list[RowMove]:
+    return [RowMove(number, key, new_key) for number, (key, new_key) in enumerate(pairs)]
 
 
 def test_a_row_is_followed_from_key_to_key() -> None:
@@ -75,13 +75,13 @@ def test_followed_like_rows_in_a_dictionary(seed: int) -> None:
     moves = Moves()
     serial = len(rows)
     for timestamp in range(1, 30):
-        noted: list[Move] = []
+        noted: list[RowMove] = []
         gone: set[bytes] = set()
         for _ in range(rng.randint(1, 4)):
             key, other = rng.sample(names, 2)
             if key in rows and other not in rows:
                 rows[other] = rows.pop(key)
-                noted.append(Move(len(noted), key, other))
+                noted.append(RowMove(len(noted), key, other))
                 gone.add(key)
             elif key in rows and rng.random() < 0.5:
                 del rows[key]
@@ -90,7 +90,7 @@ def test_followed_like_rows_in_a_dictionary(seed: int) -> None:
                 rows[key] = serial
                 serial += 1
                 if key in gone:
-                    noted.append(Move(len(noted), key, None))
+                    noted.append(RowMove(len(noted), key, None))
         moves.record(noted, timestamp, 0)
         history.append(dict(rows))
         for since, then in enumerate(history[:-1]):

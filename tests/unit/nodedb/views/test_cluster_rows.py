@@ -11,7 +11,7 @@ from cluster.ids import VSHARD_COUNT
 from cluster.metadata.command import Setting
 from nodedb.catalog.metadata import MetadataState
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
-from nodedb.context.vshard_load import VshardLoad
+from nodedb.context.vshard_load import VshardCounters
 from nodedb.kv.group import DataGroup
 from nodedb.latency import Latency
 from nodedb.storage.memory_engine import MemoryEngine
@@ -55,7 +55,7 @@ def session(
         metadata=metadata,
         transactions=transactions,
         node_id=1,
-        load=VshardLoad(Latency(), schedule, schedule),
+        load=VshardCounters(Latency(), schedule, schedule),
         colleagues=None,
         sessions={},
         room=SimpleNamespace(describe=lambda: "low, 12 MiB left"),

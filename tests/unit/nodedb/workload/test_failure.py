@@ -3,7 +3,7 @@
 import asyncpg
 import pytest
 
-from nodedb.workload.failure import Kind, failure_of, failure_to_connect
+from nodedb.workload.failure import FailureKind, failure_of, failure_to_connect
 
 
 def broken(cause: Exception | None = None) -> Exception:
@@ -21,15 +21,15 @@ UNKNOWN = asyncpg.StatementCompletionUnknownError("the leader was lost")
 @pytest.mark.parametrize(
     ("error", "kind", "sqlstate"),
     [
-        (ConnectionRefusedError(111, "refused"), Kind.LOST, "08001"),
-        (TimeoutError(), Kind.LOST, "08001"),
-        (asyncpg.CannotConnectNowError("the node is draining"), Kind.LOST, "57P03"),
-        (SHUTDOWN, Kind.LOST, "57P01"),
-        (asyncpg.TooManyConnectionsError("too many"), Kind.UNEXPECTED, "53300"),
-        (asyncpg.InvalidPasswordError("no"), Kind.UNEXPECTED, "28P01"),
+        (ConnectionRefusedError(111, "refused"), FailureKind.LOST, "08001"),
+        (TimeoutError(), FailureKind.LOST, "08001"),
+        (asyncpg.CannotConnectNowError("the node is draining"), FailureKind.LOST, "57P03"),
+        (SHUTDOWN, FailureKind.LOST, "57P01"),
+        (asyncpg.TooManyConnectionsError("too many"), FailureKind.UNEXPECTED, "53300"),
+        (asyncpg.InvalidPasswordError("no"), FailureKind.UNEXPECTED, "28P01"),
     ],
 )
-def test_refused_connections(error: Exception, kind: Kind, sqlstate: str) -> None:
+def test_refused_connections(error: Exception, kind: FailureKind, sqlstate: str) -> None:
     failed = failure_to_connect(error)
     assert (failed.kind, failed.sqlstate, failed.may_be_done) == (kind, sqlstate, False)
 
@@ -37,25 +37,27 @@ def test_refused_connections(error: Exception, kind: Kind, sqlstate: str) -> Non
 @pytest.mark.parametrize(
     ("error", "kind", "sqlstate", "may_be_done"),
     [
-        (broken(), Kind.LOST, "08006", True),
-        (ConnectionResetError(104, "reset"), Kind.LOST, "08006", True),
+        (broken(), FailureKind.LOST, "08006", True),
+        (ConnectionResetError(104, "reset"), FailureKind.LOST, "08006", True),
         # The server has spoken, and an error in answer to COMMIT means not committed.
-        (broken(SHUTDOWN), Kind.LOST, "57P01", False),
-        (CONFLICT, Kind.AGAIN, "40001", False),
-        (UNKNOWN, Kind.AGAIN, "40003", True),
-        (asyncpg.DeadlockDetectedError("deadlock"), Kind.UNEXPECTED, "40P01", False),
-        (asyncpg.CannotConnectNowError("no majority"), Kind.UNEXPECTED, "57P03", False),
-        (asyncpg.InternalServerError("oops"), Kind.UNEXPECTED, "XX000", False),
-        (asyncpg.InterfaceError("odd answer"), Kind.UNEXPECTED, "08P01", True),
+        (broken(SHUTDOWN), FailureKind.LOST, "57P01", False),
+        (CONFLICT, FailureKind.AGAIN, "40001", False),
+        (UNKNOWN, FailureKind.AGAIN, "40003", True),
+        (asyncpg.DeadlockDetectedError("deadlock"), FailureKind.UNEXPECTED, "40P01", False),
+        (asyncpg.CannotConnectNowError("no majority"), FailureKind.UNEXPECTED, "57P03", False),
+        (asyncpg.InternalServerError("oops"), FailureKind.UNEXPECTED, "XX000", False),
+        (asyncpg.InterfaceError("odd answer"), FailureKind.UNEXPECTED, "08P01", True),
         (
             asyncpg.InternalClientError("cannot switch to state 15; another operation (2) is"),
-            Kind.LOST,
+            FailureKind.LOST,
             "08006",
             False,
         ),
     ],
 )
-def test_errors_of_a_commit(error: Exception, kind: Kind, sqlstate: str, may_be_done: bool) -> None:
+def test_errors_of_a_commit(
+    error: Exception, kind: FailureKind, sqlstate: str, may_be_done: bool
+) -> None:
     failed = failure_of(error, in_block=True, is_committing=True, server_runs_again=True)
     assert (failed.kind, failed.sqlstate, failed.may_be_done) == (kind, sqlstate, may_be_done)
 
@@ -73,7 +75,7 @@ def test_a_server_that_runs_statements_again_must_not_ask_the_client_to(error: E
         failure_of(error, in_block=False, is_committing=True, server_runs_again=again).kind
         for again in (True, False)
     ]
-    assert kinds == [Kind.UNEXPECTED, Kind.AGAIN]
+    assert kinds == [FailureKind.UNEXPECTED, FailureKind.AGAIN]
 
 
 def test_the_sentence_has_the_detail_and_not_the_drivers_advice() -> None:

@@ -5,14 +5,14 @@ import random
 
 import pytest
 
-from nodedb.workload.histogram import Histogram
+from nodedb.workload.histogram import LatencyHistogram
 
 
 @pytest.mark.parametrize("seed", range(5))
 def test_quantiles_are_within_two_percent(seed: int) -> None:
     chance = random.Random(seed)
     durations = sorted(math.exp(chance.gauss(-5, 2)) for _ in range(5000))
-    histogram = Histogram()
+    histogram = LatencyHistogram()
     for seconds in durations:
         histogram.add(seconds)
     for share in (0.01, 0.5, 0.95, 0.99, 1.0):
@@ -23,7 +23,7 @@ def test_quantiles_are_within_two_percent(seed: int) -> None:
 
 
 def test_nothing_and_extremes() -> None:
-    histogram = Histogram()
+    histogram = LatencyHistogram()
     assert (histogram.quantile_seconds(0.5), histogram.mean_seconds) == (0.0, 0.0)
     histogram.add(0.0)
     assert histogram.quantile_seconds(0.99) == 0.0

@@ -1,6 +1,6 @@
 """What a client was told, against what is there."""
 
-from nodedb.workload.failure import Failed, Kind
+from nodedb.workload.failure import Failed, FailureKind
 from nodedb.workload.ledger import Ledger
 
 
@@ -12,7 +12,7 @@ def ledger_of(outcomes: str) -> Ledger:
         if outcome == "r":
             ledger.refuse(number)
         elif outcome != "a":
-            failed = Failed(Kind.LOST, "08006", "broken", may_be_done=outcome == "u")
+            failed = Failed(FailureKind.LOST, "08006", "broken", may_be_done=outcome == "u")
             ledger.fail(number, failed)
     return ledger
 

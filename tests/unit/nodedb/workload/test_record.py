@@ -4,17 +4,17 @@ import json
 
 import pytest
 
-from nodedb.workload.failure import Failed, Kind
-from nodedb.workload.record import Record, Sentences, progress_line, summary_lines
+from nodedb.workload.failure import Failed, FailureKind
+from nodedb.workload.record import RunRecord, Sentences, progress_line, summary_lines
 
 
-def a_record() -> Record:
-    record = Record()
+def a_record() -> RunRecord:
+    record = RunRecord()
     record.begin(100.0)
     record.done("move", 0.010, 100.2)
     record.done("move", 0.010, 100.5)
-    record.fail(Failed(Kind.AGAIN, "40001", "conflict", may_be_done=False), "move")
-    record.fail(Failed(Kind.LOST, "57P01", "drained", may_be_done=False), "sum")
+    record.fail(Failed(FailureKind.AGAIN, "40001", "conflict", may_be_done=False), "move")
+    record.fail(Failed(FailureKind.LOST, "57P01", "drained", may_be_done=False), "sum")
     record.reconnected()
     return record
 
@@ -48,7 +48,7 @@ def test_the_summary_counts_everything_since_the_beginning() -> None:
 
 def test_unexpected_errors_and_violations_are_shown_with_their_words() -> None:
     record = a_record()
-    record.fail(Failed(Kind.UNEXPECTED, "XX000", "oops", may_be_done=False), "move")
+    record.fail(Failed(FailureKind.UNEXPECTED, "XX000", "oops", may_be_done=False), "move")
     record.violations.add("money is gone")
     record.finish(101.0)
     text = "\n".join(summary_lines(record.summary()))

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from nodedb.workload.client import Client
-from nodedb.workload.failure import Failed, Kind
+from nodedb.workload.failure import Failed, FailureKind
 from nodedb.workload.hosts import Host, Hosts
 from nodedb.workload.workload import Options
 from nodedb.workload.ycsb import MIXES, Ycsb
@@ -46,7 +46,7 @@ def scan(found: list[int], first: int = 3, count: int = 4) -> list[str]:
     ycsb, violations = a_run()
     for number in (1, 2, 3):
         assert ycsb._inserts.next() == number
-    ycsb._inserts.fail(2, Failed(Kind.LOST, "08006", "broken", may_be_done=True))
+    ycsb._inserts.fail(2, Failed(FailureKind.LOST, "08006", "broken", may_be_done=True))
 
     async def fetch(*_: object) -> list[tuple[Any, ...]]:
         return [(id_, *(f"{id_}.{column}:" for column in range(10))) for id_ in found]

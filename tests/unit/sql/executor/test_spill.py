@@ -13,9 +13,9 @@ from sql.executor.aggregate import state_creator
 from sql.executor.external_sort import SortedRuns
 from sql.executor.node import BATCH_ROWS
 from sql.executor.ordering import SortSpec, sorted_positions
-from sql.executor.spill import KeptRows, ReadPosition
+from sql.executor.spill import ReadPosition, SpooledRows
 from sql.functions.builtin import REGISTRY
-from sql.functions.registry import Aggregate
+from sql.functions.registry import AggregateFunction
 from sql.types.array import ArrayValue
 from sql.types.catalog import INT4, TEXT
 from sql.types.compare import HIGHEST
@@ -137,7 +137,7 @@ def test_runs_are_merged_in_several_steps_and_stay_stable() -> None:
 
 def test_kept_rows_are_read_while_they_grow() -> None:
     space = Space()
-    kept = KeptRows(Runner(memory_bytes=200_000, new_file=space.new_file).context())
+    kept = SpooledRows(Runner(memory_bytes=200_000, new_file=space.new_file).context())
     first, second = ReadPosition(), ReadPosition()
     seen: list[Any] = []
     for number in range(5000):
@@ -161,7 +161,7 @@ def test_kept_rows_are_read_while_they_grow() -> None:
 def test_every_state_and_value_can_go_to_disk() -> None:
     context = make_context()
     for function in REGISTRY.by_oid.values():
-        if isinstance(function, Aggregate):
+        if isinstance(function, AggregateFunction):
             state = state_creator(function, (TEXT, INT4), context)()
             again = pickle.loads(pickle.dumps(state))
             assert repr(again) == repr(state), function.name

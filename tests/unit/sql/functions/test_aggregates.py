@@ -4,7 +4,7 @@ import pytest
 from function_cases import make_context, matches
 
 from sql.functions.builtin import REGISTRY
-from sql.functions.registry import Aggregate
+from sql.functions.registry import AggregateFunction
 from sql.types.base import SqlType
 from sql.types.catalog import type_by_name
 from sql.types.io import text_input, text_output
@@ -14,7 +14,7 @@ FLOATS = ("1.5", "2.25", None, "-0.1", "0.3")
 NUMERICS = ("1.5", "2.25", None, "-0.125")
 
 
-def find(name: str, types: tuple[SqlType, ...]) -> Aggregate:
+def find(name: str, types: tuple[SqlType, ...]) -> AggregateFunction:
     for aggregate in REGISTRY.aggregates[name]:
         if len(aggregate.arg_types) == len(types) and all(
             declared is actual or matches(declared, actual)
