@@ -121,12 +121,6 @@ EXPECTED: Final[tuple[Known, ...]] = (
         "^(other rows|refused: 23505|accepted: 23505)",
     ),
     Known(
-        "PostgreSQL reads min and max of a constant from a sub-query, WITH TIES included",
-        "select max('a') from t2 order by 1 fetch next rows with ties",
-        "with ties",
-        "^accepted: 21000",
-    ),
-    Known(
         "of a frame that begins behind the row, first_value and nth_value are of the rows that are "
         "left; PostgreSQL's count excluded ties",
         "select first_value(x) over (order by y rows between 1 following and 2 following exclude "

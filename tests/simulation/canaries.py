@@ -126,7 +126,9 @@ class _TermlessWaiters(Replicator):
         refused = super()._append(proposals)
         for replica in self.replicas.values():
             for position, entry in enumerate(replica.proposed):
-                replica.proposed[position] = entry._replace(term=_AnyTerm(entry.term))
+                replica.proposed[position] = msgspec.structs.replace(
+                    entry, term=_AnyTerm(entry.term)
+                )
         return refused
 
 
