@@ -138,7 +138,10 @@ def main() -> int:
                             if "aggregate" in chosen and "copy" not in chosen:
                                 copy_in(server, 0)
                     rounds = _share(arguments.rounds, start, arguments.starts)
-                    for name, measure in chosen.items():
+                    # What a node does a minute after its start must not always meet the same row.
+                    rows = list(chosen.items())
+                    first = start * len(rows) // arguments.starts
+                    for name, measure in rows[first:] + rows[:first]:
                         measure_in_turn(
                             found[name], measure, servers, rounds=rounds, seconds=arguments.seconds
                         )

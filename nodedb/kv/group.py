@@ -22,8 +22,8 @@ descriptor leads to them.
 
 import struct
 from array import array
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
 
@@ -91,8 +91,14 @@ _STORAGE_BYTES: Final = 4
 Item = tuple[bytes, bytes]
 
 
-def _write_prefix(write: Write) -> bytes:
-    return write[1][: PREFIX.size]
+def _by_index(writes: list[Write]) -> Iterator[list[Write]]:
+    """Cut sorted writes where another index begins."""
+    start = 0
+    while start < len(writes):
+        _, behind = prefix_range(writes[start][1][: PREFIX.size])
+        end = bisect_left(writes, behind, start + 1, key=_write_key)
+        yield writes[start:end]
+        start = end
 
 
 def _prepared_key(transaction_id: int) -> bytes:
@@ -360,8 +366,7 @@ class DataGroup:
         for part in slices:
             part.sort(key=_write_key)
             byte_count = 0
-            for _, group in groupby(part, key=_write_prefix):
-                run = list(group)
+            for run in _by_index(part):
                 for start in range(0, len(run), APPLY_STEP_ROWS):
                     byte_count += self._apply_run(timestamp, run[start : start + APPLY_STEP_ROWS])
                     if byte_count >= APPLY_SLICE_BYTES:
@@ -383,21 +388,17 @@ class DataGroup:
         if self.notes is not None:
             self.notes.add(writes)
         stamp = _TIMESTAMP.pack(timestamp)
-        self.rows.put_many(
-            [
-                (key, stamp + _VSHARDS[vshard] + payload)
-                for vshard, key, payload in writes
-                if payload
-            ]
-        )
+        items = []
         keys, sizes = self.vshard_keys, self.vshard_bytes
         total = 0
         for vshard, key, payload in writes:
             if payload:
+                items.append((key, stamp + _VSHARDS[vshard] + payload))
                 size = len(key) + len(payload)
                 keys[vshard] += 1
                 sizes[vshard] += size
                 total += size
+        self.rows.put_many(items)
         return total
 
     def _apply_writes(self, timestamp: int, writes: list[Write]) -> int:

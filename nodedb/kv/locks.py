@@ -21,6 +21,7 @@ Losing this table costs aborts, never correctness: commit validates (ARCHITECTUR
 
 from collections import deque
 from collections.abc import Hashable, Iterable, Iterator, Sequence
+from itertools import repeat
 from sys import getsizeof
 from typing import Final
 
@@ -219,10 +220,12 @@ class LockTable:
         False, and none is taken, when one is locked or comes twice.
         """
         locks = self._locks
-        claimed: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = dict.fromkeys(keys, owner)
-        if len(claimed) < len(keys) or not locks.keys().isdisjoint(claimed):
+        before = len(locks)
+        deque(map(locks.setdefault, keys, repeat(owner)), maxlen=0)
+        if len(locks) - before < len(keys):
+            while len(locks) > before:
+                locks.popitem()  # The newest first.
             return False
-        locks.update(claimed)
         owner.held += keys
         return True
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from functools import partial
 from itertools import accumulate
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
@@ -37,7 +38,7 @@ from nodedb.kv.served_group import wake
 from nodedb.txn.catalog_commit import commit_with_catalog
 from nodedb.txn.prepared_rows import LONG_BYTES, PIECE_BYTES, commit_in_pieces, is_long
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.txn.transaction import PAYLOAD, Transaction
+from nodedb.txn.transaction import PAYLOAD, VSHARD, Transaction
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -95,27 +96,24 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
     if len(transaction.writes) <= LONG_ROWS and transaction.byte_count <= LONG_BYTES:
         return
     transaction.forget_undo()
-    keys = list(transaction.writes)
-    keys.reverse()
+    keys, values = list(reversed(transaction.writes)), list(reversed(transaction.writes.values()))
+    transaction.writes = {}
     while keys:
-        part = keys[: -APPLY_SLICE_ROWS - 1 : -1]
-        taken = list(map(transaction.writes.pop, part))
-        if sum(len(write[PAYLOAD]) for write in taken) > PIECE_BYTES:
-            sizes = accumulate(len(write[PAYLOAD]) for write in taken)
+        taken = values[: -APPLY_SLICE_ROWS - 1 : -1]
+        payloads = list(map(itemgetter(PAYLOAD), taken))
+        if sum(map(len, payloads)) > PIECE_BYTES:
+            sizes = accumulate(map(len, payloads))
             end = next(n for n, size in enumerate(sizes, 1) if size > PIECE_BYTES)
-            transaction.writes.update(zip(part[end:], taken[end:], strict=True))
-            del part[end:], taken[end:]
-        writes = [
-            (vshard, key, payload) for key, (_, payload, vshard, _) in zip(part, taken, strict=True)
-        ]
-        del keys[-len(part) :]
+            del taken[end:], payloads[end:]
+        part = keys[: -len(taken) - 1 : -1]
+        writes = list(zip(map(itemgetter(VSHARD), taken), part, payloads, strict=True))
+        del keys[-len(part) :], values[-len(part) :]
         widen_spans(transaction.encoded_spans, part)
         transaction.encoded.append(encode_slice(writes))
         transaction.encoded_counts.append(len(writes))
         waiter: Waiter[None] = Waiter()
         running.schedule.soon(partial(wake, waiter))
         await waiter
-    transaction.writes = {}  # An emptied dictionary stays as large as it was.
     # The entry, and the batch of the log that it is in.
     running.memory.ensure(2 * sum(map(len, transaction.encoded)))
 
