@@ -1,6 +1,6 @@
-"""A latency histogram cheap enough for every statement: one bisect and two additions."""
+"""A latency histogram cheap enough for every statement."""
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from typing import Final
 
 BOUNDS_SECONDS: Final = (
@@ -13,23 +13,41 @@ BUCKET_COUNT: Final = len(BOUNDS_SECONDS) + 1
 class Latency:
     """Counts durations in fixed buckets."""
 
-    __slots__ = ("_counts", "count", "total_seconds")
+    __slots__ = ("_counts", "_total_seconds", "count", "recent")
 
     def __init__(self) -> None:
         self._counts = [0] * BUCKET_COUNT
         self.count = 0
-        self.total_seconds = 0.0
+        self._total_seconds = 0.0
+        self.recent: list[float] = []
+        """Durations that the fast path has counted in ``count`` alone; see ``fold``."""
 
     def record(self, seconds: float) -> int:
         """Add one duration; returns its bucket."""
         bucket = bisect_left(BOUNDS_SECONDS, seconds)
         self._counts[bucket] += 1
         self.count += 1
-        self.total_seconds += seconds
+        self._total_seconds += seconds
         return bucket
+
+    def fold(self) -> None:
+        """Put the recent durations into their buckets, all at once."""
+        recent, start = sorted(self.recent), 0
+        self.recent.clear()
+        self._total_seconds += sum(recent)
+        for bucket, bound in enumerate((*BOUNDS_SECONDS, float("inf"))):
+            end = bisect_right(recent, bound, start)
+            self._counts[bucket] += end - start
+            start = end
+
+    @property
+    def total_seconds(self) -> float:
+        """The sum of all durations."""
+        return self._total_seconds + sum(self.recent)
 
     def cumulative(self) -> tuple[list[tuple[str, float]], float]:
         """Return Prometheus' cumulative buckets and the sum."""
+        self.fold()
         running = 0
         buckets: list[tuple[str, float]] = []
         for bound, count in zip((*BOUNDS_SECONDS, float("inf")), self._counts, strict=True):

@@ -77,11 +77,17 @@ class PreparedStatement:
         self, values: Sequence[bytes | None], formats: Sequence[int], context: FormatContext
     ) -> tuple[Datum, ...]:
         """Turn bound values into datums. Errors: 08P01 wrong count, 22P02, 22P03, 22021."""
-        if len(values) != len(self.parameter_types):
-            _check_formats(formats, len(values))
+        return self.decoder(len(values), formats, context)(values)
+
+    def decoder(
+        self, count: int, formats: Sequence[int], context: FormatContext
+    ) -> Callable[..., tuple[Datum, ...]]:
+        """Return what does that for so many values; 08P01 if it takes another number."""
+        if count != len(self.parameter_types):
+            _check_formats(formats, count)
             name = f'"{self.name}"' if self.name else '""'
             raise ProtocolViolation(
-                f"bind message supplies {len(values)} parameters, "
+                f"bind message supplies {count} parameters, "
                 f"but prepared statement {name} requires {len(self.parameter_types)}"
             )
         cached = self._decoders
@@ -91,7 +97,7 @@ class PreparedStatement:
                 context,
                 _make_decoder(self.parameter_types, formats, context),
             )
-        return cached[2](values)
+        return cached[2]
 
 
 def _make_decoder(
@@ -105,7 +111,9 @@ def _make_decoder(
     decoders = [
         binary_input(t, context) if code else _text_decoder(t, context) for t, code in pairs
     ]
-    if 0 < len(pairs) <= _UNROLLED_MAX:
+    if not pairs:
+        return tuple
+    if len(pairs) <= _UNROLLED_MAX:
         return _unrolled(tuple(0 if code else _SAFE_DIGITS.get(t, 0) for t, code in pairs))(
             *decoders
         )

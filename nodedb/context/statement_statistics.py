@@ -9,7 +9,7 @@ have more than ``TEXTS_LENGTH_MAX`` characters together. A long text is cut. Pas
 
 from __future__ import annotations
 
-from operator import attrgetter
+from operator import attrgetter, mul
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from zlib import crc32
 
@@ -51,6 +51,7 @@ class StatementCounts:
         "is_dropped",
         "max_ms",
         "min_ms",
+        "recent",
         "rows",
         "sum_of_squares",
         "times",
@@ -65,6 +66,8 @@ class StatementCounts:
         self.min_ms = float("inf")
         self.max_ms = 0.0
         self.sum_of_squares = 0.0
+        self.recent: list[float] = []
+        """Seconds of executions of which only the rows are counted yet; see ``fold``."""
         self.times: list[int] | None = None
         """Executions after the first by bucket of ``nodedb.latency``, if they were looked at."""
 
@@ -73,7 +76,7 @@ class StatementCounts:
 
         The first is left out: it was also planned, and most texts that come once have no other.
         """
-        if not self.calls:
+        if not self.calls and not self.recent:
             return
         if self.times is None:
             self.times = [0] * BUCKET_COUNT
@@ -95,6 +98,16 @@ class StatementCounts:
             self.min_ms = milliseconds
         if milliseconds > self.max_ms:  # noqa: PLR1730
             self.max_ms = milliseconds
+
+    def fold(self) -> None:
+        """Add the recent executions, all at once."""
+        recent = self.recent
+        self.calls += len(recent)
+        self.total_ms += sum(recent) * 1000
+        self.sum_of_squares += sum(map(mul, recent, recent)) * 1_000_000
+        self.min_ms = min(self.min_ms, min(recent) * 1000)
+        self.max_ms = max(self.max_ms, max(recent) * 1000)
+        recent.clear()
 
 
 class StatementStatistics:
@@ -121,7 +134,12 @@ class StatementStatistics:
             entry = self._entries[key] = StatementCounts()
         return entry
 
+    def _fold(self) -> None:
+        for entry in filter(attrgetter("recent"), self._entries.values()):
+            entry.fold()
+
     def _shrink(self) -> None:
+        self._fold()
         ranked = sorted(self._entries.items(), key=lambda item: item[1].calls, reverse=True)
         self._entries = dict(ranked[: len(ranked) // 2])
         for _, entry in ranked[len(ranked) // 2 :]:
@@ -142,6 +160,7 @@ class StatementStatistics:
 
         Those whose text begins with ``without`` are left out of them.
         """
+        self._fold()
         value = attrgetter(measure)
         values = sorted(map(value, self._entries.values()))
         # Found in three quick passes: ranking the entries themselves takes three times as long.
@@ -156,6 +175,7 @@ class StatementStatistics:
         self, session: Actor, entries: Iterable[tuple[Key, StatementCounts]] | None = None
     ) -> list[Row]:
         """Return the view's rows, or some; other roles' texts are hidden from ordinary roles."""
+        self._fold()
         catalog = session.catalog()
         may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
         result: list[Any] = []

@@ -403,7 +403,7 @@ class DataGroup:
 
     def _apply_writes(self, timestamp: int, writes: list[Write]) -> int:
         if self.kept.ranges:
-            self.kept.forget_written([key for _, key, _ in writes])
+            self.kept.forget_written(map(_write_key, writes))
         if self.notes is not None:
             self.notes.add(writes)
         rows, history = self.rows, self.history
@@ -420,6 +420,10 @@ class DataGroup:
                     continue  # Applied before a crash, with its part of the counts.
                 history.put(history_key(key, HEADER.unpack_from(old)[0]), old)
                 total += len(old)
+                if payload and len(old) > HEADER_BYTES:
+                    sizes[vshard] += len(payload) + HEADER_BYTES - len(old)
+                    put(key, stamp + _VSHARDS[vshard] + payload)
+                    continue
                 if len(old) > HEADER_BYTES:
                     keys[vshard] -= 1
                     sizes[vshard] -= len(key) + len(old) - HEADER_BYTES

@@ -32,7 +32,7 @@ from sql.errors import SerializationFailure, SqlError
 from sql.functions.long_calls import gives_up
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from nodedb.context.api import FastPathOutcome, ResultColumn
     from nodedb.context.context import SessionContext as Session
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
 
 _PLAIN_MODES: Final = TransactionModes()
 _BLOCK_STATES: Final = ("open", "failed")
+_RECENT_MAX: Final = 64
 _NO_ROWS: Final[tuple[Row, ...]] = ()
 
 
@@ -89,9 +90,13 @@ class FastStatement:
     """
 
     __slots__ = (
+        "_decode",
         "_entry",
         "_epoch",
+        "_format",
+        "_formats",
         "_key",
+        "_latency",
         "_leadership",
         "_load",
         "_monotonic",
@@ -124,6 +129,11 @@ class FastStatement:
         self._row_count = 0
         self._key: tuple[Datum, ...] | None = None
         """The primary key that the last run was about."""
+        self._decode: Callable[..., tuple[Datum, ...]] = tuple
+        self._formats: Sequence[int] | None = None
+        self._format = session.settings.format
+        """How the parameters of the last run were read: in these formats, by these settings."""
+        self._latency = session.node.latency
         self._load = session.node.load
         self._entry = session.node.statement_statistics.entry(session, prepared.text)
         self.columns: tuple[ResultColumn, ...] | None = None
@@ -135,10 +145,13 @@ class FastStatement:
         session, prepared = self._session, self._prepared
         if session.prepared.get(prepared.name) is not prepared:
             return None
-        if not (values or formats or prepared.parameter_types):
-            return self.run_with(())
         try:
-            parameters = prepared.decode(values, formats, session.settings.format)
+            if formats is not self._formats or session.settings.format is not self._format:
+                self._decode = prepared.decoder(len(values), formats, session.settings.format)
+                self._formats, self._format = formats, session.settings.format
+            elif len(values) != len(prepared.parameter_types):
+                return None
+            parameters = self._decode(values)
         except SqlError:
             return None
         return self.run_with(parameters)
@@ -194,19 +207,25 @@ class FastStatement:
         return context
 
     def _note(self, row_count: int) -> None:
-        """Count what has just been executed: its time, its vshard, its rows."""
+        """Count what has just been executed: its time, its rows, now and then its vshard."""
         seconds = self._monotonic() - self._started
-        node = self._node
-        latency, load = node.latency, self._load
-        bucket = latency.record(seconds)
-        entry = self._entry
+        latency, entry = self._latency, self._entry
         if entry.is_dropped:
-            entry = self._entry = node.statement_statistics.entry(
-                self._session, self._prepared.text
-            )
-        if latency.count >= load.next_count:
-            entry.note_time(bucket, load.add(self._vshard(), bucket))
+            statistics = self._node.statement_statistics
+            entry = self._entry = statistics.entry(self._session, self._prepared.text)
+        if latency.count + 1 < self._load.next_count:
+            latency.count += 1
+            latency.recent.append(seconds)
+            entry.rows += row_count
+            entry.recent.append(seconds)
+            return
+        bucket = latency.record(seconds)
+        entry.note_time(bucket, self._load.add(self._vshard(), bucket))
         entry.add(seconds * 1000, row_count)
+        if len(entry.recent) > _RECENT_MAX:
+            entry.fold()
+        if len(latency.recent) > 8 * _RECENT_MAX:
+            latency.fold()
 
     def _vshard(self) -> int:
         """Return the vshard that the last run was about, -1 for none."""
@@ -438,10 +457,12 @@ class _FastWrite(_FastPoint):
         if is_alone:
             if session.portals or session.has_on_commit_tables:
                 return None
-        elif self._usable(block) is None:
+            transaction = None
+        elif (transaction := self._usable(block)) is None:
             return None
         now = self._begin()
-        transaction = block.ensure_transaction(now)
+        if transaction is None or transaction.bytes_max != settings.transaction_bytes_max:
+            transaction = block.ensure_transaction(now)
         block.has_snapshot = True
         count = self._write(transaction, parameters, now)
         if count is None:
@@ -467,6 +488,7 @@ class _FastWrite(_FastPoint):
         key, mode = taken
         if manager.locks.try_acquire(transaction, key, mode):
             return None  # It is its leader that has to be asked.
+        self._session.block.ensure_transaction(self._session.query_start)  # Its time limits.
         store = manager.statement_store(transaction)
         waiter = manager.lock_waits.queue(transaction, key, mode, purpose_of(self._point))
         if waiter is None:
@@ -509,6 +531,7 @@ class _FastWrite(_FastPoint):
         block = self._session.block
         store = block.point_store
         if store is None:
+            block.follow_isolation()
             store = block.point_store = self._manager.statement_store(transaction)
         context = self._context(parameters, now, block.started_at)
         before = len(transaction.undo)
@@ -569,4 +592,5 @@ class _FastChange(_FastWrite):
         if is_delete:
             return old if store.delete_row(codec, self._makers, old) else None
         new: Row = point.make_row(old, context)
-        return new if store.update_row(codec, self._makers, old, new, encoded) else None
+        kept_key = b"" if point.changes_key else encoded
+        return new if store.update_row(codec, self._makers, old, new, kept_key) else None

@@ -426,16 +426,16 @@ class StatementStore(RowReads):
                 await self.acquire(*self.contended)
 
     def update_row(
-        self, codec: TableCodec, makers: dict[int, Any], old: Row, new: Row, old_key: bytes = b""
+        self, codec: TableCodec, makers: dict[int, Any], old: Row, new: Row, kept_key: bytes = b""
     ) -> bool:
-        """Replace a locked row, whose key the caller may know. Every UPDATE ends here.
+        """Replace a locked row, whose key may be known to stay. Every UPDATE ends here.
 
         False when one of its new keys is locked by somebody else, and nothing was written.
         """
-        old_clustering = codec.clustering_of(old)
         clustering = codec.clustering_of(new)
-        key = old_key = old_key or codec.rows.key(old_clustering)
-        if clustering != old_clustering:
+        old_clustering = clustering if kept_key else codec.clustering_of(old)
+        key = old_key = kept_key or codec.rows.key(old_clustering)
+        if not kept_key and clustering != old_clustering:
             key = self._row_key(codec, clustering)
         vshard = codec.vshard(key, clustering)
         if key == old_key and not codec.indexes:

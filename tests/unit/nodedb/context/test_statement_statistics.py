@@ -12,9 +12,10 @@ from nodedb.context.statement_statistics import (
     ENTRIES_MAX,
     TEXT_LENGTH_MAX,
     TEXTS_LENGTH_MAX,
+    StatementCounts,
     StatementStatistics,
 )
-from nodedb.latency import BOUNDS_SECONDS
+from nodedb.latency import BOUNDS_SECONDS, Latency
 
 if TYPE_CHECKING:
     from nodedb.session.session import Session
@@ -90,3 +91,24 @@ def test_the_heaviest_are_found_without_some() -> None:
     assert {key[2] for key, _ in heaviest} == {"SELECT 8", "SELECT 9"}
     assert len(statistics.heaviest(99, "max_ms", least=5.0)) == 6
     assert len(statistics.rows(session, heaviest)) == 2
+
+
+def test_durations_that_are_folded_count_as_if_each_had_been_added() -> None:
+    durations = [0.5, 0.0001, 20.0, 0.00011, 0.0, 0.5]
+    entry, latency, folded_entry, folded_latency = (
+        StatementCounts(),
+        Latency(),
+        StatementCounts(),
+        Latency(),
+    )
+    for seconds in durations:
+        entry.add(seconds * 1000, 0)
+        latency.record(seconds)
+    folded_entry.recent += durations
+    folded_entry.fold()
+    for name in ("calls", "total_ms", "sum_of_squares", "min_ms", "max_ms", "recent"):
+        assert getattr(folded_entry, name) == pytest.approx(getattr(entry, name))
+    folded_latency.recent += durations
+    assert folded_latency.total_seconds == pytest.approx(latency.total_seconds)
+    buckets, total = latency.cumulative()
+    assert folded_latency.cumulative() == (buckets, pytest.approx(total))
