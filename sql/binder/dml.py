@@ -438,19 +438,22 @@ def bind_update(state: BindState, node: Update, parent: Scope | None) -> BoundQu
         condition = asked if condition is None else BoolExpr("and", (condition, asked), BOOL)
     if condition is not None:
         plan = FilterPlan(plan, condition)
-    # After WHERE, as in PostgreSQL: of two errors the one in WHERE is reported.
+    # WHERE, RETURNING, then SET, as in PostgreSQL: of two errors the first is reported.
+    state.trackers.pop()
+    target = destination.target(state, writes_row=True)
+    new_row = destination.item(state, target.row_columns, item.alias, user_alias=alias is not None)
+    old_items = scope.items, scope.all_items
+    returning, outputs = _bind_returning(
+        state, node.returning, scope, [new_row, *scope.items[1:]], destination
+    )
+    scope.items, scope.all_items = old_items
+    state.trackers.append(tracker)
     scope.clause = "update"
     assignments = bind_assignments(state, node.assignments, destination, scope)
     state.trackers.pop()
     _require_read(state, destination, tracker, scope, [asked, *(e for _, e in assignments)])
-    target = destination.target(state, writes_row=True)
     target.written.update(position for position, _ in assignments)
     destination.note_columns(state, "w", target.written)
-    new_row = destination.item(state, target.row_columns, item.alias, user_alias=alias is not None)
-    others = scope.items[1:]
-    returning, outputs = _bind_returning(
-        state, node.returning, scope, [new_row, *others], destination
-    )
     result: LogicalPlan = UpdatePlan(target, scan, plan, assignments, condition, returning, outputs)
     if definitions:
         result = WithPlan(definitions, result)

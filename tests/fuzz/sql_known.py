@@ -95,15 +95,6 @@ EXPECTED: Final[tuple[Known, ...]] = (
         "^(SQLSTATE 2[23]|message (duplicate|null value|invalid input|insert or))",
     ),
     Known(
-        "of two faults the one that PostgreSQL finds later is named: it reads RETURNING before SET, "
-        "and looks for operators of strings without a type in another order",
-        "update t1 set b = (select string_agg(distinct 'x', '' order by 'x')) returning '-3 h' * 1",
-        # One fault needs less room.
-        ".{90}",
-        "^(SQLSTATE (42|22)..., not 42|SQLSTATE 42..., not 22"
-        "|message (function|operator|cannot subscript))",
-    ),
-    Known(
         "rows are changed a batch at a time: of faults in several rows any may be named",
         "update t1 set a = 10 / (id - 3) returning ('x' || id)::int",
         r"update|merge|insert.*(select|\) *, *\()",

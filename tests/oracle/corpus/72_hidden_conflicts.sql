@@ -38,3 +38,8 @@ insert into hid_listed values (3, 'z') on conflict (id) do update set b = exclud
 insert into hid_listed values (4, 'z') on conflict (id) do update set b = excluded.b returning *;
 insert into hid_plain values (9, -1), (9, 1) on conflict (id) do update set a = 2;
 select * from hid order by id;
+-- Of an UPDATE's faults that in WHERE is named first, then that in RETURNING.
+update hid set a = nope1 where nope2 returning nope3;
+update hid set a = nope1 returning nope3;
+update hid_plain set nope1 = 1 returning nope3;
+update hid set a = a + (select max(o.a) from hid o where o.id < hid.id) where id = 4 returning a;
