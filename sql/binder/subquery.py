@@ -70,7 +70,7 @@ def _array(state: BindState, node: ArraySubquery, scope: Scope) -> BoundExpr:
     if len(bound.columns) != 1:
         raise SqlSyntaxError("subquery must return only one column", span=node.span)
     element = bound.columns[0].type
-    array = element if element.element is not None else element.array
+    array = element.array or (element if element.element is not None else None)
     if array is None:
         raise UndefinedObject(
             f"could not find array type for data type {element.display_name}", span=node.span

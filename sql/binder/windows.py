@@ -191,6 +191,14 @@ def _bind_definition(
     base = _base_window(definition, earlier)
     clause, scope.clause = scope.clause, "window"
     try:
+        order_by: list[SortItem] = []
+        for key in definition.order_by:
+            expression = resolve_unknown(state, bind(state, key.expression, scope))
+            require_ordering(state, expression)
+            order_by.append(
+                sort_item(expression, descending=key.descending, nulls_first=key.nulls_first)
+            )
+        # After ORDER BY, as in PostgreSQL: of two errors that one is reported.
         partition_by = tuple(
             resolve_unknown(state, bind(state, p, scope)) for p in definition.partition_by
         )
@@ -201,13 +209,6 @@ def _bind_definition(
                     "could not implement window PARTITION BY",
                     detail="Window partitioning columns must be of sortable datatypes.",
                 )
-        order_by: list[SortItem] = []
-        for key in definition.order_by:
-            expression = resolve_unknown(state, bind(state, key.expression, scope))
-            require_ordering(state, expression)
-            order_by.append(
-                sort_item(expression, descending=key.descending, nulls_first=key.nulls_first)
-            )
         if base is not None:
             partition_by = base.partition_by
             order_by = order_by or list(base.order_by)

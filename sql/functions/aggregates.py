@@ -8,7 +8,7 @@ Source: PostgreSQL docs, "Aggregate Functions".
 """
 
 import operator
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from decimal import Decimal
 from functools import lru_cache, partial
 from typing import Any, Final
@@ -25,7 +25,7 @@ from sql.functions.implementation import AggregateImplementation, register_aggre
 from sql.functions.intervals import interval_add, interval_divide, interval_multiply
 from sql.functions.money import check_money
 from sql.types import numeric
-from sql.types.array import EMPTY_ARRAY, ArrayValue
+from sql.types.array import DIMENSIONS_MAX, EMPTY_ARRAY, ArrayValue, too_many_dimensions
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import type_by_name
 from sql.types.compare import compare
@@ -266,11 +266,13 @@ def _finish_array(state: list[Any] | None) -> ArrayValue | None:
 def _nested_array_step(state: list[Any] | None, value: ArrayValue | None) -> list[Any]:
     if value is None:
         raise NullValueNotAllowed("cannot accumulate null arrays")
-    if not value.dims:
-        raise ArraySubscriptError("cannot accumulate empty arrays")
     if state is None:
+        if not value.dims:
+            raise ArraySubscriptError("cannot accumulate empty arrays")
+        if len(value.dims) == DIMENSIONS_MAX:
+            raise too_many_dimensions(DIMENSIONS_MAX + 1)
         return [value]
-    if state[0].dims != value.dims:
+    if state[0].dims != value.dims or state[0].lower_bounds != value.lower_bounds:
         raise ArraySubscriptError("cannot accumulate arrays of different dimensionality")
     state.append(value)
     return state
@@ -282,6 +284,15 @@ def _finish_nested_array(state: list[ArrayValue] | None) -> ArrayValue | None:
     first = state[0]
     elements = tuple([element for value in state for element in value.elements])
     return ArrayValue(elements, (len(state), *first.dims), (1, *first.lower_bounds))
+
+
+def accumulate_arrays(values: Iterable[ArrayValue | None]) -> ArrayValue:
+    """Make the value of ARRAY(SELECT ...) over arrays, which refuses what ``array_agg`` does."""
+    state = None
+    for value in values:
+        state = _nested_array_step(state, value)
+    made = _finish_nested_array(state)
+    return EMPTY_ARRAY if made is None else made
 
 
 def _concatenate(a: list[Any], b: list[Any]) -> list[Any]:

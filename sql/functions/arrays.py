@@ -128,7 +128,7 @@ def _array_cat(a: ArrayValue | None, b: ArrayValue | None) -> ArrayValue | None:
             f"Arrays of {len(a.dims)} and {len(b.dims)} dimensions are not compatible for concatenation."  # noqa: E501
         )
     outer, inner = (a, b) if len(a.dims) > len(b.dims) else (b, a)
-    if outer.dims[1:] != inner.dims:
+    if outer.dims[1:] != inner.dims or outer.lower_bounds[1:] != inner.lower_bounds:
         raise _incompatible(
             "Arrays with differing dimensions are not compatible for concatenation."
         )

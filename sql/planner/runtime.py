@@ -41,10 +41,10 @@ def nest_arrays(values: Sequence[ArrayValue | None]) -> ArrayValue:
     ArraySubscriptError (2202E) unless the dimensions match.
     """
     first = next((v for v in values if v is not None), None)
-    dims = () if first is None else first.dims
+    dims, bounds = ((), ()) if first is None else (first.dims, first.lower_bounds)
     elements: list[Datum] = []
     for value in values:
-        if (value.dims if value is not None else ()) != dims:
+        if (((), ()) if value is None else (value.dims, value.lower_bounds)) != (dims, bounds):
             raise ArraySubscriptError(
                 "multidimensional arrays must have array expressions with matching dimensions"
             )
@@ -52,10 +52,9 @@ def nest_arrays(values: Sequence[ArrayValue | None]) -> ArrayValue:
             elements += value.elements
     if not elements:
         return EMPTY_ARRAY
-    assert first is not None
     if len(dims) == DIMENSIONS_MAX:
         raise too_many_dimensions(len(dims) + 1)
-    return ArrayValue(tuple(elements), (len(values), *dims), (1, *first.lower_bounds))
+    return ArrayValue(tuple(elements), (len(values), *dims), (1, *bounds))
 
 
 def array_element(array: ArrayValue, indexes: tuple[int | None, ...]) -> Datum:

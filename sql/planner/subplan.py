@@ -20,7 +20,8 @@ from sql.executor.node import (
     row_bytes,
 )
 from sql.executor.scan import OneRowNode
-from sql.planner.runtime import MISSING, nest_arrays
+from sql.functions.aggregates import accumulate_arrays
+from sql.planner.runtime import MISSING
 from sql.types.array import EMPTY_ARRAY, ArrayValue
 from sql.types.record import RecordValue
 
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from sql.binder.bound import OutputColumn
     from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Datum, Row
+    from sql.types.base import Datum, Row, SqlType
 
 Test = Callable[["Row", "ExecutionContext"], Any]
 
@@ -93,11 +94,11 @@ def _too_many() -> CardinalityViolation:
     return CardinalityViolation("more than one row returned by a subquery used as an expression")
 
 
-def _array_of(rows: list[Row]) -> ArrayValue:
+def _array_of(rows: list[Row], sql_type: SqlType) -> ArrayValue:
     """Return the first column as an array."""
     values = [row[0] for row in rows]
-    if values and isinstance(values[0], ArrayValue):
-        return nest_arrays(values)
+    if sql_type.element is not None and sql_type.array is None:
+        return accumulate_arrays(values)
     return ArrayValue(tuple(values)) if values else EMPTY_ARRAY
 
 
@@ -164,7 +165,7 @@ class SubPlan:
         if kind == "exists":
             return bool(rows)
         if kind == "array":
-            return _array_of(rows)
+            return _array_of(rows, self._types[0])
         return self._test_now(rows, context, stop=kind == "any")
 
     async def evaluate(self, context: ExecutionContext) -> Any:
@@ -246,7 +247,7 @@ class SubPlan:
         meter = RowMeter(context)
         rows = await read_all(self.node, context, meter)
         meter.release()
-        return _array_of(rows)
+        return _array_of(rows, self._types[0])
 
     async def any(self, context: ExecutionContext) -> bool | None:
         """Return three-valued OR of the test over the rows."""

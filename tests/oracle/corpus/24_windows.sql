@@ -133,3 +133,4 @@ select a, sum(a) over (order by a groups grouping(a) preceding) from reading gro
 select a, sum(a) over (order by a groups row_number() over () preceding) from reading;
 select a, sum(a) over (order by a groups (select 1) preceding) from reading;
 drop table reading;
+select sum(1) over (partition by nope1 order by nope2);
