@@ -20,6 +20,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from statistics import median
 from typing import Any, Final, NamedTuple
 
 import django
@@ -33,6 +34,7 @@ from bench.servers import Server, find_program, nodedb, postgresql
 from bench.side_by_side import ROOT
 
 FEW: Final = 100
+DDL_ROUNDS: Final = 15
 CREATED: Final = 40
 """Tables made for one figure."""
 REFLECTION_RATIO_MAX: Final = 10.0
@@ -327,6 +329,29 @@ def configure_django(servers: list[Server]) -> None:
     django.setup()
 
 
+def start(stack: contextlib.ExitStack, folder: Path) -> list[Server]:
+    """Run a node and a PostgreSQL for as long as the stack lasts."""
+    folder.mkdir()
+    servers = [
+        stack.enter_context(nodedb(folder / "nodedb")),
+        stack.enter_context(postgresql(folder / "postgresql")),
+    ]
+    with servers[1].connect() as connection:
+        for setting in ("autovacuum = off", "max_parallel_workers_per_gather = 0"):
+            connection.execute(f"ALTER SYSTEM SET {setting}")  # type: ignore[call-overload]
+        connection.execute("SELECT pg_reload_conf()")
+    return servers
+
+
+def measure_ddl_in_turn(servers: list[Server]) -> list[dict[str, float]]:
+    """Return each server's medians: the machine's speed changes from minute to minute."""
+    rounds = [[measure_ddl(server) for server in servers] for _ in range(DDL_ROUNDS)]
+    return [
+        {title: median(each[title] for each in found) for title in found[0]}
+        for found in zip(*rounds, strict=True)
+    ]
+
+
 def main() -> int:
     """Run everything on both; 1 when a line is marked."""
     parser = argparse.ArgumentParser(
@@ -342,28 +367,19 @@ def main() -> int:
     folder.chmod(0o755)
     try:
         with contextlib.ExitStack() as stack:
-            servers = [
-                stack.enter_context(nodedb(folder / "nodedb")),
-                stack.enter_context(postgresql(folder / "postgresql")),
-            ]
-            with servers[1].connect() as connection:
-                for setting in ("autovacuum = off", "max_parallel_workers_per_gather = 0"):
-                    connection.execute(f"ALTER SYSTEM SET {setting}")  # type: ignore[call-overload]
-                connection.execute("SELECT pg_reload_conf()")
+            servers = start(stack, folder / "many")
             configure_django(servers)
             for server in servers:
-                fill(server, 0, FEW)
-            few: list[dict[str, float]] = []
-            for _ in range(2 if arguments.many else 0):  # What is done once does not count.
-                few = [measure_ddl(server) for server in servers]
-            for server in servers:
-                fill(server, FEW, arguments.tables)
+                fill(server, 0, arguments.tables)
             marked = compare(servers, arguments.name)
             if arguments.many:
                 for server in servers:
                     fill(server, arguments.tables, arguments.many)
-                many = [measure_ddl(server) for server in servers]
-                marked += compare_ddl(few, many, arguments.many)
+                small = start(stack, folder / "few")
+                for server in small:
+                    fill(server, 0, FEW)
+                found = measure_ddl_in_turn(small + servers)
+                marked += compare_ddl(found[:2], found[2:], arguments.many)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
     print(f"{marked} marked")

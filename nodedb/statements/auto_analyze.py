@@ -35,7 +35,7 @@ from nodedb.context.reports import type_of
 from nodedb.errors import StorageError
 from nodedb.fibers import FiberRunner
 from nodedb.kv.group import DataGroup
-from nodedb.kv.keys import HEADER, HEADER_BYTES, storage_prefix
+from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, prefix_range, storage_prefix
 from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.sampling import Reservoir, sample_range
 from nodedb.schema_change.lockers import pause_for
@@ -43,6 +43,7 @@ from nodedb.txn.table_codec import codec_of
 from nodedb.txn.transaction import Transaction
 from nodedb.waiter import Interrupts
 from sql.catalog.descriptor import (
+    PRIMARY_INDEX_ID,
     ColumnStatistics,
     Database,
     Schema,
@@ -204,7 +205,8 @@ class AutoAnalyze:
         if table.id in self._looked_at:
             return False
         self._looked_at.add(table.id)
-        start, end = codec_of(table).rows.whole()
+        # Not by its codec: that is compiled, and there may be thousands of empty tables.
+        start, end = prefix_range(index_prefix(table.storage_id, PRIMARY_INDEX_ID))
         return any(
             len(group.rows.scan_values(start, end, count + 1, SAMPLE_BYTES_MAX)[0]) > count
             for group in self._groups()

@@ -1,19 +1,20 @@
 """A map of which changed copies are cheap: what has not changed is shared between them.
 
-The entries lie in a fixed number of dictionaries by their keys' hashes. A copy shares all of them,
-and makes its own of one when it first writes to it: so a change among many entries costs little
-more than among few.
+The entries lie in a fixed number of dictionaries by their keys' hashes, under two levels of lists.
+A copy shares all of them, and makes its own of one when it first writes to it: so a change among
+many entries costs little more than among few.
 """
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-PARTS: Final = 256
-"""A power of two. A copy costs this many references, a write a dictionary of 1/256 of all."""
+FANOUT: Final = 64
+"""A copy costs this many references; a write as many, and a dictionary of 1/4096 of all."""
 KeyT = TypeVar("KeyT")
 ValueT = TypeVar("ValueT")
 
@@ -24,9 +25,9 @@ class SharedMap(Generic[KeyT, ValueT]):
     __slots__ = ("_own", "_parts")
 
     def __init__(self) -> None:
-        self._parts: list[dict[KeyT, ValueT]] = [{}] * PARTS
-        self._own: set[int] = set()
-        """The parts that no other map has."""
+        self._parts: list[list[dict[KeyT, ValueT]]] = [[{}] * FANOUT] * FANOUT
+        self._own: set[tuple[int, ...]] = set()
+        """The places of the lists and dictionaries that no other map has."""
 
     def copy(self) -> SharedMap[KeyT, ValueT]:
         """Return a map with the same entries."""
@@ -37,19 +38,21 @@ class SharedMap(Generic[KeyT, ValueT]):
 
     def get(self, key: KeyT) -> ValueT | None:
         """Return a key's value, None without."""
-        return self._parts[hash(key) % PARTS].get(key)
+        code = hash(key)
+        return self._parts[code // FANOUT % FANOUT][code % FANOUT].get(key)
 
     def __contains__(self, key: KeyT) -> bool:
         """Tell whether a key is there."""
-        return key in self._parts[hash(key) % PARTS]
+        code = hash(key)
+        return key in self._parts[code // FANOUT % FANOUT][code % FANOUT]
 
     def __len__(self) -> int:
         """Return the number of keys."""
-        return sum(map(len, self._parts))
+        return sum(map(len, chain.from_iterable(self._parts)))
 
     def values(self) -> Iterator[ValueT]:
         """Yield the values, in no order."""
-        for part in self._parts:
+        for part in filter(None, chain.from_iterable(self._parts)):
             yield from part.values()
 
     def __setitem__(self, key: KeyT, value: ValueT) -> None:
@@ -61,8 +64,12 @@ class SharedMap(Generic[KeyT, ValueT]):
         return self._writable(key).pop(key, None) if key in self else None
 
     def _writable(self, key: KeyT) -> dict[KeyT, ValueT]:
-        number = hash(key) % PARTS
-        if number not in self._own:
-            self._own.add(number)
-            self._parts[number] = self._parts[number].copy()
-        return self._parts[number]
+        upper, lower = place = divmod(hash(key) % (FANOUT * FANOUT), FANOUT)
+        if (upper,) not in self._own:
+            self._own.add((upper,))
+            self._parts[upper] = self._parts[upper].copy()
+        parts = self._parts[upper]
+        if place not in self._own:
+            self._own.add(place)
+            parts[lower] = parts[lower].copy()
+        return parts[lower]

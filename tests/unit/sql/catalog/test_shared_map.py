@@ -1,8 +1,9 @@
 """The catalog's map: copies share what has not changed, and never see each other's changes."""
 
 import random
+from itertools import chain
 
-from sql.catalog.shared_map import PARTS, SharedMap
+from sql.catalog.shared_map import FANOUT, SharedMap
 
 
 def contents(shared: SharedMap[int, int], keys: range) -> dict[int, int]:
@@ -13,7 +14,7 @@ def test_copies_are_independent() -> None:
     seed = random.randrange(1 << 32)
     print(f"seed {seed}")
     chance = random.Random(seed)
-    keys = range(3 * PARTS)
+    keys = range(3 * 4 * FANOUT)
     pairs: list[tuple[SharedMap[int, int], dict[int, int]]] = [(SharedMap(), {})]
     for _ in range(5000):
         shared, expected = chance.choice(pairs)
@@ -32,8 +33,12 @@ def test_copies_are_independent() -> None:
 
 def test_a_changed_copy_shares_all_but_what_it_wrote_to() -> None:
     shared: SharedMap[int, int] = SharedMap()
-    for key in range(10 * PARTS):
+    for key in range(10 * 4 * FANOUT):
         shared[key] = key
     changed = shared.copy()
     changed[7] = 0
     assert sum(a is not b for a, b in zip(shared._parts, changed._parts, strict=True)) == 1
+    assert (
+        sum(a is not b for a, b in zip(chain(*shared._parts), chain(*changed._parts), strict=True))
+        == 1
+    )
