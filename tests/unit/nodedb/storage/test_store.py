@@ -29,9 +29,9 @@ def test_second_process_is_refused_and_told_where(tmp_path):
     store = StoreDirectory(path)
     script = f"""
 from nodedb.errors import StoreLocked
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 try:
-    Store({path!r})
+    StoreDirectory({path!r})
 except StoreLocked as error:
     print(error)
 """
