@@ -16,10 +16,10 @@ SEGMENT_BYTES = 256 * 1024
 WRITER = """
 import sys
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.store import Store
+from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal
 
-store = Store(sys.argv[1])
+store = StoreDirectory(sys.argv[1])
 engine = LmdbEngine(store.engine_path, map_bytes=1 << 26, disk_reserve_bytes=0)
 wal = Wal(store.log_directory(), segment_bytes=int(sys.argv[2]),
           compact_limit=engine.recyclable_applied)
