@@ -52,7 +52,7 @@ def test_acknowledged_entries_survive_sigkill(tmp_path, seed):
             writer.send_signal(signal.SIGKILL)
             break
     acknowledged = max([acknowledged, *map(int, writer.stdout.read().split())])
-    writer.wait()
+    assert writer.wait() == -signal.SIGKILL, "the writer has ended by itself"
     store = StoreDirectory(path)
     engine = LmdbEngine(store.engine_path, map_bytes=1 << 26, disk_reserve_bytes=0)
     wal = Wal(store.log_directory(), segment_bytes=SEGMENT_BYTES)
