@@ -220,7 +220,9 @@ class FrontEndSession(Protocol):
     def take_notifications(self) -> list[Notification]:
         """Return and forget the notifications that may be delivered now (never inside a block)."""
 
-    @property
+    def quiet_status(self) -> bytes:
+        """Return ``transaction_status``, or b"" if the session ``has_asynchronous``."""
+
     def has_asynchronous(self) -> bool:
         """Tell whether one of the three methods above might return something."""
 

@@ -391,14 +391,13 @@ class TransactionBlock:
             self.catalog_index = index
         return index
 
-    @property
     def is_plain(self) -> bool:
         """Tell whether committing it means rows alone: nothing to check, to call or to publish."""
         transaction, overlay = self.transaction, self.overlay
         return (
             transaction is not None
             and not transaction.cleared
-            and not self.has_waiting_checks
+            and not self.has_waiting_checks()
             and len(transaction.writes) <= PLAIN_WRITES_MAX
             and transaction.byte_count <= LONG_BYTES
             and not self.on_commit
@@ -520,7 +519,6 @@ class TransactionBlock:
         chosen = self._deferred_by_id.get(constraint_id, self._all_deferred)
         return initially if chosen is None else chosen
 
-    @property
     def has_waiting_checks(self) -> bool:
         """Tell whether deferred constraints have something to check before COMMIT."""
         if len(self.deferred):

@@ -181,7 +181,7 @@ class LockTable:
             lock.modes |= mode
             owner.held.append(resource)
             return True
-        if not lock.is_free(owner, mode):
+        if (lock.queue or lock.modes & CONFLICTS[mode]) and not lock.is_free(owner, mode):
             return False
         self._grant(lock, owner, mode)
         return True

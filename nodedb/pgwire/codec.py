@@ -340,9 +340,8 @@ class FrontendDecoder:
         """True while the next message is known to be incomplete: only more input helps."""
         return bool(self._chunks)
 
-    @property
     def is_empty(self) -> bool:
-        """True when every byte fed was part of a message returned."""
+        """Tell whether every byte fed was part of a message returned."""
         return self._offset == len(self._data) and not self._chunks
 
     @property

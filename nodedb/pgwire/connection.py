@@ -245,7 +245,7 @@ class Connection(DirectAnswers):
         """Send what the session has pending now if the client has the turn, and reads."""
         if self._input is None or self._is_copying or self.is_write_paused:
             return
-        if self.session is not None and self.session.has_asynchronous:
+        if self.session is not None and self.session.has_asynchronous():
             self._append_asynchronous(self.session)
             self.flush()
 
@@ -337,7 +337,7 @@ class Connection(DirectAnswers):
         """Tell the client that it has the turn, with a transaction of this status."""
         self._is_amid_batch = False
         self._has_declined = False
-        if session.has_asynchronous:
+        if session.has_asynchronous():
             self._append_asynchronous(session)
         self.out += backend.READY_FOR_QUERY[status]
         self.flush()
@@ -605,7 +605,7 @@ class Connection(DirectAnswers):
 
     def _ready(self, session: FrontEndSession) -> None:
         self._is_amid_batch = False
-        if session.has_asynchronous:
+        if session.has_asynchronous():
             self._append_asynchronous(session)
         self.out += backend.READY_FOR_QUERY[session.transaction_status]
         self._is_flush_wanted = True

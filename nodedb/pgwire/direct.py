@@ -86,7 +86,7 @@ class DirectAnswers(ResultWriter):
             or session is None
             or self.is_write_paused
             or self._farewell is not None
-            or not self.decoder.is_empty
+            or not self.decoder.is_empty()
         ):
             return False
         if self._gate is not None:
@@ -167,7 +167,7 @@ class DirectAnswers(ResultWriter):
 
     def _take_what_came(self, waiter: Waiter[None]) -> None:
         """Leave to the coroutine what came while the fast path waited."""
-        if self.is_eof or self._farewell is not None or not self.decoder.is_empty:
+        if self.is_eof or self._farewell is not None or not self.decoder.is_empty():
             self._input = None
             waiter.set_result(None)
 
@@ -177,9 +177,10 @@ class DirectAnswers(ResultWriter):
         self.steps += 1
         out = self.out
         columns = fast_path.columns
-        if columns is None and not out and not session.has_asynchronous:
+        status = session.quiet_status()
+        if columns is None and status and not out:
             head = b"" if template is None else template.head
-            self.io.write(_without_rows(head, fast_path.tag, session.transaction_status))
+            self.io.write(_without_rows(head, fast_path.tag, status))
             return
         encode = None
         if template is not None:
@@ -196,9 +197,9 @@ class DirectAnswers(ResultWriter):
         if encode is not None:
             encode(fast_path.rows, out)
         out += backend.command_complete(fast_path.tag)
-        if session.has_asynchronous:
+        if not status:
             self._append_asynchronous(session)
-        out += backend.READY_FOR_QUERY[session.transaction_status]
+        out += backend.READY_FOR_QUERY[status or session.transaction_status]
         if len(out) > SMALL_BYTES and self._is_refused(fast_path):
             return
         self.io.write(bytes(out))

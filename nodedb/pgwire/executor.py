@@ -548,7 +548,7 @@ class ExecutorConnection(Connection):
 
     def _ready(self, session: FrontEndSession) -> None:
         self._is_amid_batch = False
-        if session.has_asynchronous:
+        if session.has_asynchronous():
             self._append_asynchronous(session)
         self._executor.end_batch()
 

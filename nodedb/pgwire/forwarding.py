@@ -110,7 +110,7 @@ class Forwarder:
         decoder = connection.decoder
         self._local.end()
         session.block.enter_present()
-        while not decoder.is_empty:
+        while not decoder.is_empty():
             if self._may_run_here():
                 break
             if self._is_at_home:
@@ -221,7 +221,7 @@ class Forwarder:
             return None
         if isinstance(messages[0], _VAIN):
             decoder.take_raw()  # Nothing to flush; the rest of a COPY that failed.
-            return None if decoder.is_empty else await self._collect()
+            return None if decoder.is_empty() else await self._collect()
         batch = place_batch(self._front, messages, is_whole=is_whole)
         if batch.placement is Placement.HERE:
             return None
@@ -510,7 +510,7 @@ class Forwarder:
     async def _wait_for_question(self, batch: ClientBatch) -> None:
         """Keep the bad news while the client has the turn: drivers take an error for an answer."""
         connection = self._connection
-        while batch.is_clients_turn and connection.decoder.is_empty and not connection.is_eof:
+        while batch.is_clients_turn and connection.decoder.is_empty() and not connection.is_eof:
             connection.resume_input(is_needed=True)
             await self._wait()
 

@@ -24,6 +24,7 @@ from nodedb.clock import POSTGRES_EPOCH_US
 from nodedb.execution import as_of
 from nodedb.execution.point import lock_row, purpose_of
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE
+from nodedb.session.specializing import OwnMethods
 from nodedb.transaction_control import transactions
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import codec_of
@@ -82,7 +83,7 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     return _FastChange(session, prepared, plan, point)
 
 
-class FastStatement:
+class FastStatement(OwnMethods):
     """One prepared statement of one session. Implements ``nodedb.context.api.FastPath``.
 
     ``rows`` and ``tag`` hold the answer of the last ``run``, complete after ``finish`` where that
@@ -151,7 +152,8 @@ class FastStatement:
                 self._formats, self._format = formats, session.settings.format
             elif len(values) != len(prepared.parameter_types):
                 return None
-            parameters = self._decode(values)
+            decode = self._decode
+            parameters = decode(values) if values else ()
         except SqlError:
             return None
         return self.run_with(parameters)
@@ -183,10 +185,11 @@ class FastStatement:
     def _begin(self) -> int:
         """Start the clock; returns the statement's time."""
         session = self._session
-        self._started = self._monotonic()
+        monotonic, wall_us = self._monotonic, self._wall_us  # Not looked up as methods.
+        self._started = monotonic()
         session.query_text = self._prepared.text
         # ``session.now()``, without the frames around it.
-        now = session.query_start = session.state_change = self._wall_us() - POSTGRES_EPOCH_US
+        now = session.query_start = session.state_change = wall_us() - POSTGRES_EPOCH_US
         return now
 
     def _context(self, parameters: tuple[Datum, ...], now: int, began: int) -> Any:
@@ -208,8 +211,8 @@ class FastStatement:
 
     def _note(self, row_count: int) -> None:
         """Count what has just been executed: its time, its rows, now and then its vshard."""
-        seconds = self._monotonic() - self._started
-        latency, entry = self._latency, self._entry
+        latency, entry, monotonic = self._latency, self._entry, self._monotonic
+        seconds = monotonic() - self._started
         if entry.is_dropped:
             statistics = self._node.statement_statistics
             entry = self._entry = statistics.entry(self._session, self._prepared.text)
@@ -316,7 +319,7 @@ class _FastCommit(_FastControl):
             or not self._is_free(parameters)
             or session.portals
             or session.has_on_commit_tables
-            or not block.is_plain
+            or not block.is_plain()
         ):
             return None
         if session.settings.is_serializable:

@@ -141,10 +141,16 @@ class Session:
         self._notices.clear()
         return notices
 
-    @property
+    def quiet_status(self) -> bytes:
+        """Return ``transaction_status``, or b"" if the session ``has_asynchronous``."""
+        if self._notices or self._notifications or self._settings.has_changes:
+            return b""
+        block = self._block
+        return _STATUSES[block.state if block.executor_state == "idle" else block.executor_state]
+
     def has_asynchronous(self) -> bool:
         """Tell whether something waits to be taken by one of the three ``take_``."""
-        return bool(self._notices or self._notifications or self._settings.has_changes)
+        return not self.quiet_status()
 
     def take_notifications(self) -> list[Notification]:
         """Return and forget the notifications that may be delivered now."""

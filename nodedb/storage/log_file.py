@@ -8,12 +8,18 @@ Contract of both: ``pwrite`` writes everything or raises; bytes are safe against
 directory has. Every ``OSError`` passes through unchanged: the log decides what it means.
 """
 
+import errno
+import fcntl
+import mmap
 import os
 from typing import Final, Protocol
 
 from nodedb.descriptors import open_kept
+from nodedb.storage.wal_format import BLOCK_BYTES
 
 _READ_CHUNK_BYTES: Final = 1 << 30
+_DIRECT: Final = getattr(os, "O_DIRECT", 0)
+_DIRECT_BYTES_MAX: Final = 16 * BLOCK_BYTES
 
 
 class LogFile(Protocol):
@@ -125,6 +131,49 @@ class RealLogFile:
         os.close(self._fd)
 
 
+class DirectLogFile(RealLogFile):
+    """A file whose short writes of whole blocks bypass the page cache, where the system can.
+
+    They are synced at once and seldom read, and the kernel's work to write cached pages back is a
+    good part of a small commit. Durable they are by ``fdatasync``, like all others.
+    """
+
+    __slots__ = ("_aligned", "_is_direct", "_may_be_direct")
+
+    def __init__(self, name: str, fd: int) -> None:
+        super().__init__(name, fd)
+        self._aligned = memoryview(mmap.mmap(-1, _DIRECT_BYTES_MAX, mmap.MAP_PRIVATE))
+        self._may_be_direct = bool(_DIRECT)
+        self._is_direct = False
+
+    def pwrite(self, data: bytes, offset: int) -> None:
+        """Write all of ``data``."""
+        size = len(data)
+        if self._may_be_direct and size <= _DIRECT_BYTES_MAX and not (size | offset) % BLOCK_BYTES:
+            blocks = self._aligned[:size]
+            blocks[:] = data
+            try:
+                self._switch(is_direct=True)
+                if os.pwrite(self._fd, blocks, offset) == size:
+                    return
+            except OSError as error:
+                if error.errno != errno.EINVAL:
+                    raise
+                self._may_be_direct = False  # Not on this file system, or not in such blocks.
+        self._switch(is_direct=False)
+        super().pwrite(data, offset)
+
+    def read(self, offset: int, length: int) -> bytes:
+        """Read through the page cache, which a direct write has emptied of its blocks."""
+        self._switch(is_direct=False)
+        return super().read(offset, length)
+
+    def _switch(self, *, is_direct: bool) -> None:
+        if is_direct != self._is_direct:
+            fcntl.fcntl(self._fd, fcntl.F_SETFL, _DIRECT if is_direct else 0)
+            self._is_direct = is_direct
+
+
 class RealLogDirectory:
     """A directory of the operating system; created with its parents when it does not exist.
 
@@ -150,7 +199,7 @@ class RealLogDirectory:
             assert not self._is_read_only, name
             flags |= os.O_CREAT | os.O_EXCL
         path = os.path.join(self.path, name)
-        return RealLogFile(name, open_kept(lambda: os.open(path, flags, 0o600)))
+        return DirectLogFile(name, open_kept(lambda: os.open(path, flags, 0o600)))
 
     def remove(self, name: str) -> None:
         """Remove a file."""

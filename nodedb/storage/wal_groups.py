@@ -105,7 +105,7 @@ def release_places(places: list[Place], payloads: list[bytes | None]) -> int:
             batch.live_bytes -= size
         else:
             batch.segment.live_bytes -= size
-    return sum(len(payload) for payload in payloads if payload is not None)
+    return sum(map(len, filter(None, payloads)))
 
 
 class GroupReplay:

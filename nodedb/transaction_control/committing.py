@@ -15,7 +15,7 @@ async def commit(session: SessionContext) -> None:
     """Commit the running transaction, deferred checks first."""
     block, portals = session.block, session.portals
     try:
-        if block.has_waiting_checks and block.state != "failed":
+        if block.has_waiting_checks() and block.state != "failed":
             await constraints.check_waiting(session)
         if portals and block.state != "failed":
             held = cursors.to_hold(session)

@@ -193,7 +193,9 @@ class FakeSession:
         taken, self.notifications = self.notifications, []
         return taken
 
-    @property
+    def quiet_status(self) -> bytes:
+        return b"" if self.has_asynchronous() else self.transaction_status
+
     def has_asynchronous(self) -> bool:
         return bool(self.notices or self.notifications or self.changes)
 

@@ -45,7 +45,7 @@ def test_commits_wait_for_the_clock_and_say_so_once(caplog: pytest.LogCaptureFix
     blocks = [block_of(node, Interrupts()) for _ in range(3)]
     for number, block in enumerate(blocks):
         block.transaction.put(KEY + bytes([number]), b"row", 7)
-        assert not block.is_plain
+        assert not block.is_plain()
     tasks = [node.start(block.commit()) for block in blocks]
     for _ in range(2):
         node.schedule.advance(WAIT_SECONDS_MAX)
