@@ -11,6 +11,8 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
 from sql.types.base import Datum
 from sql.types.catalog import BPCHAR, DATE, INT2, INT4, INT8, NUMERIC, TEXT, VARCHAR
 from sql.types.typmod import HEADER_BYTES, numeric_precision_and_scale
@@ -52,17 +54,21 @@ def column_input(column: Column | None, field: FieldInput) -> ColumnInput:
 
 
 def _integers(convert: ColumnInput, limit: int) -> ColumnInput:
-    """Read plain digits at the speed of ``int``."""
+    """Read integers that are written as in JSON, in one call."""
+    decode = msgspec.json.Decoder(list[int]).decode
 
     def read(values: Sequence[str | None]) -> Sequence[Datum]:
         try:
-            digits = "".join(values)  # type: ignore[arg-type]  # None raises TypeError, which is the point
-        except TypeError:
+            numbers = decode(f"[{','.join(values)}]")  # type: ignore[arg-type]  # None: TypeError
+        except (TypeError, msgspec.DecodeError):
             return convert(values)
-        if digits.isascii() and digits.isdigit() and "" not in values:
-            numbers = list(map(int, values))  # type: ignore[arg-type]  # no None got here
-            if max(numbers) <= limit:
-                return numbers
+        # A field may be empty, or hold a comma of its own.
+        if (
+            numbers
+            and len(numbers) == len(values)
+            and ~limit <= min(numbers) <= max(numbers) <= limit
+        ):
+            return numbers
         return convert(values)
 
     return read

@@ -377,13 +377,13 @@ class LockTable:
         rest: list[Hashable] = []
         for start in range(0, len(held), _BULK_KEYS):
             part = held[start : start + _BULK_KEYS]
-            found = list(map(locks.get, part))
+            found = list(map(locks.pop, part, repeat(None)))
             first = found[0]
             is_ours = first is owner or (isinstance(first, SoleRowLock) and first.owner is owner)
             if is_ours and found.count(first) == len(part):
                 self._row_lock = _NO_ROW
-                deque(map(locks.__delitem__, part), maxlen=0)
             else:
+                locks.update((k, v) for k, v in zip(part, found, strict=True) if v is not None)
                 rest += part
         return rest
 
