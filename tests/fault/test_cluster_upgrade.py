@@ -22,13 +22,22 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 ROOT = Path(__file__).parents[2]
-LAST_COMMITS = {1: "803d249", 2: "6b0200c", 3: "57cc2a0", 4: "04c3864", 5: "b81d21e", 6: "3268443"}
+LAST_COMMITS = {
+    1: "803d249",
+    2: "6b0200c",
+    3: "57cc2a0",
+    4: "04c3864",
+    5: "b81d21e",
+    6: "3268443",
+    7: "3b85f64",
+}
 """The last ones that spoke no newer wire version than this."""
-VERSION = 7
+VERSION = 8
 NEWER = (
     (4, "CREATE TABLE hosts (address inet)", "type inet needs"),
     (5, "ALTER CLUSTER SET election_timeout_min = '800ms'", "needs cluster version 5"),
     (6, "CREATE STATISTICS s ON a, b FROM pairs", "a statistics object needs cluster version 6"),
+    (8, "CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'", "needs cluster version 8"),
 )
 """What a version has brought: refused before the cluster has it."""
 
@@ -50,7 +59,17 @@ def old_release(path: Path, version: int) -> Iterator[None]:
 
 @pytest.mark.parametrize(
     ("old_version", "group_count", "splitting_version"),
-    [(1, 3, 2), (2, 3, 2), (2, 1, 3), (3, 3, 2), (4, 1, 3), (4, 3, 2), (5, 1, 3), (6, 3, 2)],
+    [
+        (1, 3, 2),
+        (2, 3, 2),
+        (2, 1, 3),
+        (3, 3, 2),
+        (4, 1, 3),
+        (4, 3, 2),
+        (5, 1, 3),
+        (6, 3, 2),
+        (7, 1, 3),
+    ],
 )
 def test_a_rolling_upgrade(
     tmp_path: Path, old_version: int, group_count: int, splitting_version: int
