@@ -4,7 +4,7 @@ An answer has the simple protocol's reply and, for queries that change nothing, 
 protocol's reply with binary results; for one row of results also the reply to ``SELECT $1, ...``
 with those binary values sent back as parameters. Differences are either hard (columns with type,
 size and modifier, rows, tag, SQLSTATE, message, position, transaction status, raw binary bytes) or
-soft (detail, hint, object names, notices): soft ones are printed and do not count.
+soft (detail, hint, object names, notices): soft ones are printed, and count only after ``@exact``.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ import subprocess
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
+from user_oids import without_user_oids
 from wire import Connection, Reply, WireError
 
 if TYPE_CHECKING:
@@ -35,6 +36,8 @@ _SOFT_ERROR_FIELDS: Final = (
     "datatype",
     "constraint",
 )
+_EXACT_ERROR_FIELDS: Final = ("context", "internal_query", "internal_position")
+_EXACT_NOTICE_FIELDS: Final = ("severity", "message", "detail", "hint")
 _NO_BINARY_INPUT: Final = {705, 2249, 2287, 1033, 1034}  # unknown, record, record[], aclitem
 _ECHO_COLUMNS_MAX: Final = 20
 
@@ -199,6 +202,23 @@ def _compare_reply(
     return hard, soft
 
 
+def _compare_exactly(expected: Reply, actual: Reply) -> list[str]:
+    """Return the differences in where an error comes from, and in what else notices say."""
+    wanted, found = expected.get("error", {}), actual.get("error", {})
+    differences = [
+        f" {field}: {wanted.get(field)!r} | {found.get(field)!r}"
+        for field in _EXACT_ERROR_FIELDS
+        if wanted.get(field) != found.get(field)
+    ]
+    notices, others = (
+        [[one.get(field) for field in _EXACT_NOTICE_FIELDS] for one in reply.get("notices", [])]
+        for reply in (expected, actual)
+    )
+    if notices != others:
+        differences.append(f" notices: {notices} | {others}")
+    return differences
+
+
 def _without_hints(output: str | None) -> str:
     return re.sub(r"^HINT:  .*\n", "", output or "", flags=re.MULTILINE)
 
@@ -215,11 +235,16 @@ def compare(statement: Statement, expected: Answer, actual: Answer) -> tuple[lis
         return [different], []
     ordered = statement.is_ordered
     hard, soft = _compare_reply("", expected["simple"], actual["simple"], ordered=ordered)
+    if statement.is_exact and not hard:
+        hard, soft = soft or _compare_exactly(expected["simple"], actual["simple"]), []
     if hard:
         return hard, soft
     if "binary" in expected:
         more_hard, _ = _compare_reply(
-            "binary", expected["binary"], actual.get("binary", {"results": []}), ordered=ordered
+            "binary",
+            without_user_oids(expected["binary"]),
+            without_user_oids(actual.get("binary", {"results": []})),
+            ordered=ordered,
         )
         hard += more_hard
     if not hard and "echo" in expected and expected["echo"] != actual.get("echo"):

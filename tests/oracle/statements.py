@@ -7,6 +7,10 @@ that starts with a backslash is a psql meta-command and a statement of its own. 
     -- @differs: reason      a known difference; the test fails when it is gone
     -- @open: what differs   a defect not mended yet; counted, listed, and the count may only fall
     -- @simple               no extended-protocol rerun (it would change what later statements see)
+    -- @exact                from here on notices, detail, hint, context and object names count too
+
+A statement that defines or runs a program goes on to the end of its quoted body, of BEGIN ATOMIC,
+or of a rule's list of actions.
 """
 
 from __future__ import annotations
@@ -27,6 +31,15 @@ _WRITES: Final = re.compile(
 )
 _ORDERED_BY_NATURE: Final = re.compile(r"\s*(fetch|show|explain|copy)\b", re.IGNORECASE)
 _QUOTED: Final = re.compile(r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|--[^\n]*")
+_PROGRAM: Final = re.compile(
+    r"\b(create\s+(or\s+replace\s+)?(function|procedure|rule)|do\s+(language\b|\$|'))",
+    re.IGNORECASE,
+)
+_TOKEN: Final = re.compile(
+    r"""--[^\n]*|/\*.*?\*/|e'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|(\$(?:[a-z_]\w*)?\$).*?\1"""
+    r"|(?P<unclosed>'|\$(?:[a-z_]\w*)?\$)|begin\s+atomic\b|(?:also|instead|do)\s*\(|[()]|[\w$]+",
+    re.DOTALL,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +53,7 @@ class Statement:
     differs: str = ""
     open_defect: str = ""
     simple_only: bool = False
+    is_exact: bool = False
 
     @property
     def is_meta_command(self) -> bool:
@@ -73,11 +87,33 @@ def corpus_files() -> list[Path]:
     return sorted(CORPUS.glob("*.sql"))
 
 
+def _is_complete(text: str) -> bool:
+    """Tell whether a statement ends with the last of these lines."""
+    if not text.rstrip().endswith(";"):
+        return False
+    if not _PROGRAM.search(text):
+        return True
+    blocks = parentheses = 0
+    for match in _TOKEN.finditer(text.lower()):
+        token = match[0]
+        if match["unclosed"]:
+            return False
+        if token.split() == ["begin", "atomic"] or (blocks and token == "case"):
+            blocks += 1
+        elif blocks and token == "end":
+            blocks -= 1
+        elif token.endswith("(") and (token[0].isalpha() or (parentheses and token == "(")):
+            parentheses += 1
+        elif parentheses and token == ")":
+            parentheses -= 1
+    return not (blocks or parentheses)
+
+
 def read_statements(path: Path) -> list[Statement]:
     """Split one corpus file."""
     statements: list[Statement] = []
     differs = open_defect = ""
-    simple_only = False
+    simple_only = is_exact = False
     lines = path.read_text(encoding="utf-8").split("\n")
     index = 0
     while index < len(lines):
@@ -92,11 +128,13 @@ def read_statements(path: Path) -> list[Statement]:
         if line.startswith("-- @simple"):
             simple_only = True
             continue
+        is_exact = is_exact or line.startswith("-- @exact")
         if not line.strip() or line.startswith("--"):
             continue
         start = index
         parts = [line]
-        while not line.startswith("\\") and not parts[-1].rstrip().endswith(";"):
+        while not line.startswith("\\") and not _is_complete("\n".join(parts)):
+            assert index < len(lines), f"{path.name}:{start}: the statement has no end"
             parts.append(lines[index])
             index += 1
         sql = "\n".join(parts).rstrip().removesuffix(";")
@@ -114,6 +152,7 @@ def read_statements(path: Path) -> list[Statement]:
                 differs=differs,
                 open_defect=open_defect,
                 simple_only=simple_only,
+                is_exact=is_exact,
             )
         )
         differs = open_defect = ""

@@ -20,7 +20,7 @@ Reply = dict[str, Any]
 _ERROR_FIELDS: Final = {
     "S": "severity", "C": "sqlstate", "M": "message", "P": "position", "D": "detail", "H": "hint",
     "s": "schema", "t": "table", "c": "column", "d": "datatype", "n": "constraint",
-    "q": "internal_query",
+    "q": "internal_query", "p": "internal_position", "W": "context",
 }  # fmt: skip
 
 
