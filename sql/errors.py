@@ -8,7 +8,7 @@ sentences.
 Source: PostgreSQL docs, appendix "PostgreSQL Error Codes", "Error and Notice Message Fields".
 """
 
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from sql.span import Span
 
@@ -16,10 +16,13 @@ from sql.span import Span
 class SqlError(Exception):
     """Abstract root. Subclasses set ``sqlstate``; constructing the root itself is a bug."""
 
-    sqlstate: ClassVar[str] = ""
+    sqlstate: str = ""
     severity: ClassVar[str] = "ERROR"
     routine = ""
     """PostgreSQL's function that raises it, where drivers tell errors apart by that."""
+    internal_query = ""
+    """The text of a stored program that ``internal_position`` points into."""
+    internal_position = 0
 
     def __init__(
         self,
@@ -60,9 +63,38 @@ class SqlError(Exception):
         self.position = 0
         return self.at(span)
 
+    def within(self, query: str) -> "SqlError":
+        """Say that the position, if any, is one in ``query``, which the client did not send."""
+        if self.position > 0:
+            self.internal_query, self.internal_position = query, self.position
+            self.position = 0
+        return self
+
+    def add_context(self, line: str) -> "SqlError":
+        """Append a line to CONTEXT, which names the innermost place first."""
+        self.where = f"{self.where}\n{line}" if self.where else line
+        return self
+
+
+class RaisedError(SqlError):
+    """What a stored program raises, with the SQLSTATE of its choice.
+
+    Whatever that is, it says nothing of the node: it ends no session and repeats no statement.
+    """
+
+    def __init__(self, sqlstate: str, message: str, **fields: Any) -> None:
+        self.sqlstate = sqlstate
+        super().__init__(message, **fields)
+
 
 class TransactionRollback(SqlError):
     """Abstract: the transaction must be run again (class 40)."""
+
+
+class TriggeredActionException(SqlError):
+    """09000: triggered action exception."""
+
+    sqlstate = "09000"
 
 
 class FeatureNotSupported(SqlError):
@@ -93,6 +125,12 @@ class InvalidRoleSpecification(SqlError):
     """0P000: invalid role specification."""
 
     sqlstate = "0P000"
+
+
+class NoActiveHandler(SqlError):
+    """0Z002: stacked diagnostics accessed without active handler."""
+
+    sqlstate = "0Z002"
 
 
 class CaseNotFound(SqlError):
@@ -481,6 +519,12 @@ class InvalidSqlStatementName(SqlError):
     sqlstate = "26000"
 
 
+class TriggeredDataChangeViolation(SqlError):
+    """27000: a trigger has changed the row that it was fired for."""
+
+    sqlstate = "27000"
+
+
 class InvalidAuthorizationSpecification(SqlError):
     """28000: login refused."""
 
@@ -511,10 +555,34 @@ class InvalidTransactionTermination(SqlError):
     sqlstate = "2D000"
 
 
+class FunctionExecutedNoReturn(SqlError):
+    """2F005: a function has ended without RETURN."""
+
+    sqlstate = "2F005"
+
+
 class InvalidCursorName(SqlError):
     """34000: no such cursor."""
 
     sqlstate = "34000"
+
+
+class ExternalRoutineException(SqlError):
+    """38000: an exception in a routine of another language."""
+
+    sqlstate = "38000"
+
+
+class TriggerProtocolViolated(SqlError):
+    """39P01: trigger protocol violated."""
+
+    sqlstate = "39P01"
+
+
+class EventTriggerProtocolViolated(SqlError):
+    """39P03: event trigger protocol violated."""
+
+    sqlstate = "39P03"
 
 
 class InvalidSavepointSpecification(SqlError):
@@ -941,6 +1009,30 @@ class IoError(SqlError):
     """58030: input or output error."""
 
     sqlstate = "58030"
+
+
+class RaiseException(SqlError):
+    """P0001: RAISE without a condition."""
+
+    sqlstate = "P0001"
+
+
+class NoDataFound(SqlError):
+    """P0002: no row where one is needed."""
+
+    sqlstate = "P0002"
+
+
+class TooManyRows(SqlError):
+    """P0003: several rows where one is needed."""
+
+    sqlstate = "P0003"
+
+
+class AssertFailure(SqlError):
+    """P0004: the condition of ASSERT does not hold."""
+
+    sqlstate = "P0004"
 
 
 class InternalError(SqlError):

@@ -22,7 +22,7 @@ from nodedb.errors import (
 )
 from nodedb.pgwire import sqlstate
 from sql import errors as sql_errors
-from sql.errors import ProtocolViolation, SqlError
+from sql.errors import ProtocolViolation, RaisedError, SqlError
 
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
 
@@ -47,7 +47,7 @@ def framing_lost(message: str) -> FatalError:
 def is_fatal(error: BaseException) -> bool:
     """Tell whether the connection must close after reporting the error."""
     if isinstance(error, SqlError):
-        return error.sqlstate in sqlstate.SESSION_ENDING
+        return error.sqlstate in sqlstate.SESSION_ENDING and not isinstance(error, RaisedError)
     return isinstance(error, FatalError)
 
 
@@ -80,6 +80,8 @@ def error_fields(error: BaseException) -> list[tuple[bytes, str]]:
             (b"D", error.detail),
             (b"H", error.hint),
             (b"P", str(error.position) if error.position > 0 else ""),
+            (b"p", str(error.internal_position) if error.internal_position > 0 else ""),
+            (b"q", error.internal_query),
             (b"W", error.where),
             (b"s", error.schema),
             (b"t", error.table),

@@ -63,6 +63,10 @@ _NOT_RESET: Final = frozenset((*CHARACTERISTICS, "role", "session_authorization"
 """What RESET ALL leaves alone."""
 _IDENTITY: Final = frozenset(("role", "session_authorization"))
 """Variables whose value is a right."""
+_FOLLOWED_AT_START: Final = tuple(
+    name for name in EFFECTS if name not in (*RULES, "session_replication_role")
+)
+"""Of the others, the built-in defaults are what ``EffectiveSettings`` begins with."""
 _SEEDS: Final = ("seed", "random_seed")
 """Setting these is an act: nothing takes it back."""
 _FIXED_BY_DEFAULTS: Final = {f"default_{name}": name for name in CHARACTERISTICS}
@@ -129,9 +133,8 @@ class Settings(EffectiveSettings):
         """Called with the new seed of random()."""
         for name, value in defaults.items():
             self.set_default(name, value)
-        for name in EFFECTS:
-            if name not in RULES:  # Their own defaults are the standard rules.
-                self.refresh(name)
+        for name in _FOLLOWED_AT_START:
+            self.refresh(name)
         self._reported = dict(self.reported())
 
     def set_default(self, name: str, value: str) -> None:

@@ -34,6 +34,7 @@ class EffectiveSettings(ABC):
         "idle_session_timeout_ms",
         "injects_errors",
         "is_read_only",
+        "is_replica",
         "is_serializable",
         "is_snapshot",
         "is_standby",
@@ -61,6 +62,8 @@ class EffectiveSettings(ABC):
 
     def __init__(self) -> None:
         self.is_read_only = False
+        self.is_replica = False
+        """``session_replication_role`` is replica: other triggers and rules fire."""
         self.is_standby = False
         """The node takes no writes from its clients (``nodedb.admin.read_only``)."""
         self.is_snapshot = False
@@ -319,6 +322,7 @@ EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     "nodedb.read_consistency": lambda s, v: setattr(s, "read_level", parse_level(v)),
     "role": lambda s, _: s.on_role_change(),
     "session_authorization": lambda s, _: s.on_role_change(),
+    "session_replication_role": lambda s, v: setattr(s, "is_replica", v == "replica"),
     "transaction_read_only": lambda s, v: setattr(s, "is_read_only", v == "on"),
     "in_hot_standby": lambda s, v: s.set_standby(v == "on"),
     "transaction_isolation": lambda s, v: s.set_isolation(v),

@@ -254,6 +254,11 @@ VARIABLES: Final = (
     ("parallel_tuple_cost", "real", "0.1", "", "0", "1.79769e+308", "", "user", "Query Tuning / Planner Cost Constants", "Sets the planner's estimate of the cost of passing each tuple (row) from worker to leader backend."),
     ("password_encryption", "enum", "scram-sha-256", "", "", "", "md5/scram-sha-256", "user", "Connections and Authentication / Authentication", "Chooses the algorithm for encrypting passwords."),
     ("plan_cache_mode", "enum", "auto", "", "", "", "auto/force_generic_plan/force_custom_plan", "user", "Query Tuning / Other Planner Options", "Controls the planner's selection of custom or generic plan."),
+    ("plpgsql.check_asserts", "bool", "on", "", "", "", "", "user", "Customized Options", "Perform checks given in ASSERT statements."),
+    ("plpgsql.extra_errors", "string", "none", "", "", "", "", "user", "Customized Options", "List of programming constructs that should produce an error."),
+    ("plpgsql.extra_warnings", "string", "none", "", "", "", "", "user", "Customized Options", "List of programming constructs that should produce a warning."),
+    ("plpgsql.print_strict_params", "bool", "off", "", "", "", "", "user", "Customized Options", "Print the parameters in the DETAIL of the errors of INTO STRICT."),
+    ("plpgsql.variable_conflict", "enum", "error", "", "", "", "error/use_variable/use_column", "superuser", "Customized Options", "Sets handling of conflicts between PL/pgSQL variable names and table column names."),
     ("port", "integer", "6432", "", "1", "65535", "", "postmaster", "Connections and Authentication / Connection Settings", "Sets the TCP port the server listens on."),
     ("post_auth_delay", "integer", "0", "s", "0", "2147", "", "backend", "Developer Options", "Sets the amount of time to wait after authentication on connection startup."),
     ("pre_auth_delay", "integer", "0", "s", "0", "60", "", "sighup", "Developer Options", "Sets the amount of time to wait before authentication on connection startup."),
@@ -494,14 +499,14 @@ WITHOUT_EFFECT: Final = (
         """,
     ),
     (
-        "What they are about does not exist: procedural languages, triggers, row security policies, "
+        "What they are about does not exist: row security policies, "
         "large objects, XML, text search, tablespaces, loadable libraries, compressed values.",
         """
-        allow_in_place_tablespaces check_function_bodies default_table_access_method default_tablespace
+        allow_in_place_tablespaces default_table_access_method default_tablespace
         default_with_oids
         default_text_search_config default_toast_compression dynamic_library_path extension_destdir
         lo_compat_privileges local_preload_libraries row_security session_preload_libraries
-        session_replication_role shared_preload_libraries temp_tablespaces xmlbinary xmloption
+        shared_preload_libraries temp_tablespaces xmlbinary xmloption
         """,
     ),
     (

@@ -318,6 +318,21 @@ def _isolation(variable: Variable, value: str) -> str:
     )
 
 
+def _extra_checks(variable: Variable, value: str) -> str:
+    """Refuse what is neither all, nor none, nor a list of PL/pgSQL's additional checks."""
+    if value.lower() in ("all", "none"):
+        return value
+    for word in split_identifiers(_names(variable, value)):
+        if word.lower() not in ("shadowed_variables", "strict_multi_assignment", "too_many_rows"):
+            raise InvalidParameterValue(
+                f'invalid value for parameter "{variable.name}": "{value}"',
+                detail=f'Key word "{word}" cannot be combined with other key words.'
+                if word in ("all", "none")
+                else f'Unrecognized key word: "{word}".',
+            )
+    return value
+
+
 def _without_oids(variable: Variable, value: str) -> str:
     if _canonical_bool(value, variable.name) == "on":
         raise FeatureNotSupported("tables declared WITH OIDS are not supported")
@@ -352,6 +367,8 @@ _SPECIAL: Final[dict[str, Callable[[Variable, str], str]]] = {
     "lc_monetary": _locale,
     "lc_numeric": _locale,
     "lc_time": _locale,
+    "plpgsql.extra_errors": _extra_checks,
+    "plpgsql.extra_warnings": _extra_checks,
     "timezone_abbreviations": _abbreviations,
     "transaction_isolation": _isolation,
 }
@@ -365,7 +382,7 @@ def join_values(name: str, values: Iterable[object]) -> str:
     texts = [_text_of(value) for value in values]
     if name.lower() in ("search_path", "temp_tablespaces", "session_preload_libraries"):
         return ", ".join(quote_identifier(text) for text in texts)
-    if name.lower() == "datestyle":
+    if name.lower() in ("datestyle", "plpgsql.extra_errors", "plpgsql.extra_warnings"):
         return ", ".join(texts)
     if len(texts) != 1:
         raise InvalidParameterValue(f"SET {name} takes only one argument")
