@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Sequence
+    from sql.functions.programs import Programs
     from sql.types.base import Datum, Row
     from sql.types.io import FormatContext
 
@@ -56,6 +57,10 @@ class SessionServices(Protocol):
     @property
     def session_user_name(self) -> str:
         """Name of the role that logged in."""
+
+    @property
+    def programs(self) -> Programs:
+        """What runs users' routines and triggers."""
 
     def get_setting(self, name: str) -> str | None:
         """Return a variable's SHOW text, None when unknown."""
