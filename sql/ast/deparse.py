@@ -32,12 +32,13 @@ def deparse_expression(expression: q.Expression) -> str:
     return _Printer(pretty=False).expression(expression)
 
 
-def deparse_query(query: q.DmlStatement, *, pretty: bool = False) -> str:
+def deparse_query(query: q.DmlStatement, *, pretty: bool = False, shift: int = 0) -> str:
     """Print a query or data-modifying statement, without semicolon.
 
-    ``pretty`` breaks lines and indents as pg_get_viewdef does, with its leading space.
+    ``pretty`` breaks lines and indents as pg_get_viewdef does, with its leading space; the lines
+    after the first stand ``shift`` columns further right.
     """
-    return _Printer(pretty=pretty).whole(query)
+    return _Printer(pretty=pretty).whole(query, shift)
 
 
 class _Printer(QueryPrinter):

@@ -38,9 +38,15 @@ def deparse_pretty(expression: q.Expression) -> str:
     return _PrettyPrinter(pretty=False).expression(expression)
 
 
-def deparse_query_pretty(query: q.Query) -> str:
+def deparse_query_pretty(query: q.DmlStatement) -> str:
     """Print a query on several lines with few parentheses, without semicolon."""
     return _PrettyPrinter(pretty=True).whole(query)
+
+
+def deparse_indented(expression: q.Expression, *, bare: bool, is_in_clause: bool = False) -> str:
+    """Print an expression with CASE and sub-queries on several lines; ``bare``: few parentheses."""
+    printer = (_PrettyPrinter if bare else _Printer)(pretty=True)
+    return printer.alone(expression, is_in_clause=is_in_clause)
 
 
 class _PrettyPrinter(_Printer):

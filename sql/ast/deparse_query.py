@@ -59,10 +59,17 @@ class QueryPrinter:
         self.pretty = pretty
         self.level = 0
         self.cases = 0
+        self.shift = 0
 
-    def whole(self, node: q.DmlStatement) -> str:
-        """Print a statement that is in no other."""
+    def whole(self, node: q.DmlStatement, shift: int = 0) -> str:
+        """Print a statement that is in no other, lines after the first ``shift`` columns right."""
+        self.shift = shift
         return _BREAKS.sub("\n", self.statement(node, 0))
+
+    def alone(self, node: q.Expression, *, is_in_clause: bool) -> str:
+        """Print an expression that is in no statement, indented as in a clause or not at all."""
+        self.level = 0 if is_in_clause else -1
+        return _BREAKS.sub("\n", self.expression(node))
 
     def expression(self, node: q.Expression) -> str:
         """Print an expression."""
@@ -102,23 +109,23 @@ class QueryPrinter:
         """Separate a clause: a new line indented by ``columns`` when pretty, else a space."""
         if not self.pretty:
             return f" {words}"
-        return "\n" + _spaces(self.level * _INDENT, columns) + words
+        return "\n" + _spaces(self.level * _INDENT + self.shift, columns) + words
 
     def _items(self, items: list[str], columns: int) -> str:
         if not self.pretty:
             return ", ".join(items)
-        margin = "\n" + _spaces(self.level * _INDENT, columns)
+        margin = "\n" + _spaces(self.level * _INDENT + self.shift, columns)
         return "".join(
             item if number == 0 else f",{'' if item[0] == _BREAK else margin}{item}"
             for number, item in enumerate(items)
         )
 
     def _margin(self, inner: int = 0) -> str:
-        return "\n" + _spaces((self.level + inner) * _INDENT)
+        return "\n" + _spaces((self.level + inner) * _INDENT + self.shift)
 
     def case_lines(self, head: str, branches: list[str]) -> str:
         """Print a CASE over several lines, from a new one on."""
-        columns = (self.level + 1) * _INDENT + self.cases * 4
+        columns = (self.level + 1) * _INDENT + self.cases * 4 + self.shift
         margin, inner = _BREAK + _spaces(columns), _BREAK + _spaces(columns + 4)
         return margin + head + "".join(inner + b for b in branches) + f"{margin}END"
 
@@ -141,7 +148,7 @@ class QueryPrinter:
             return ""
         tables = [self._common_table(table) for table in clause.tables]
         lead = " " if self.pretty else ""
-        end = self._clause("", 0).rstrip(" ") if self.pretty else " "
+        end = self._margin() if self.pretty else " "
         return f"{lead}WITH {'RECURSIVE ' if clause.recursive else ''}{', '.join(tables)}{end}"
 
     def _common_table(self, table: q.CommonTable) -> str:
@@ -200,8 +207,7 @@ class QueryPrinter:
         if node.into is not None:
             parts.append(self._clause(self._into(node), 3))
         if node.from_items:
-            items = [self._from_item(item) for item in node.from_items]
-            parts.append(self._clause("FROM " + self._items(items, 4), 3))
+            parts.append(self._from("FROM", node.from_items))
         if node.where is not None:
             parts.append(self._clause(f"WHERE {self.expression(node.where)}", 2))
         if node.group_by:
@@ -263,6 +269,9 @@ class QueryPrinter:
 
     # --- FROM ---
 
+    def _from(self, word: str, items: tuple[q.FromItem, ...]) -> str:
+        return self._clause(f"{word} {self._items([*map(self._from_item, items)], 4)}", 3)
+
     def _from_item(self, item: q.FromItem) -> str:
         if isinstance(item, q.TableRef):
             text = f"{'ONLY ' if item.only else ''}{qualified_name_text(item.name)}"
@@ -270,6 +279,8 @@ class QueryPrinter:
             return text + self._sample(item.sample)
         if isinstance(item, q.SubqueryRef):
             body = self.statement(item.query, self.level + 1)
+            if item.alias is not None and item.alias.name == "*VALUES*":
+                body = body.lstrip()
             text = f"{'LATERAL ' if item.lateral else ''}({body})"
             return text + (f" {self._alias(item.alias)}" if item.alias else "")
         if isinstance(item, q.FunctionRef):
@@ -326,45 +337,53 @@ class QueryPrinter:
 
     # --- data-modifying statements ---
 
+    def _head(self, clause: q.WithClause | None, words: str) -> str:
+        return f"{self._with(clause)}{' ' if self.pretty else ''}{words}"
+
     def _insert(self, node: q.Insert) -> str:
-        parts = [self._with(node.with_clause), f"INSERT INTO {qualified_name_text(node.table)}"]
+        text = self._head(node.with_clause, f"INSERT INTO {qualified_name_text(node.table)}")
         if node.alias:
-            parts.append(f" AS {quote_identifier(node.alias)}")
+            text += f" AS {quote_identifier(node.alias)}"
+        text += self._inserted(node, 2)
+        if node.on_conflict is not None:
+            text += self._on_conflict(node.on_conflict)
+        return text + self._returning(node.returning)
+
+    def _inserted(self, node: q.Insert, columns: int) -> str:
+        """Print an INSERT's columns and rows; a single row is indented by ``columns``."""
+        text, source = "", node.source
         if node.columns:
             subscripts = node.column_subscripts or ((),) * len(node.columns)
-            names = [
-                quote_identifier(name) + "".join(map(self.brackets, parts))
-                for name, parts in zip(node.columns, subscripts, strict=True)
-            ]
-            parts.append(f" ({', '.join(names)})")
+            text = f" ({', '.join(map(self._assigned, node.columns, subscripts))})"
         if node.overriding:
-            parts.append(f" OVERRIDING {node.overriding.upper()} VALUE")
-        if node.source is None:
-            parts.append(" DEFAULT VALUES")
-        else:
-            parts.append(f" {self._query(node.source).lstrip()}")
-        if node.on_conflict is not None:
-            parts.append(self._on_conflict(node.on_conflict))
-        return "".join(parts) + self._returning(node.returning)
+            text += f" OVERRIDING {node.overriding.upper()} VALUE"
+        if source is None:
+            return f"{text} DEFAULT VALUES"
+        if not isinstance(source, q.Values) or _has_tail(source):
+            return f"{text} {self.statement(source, self.level + 1)}"
+        if len(source.rows) > 1:
+            return f"{text} {self._query(source).lstrip()}"
+        return text + self._clause(f"VALUES ({self.expressions(source.rows[0])})", columns)
+
+    def _assigned(self, column: str, subscripts: tuple[q.Subscript, ...]) -> str:
+        return quote_identifier(column) + "".join(map(self.brackets, subscripts))
 
     def _on_conflict(self, node: q.OnConflict) -> str:
         text = " ON CONFLICT"
         if node.target is not None and node.target.constraint:
             text += f" ON CONSTRAINT {quote_identifier(node.target.constraint)}"
         elif node.target is not None:
-            keys = [
-                self.expression(key)
-                if isinstance(key, q.ColumnRef)
-                else f"({self.expression(key)})"
-                for key in node.target.expressions
-            ]
-            text += f" ({', '.join(keys)})"
-            if node.target.where is not None:
-                text += f" WHERE {self.expression(node.target.where)}"
+            keys = ", ".join(map(self._conflict_key, node.target.expressions))
+            text += f"{'' if self.pretty else ' '}({keys}){self._where(node.target.where)}"
         if node.action == "nothing":
             return f"{text} DO NOTHING"
         text += f" DO UPDATE SET {self._assignments(node.assignments)}"
         return text + self._where(node.where)
+
+    def _conflict_key(self, key: q.Expression) -> str:
+        is_call = self.pretty and isinstance(key, q.FunctionCall) and not key.syntax
+        text = self.expression(key)
+        return text if is_call or isinstance(key, q.ColumnRef) else f"({text})"
 
     def _assignments(self, assignments: tuple[q.Assignment, ...]) -> str:
         return ", ".join(map(self._assignment, assignments))
@@ -383,36 +402,35 @@ class QueryPrinter:
     def _returning(self, targets: tuple[q.Target, ...]) -> str:
         if not targets:
             return ""
-        return self._clause(f"RETURNING {', '.join(map(self._target, targets))}", 2)
+        return self._clause(f"RETURNING {self._items([*map(self._target, targets)], 4)}", 2)
 
     def _update(self, node: q.Update) -> str:
-        text = f"{self._with(node.with_clause)}UPDATE {self._from_item(node.table)}"
+        text = self._head(node.with_clause, f"UPDATE {self._from_item(node.table)}")
         text += f" SET {self._assignments(node.assignments)}"
         if node.from_items:
-            text += self._clause(f"FROM {', '.join(map(self._from_item, node.from_items))}", 3)
+            text += self._from("FROM", node.from_items)
         return text + self._where(node.where) + self._returning(node.returning)
 
     def _delete(self, node: q.Delete) -> str:
-        text = f"{self._with(node.with_clause)}DELETE FROM {self._from_item(node.table)}"
+        text = self._head(node.with_clause, f"DELETE FROM {self._from_item(node.table)}")
         if node.using:
-            text += self._clause(f"USING {', '.join(map(self._from_item, node.using))}", 3)
+            text += self._from("USING", node.using)
         return text + self._where(node.where) + self._returning(node.returning)
 
     def _merge(self, node: q.Merge) -> str:
-        text = f"{self._with(node.with_clause)}MERGE INTO {self._from_item(node.table)}"
+        text = self._head(node.with_clause, f"MERGE INTO {self._from_item(node.table)}")
         text += self._clause(f"USING {self._from_item(node.source)}", 3)
         text += self._clause(f"ON {self.expression(node.condition)}", 3)
         for clause in node.clauses:
-            when = "WHEN MATCHED" if clause.is_matched else "WHEN NOT MATCHED"
+            text += self._clause("WHEN MATCHED" if clause.is_matched else "WHEN NOT MATCHED", 3)
             if clause.condition is not None:
-                when += f" AND {self.expression(clause.condition)}"
-            text += self._clause(f"{when} THEN {self._merge_action(clause)}", 1)
+                text += self._clause(f"AND {self.expression(clause.condition)}", 4)
+            text += self._clause(f"THEN {self._merge_action(clause)}", 4)
         return text
 
     def _merge_action(self, clause: q.MergeWhen) -> str:
         if clause.action == "update":
             return f"UPDATE SET {self._assignments(clause.assignments)}"
         if clause.insert is not None:
-            named = f"INSERT INTO {qualified_name_text(clause.insert.table)}"
-            return "INSERT" + self._insert(clause.insert).removeprefix(named)
+            return "INSERT" + self._inserted(clause.insert, 5)
         return "DELETE" if clause.action == "delete" else "DO NOTHING"

@@ -14,27 +14,31 @@ from sql.ast.node import Node
 from sql.ast.query import (
     Alias,
     ColumnRef,
+    Delete,
     FromItem,
     FunctionRef,
+    Insert,
     JoinRef,
-    Query,
+    Merge,
     Select,
     Star,
     SubqueryRef,
     TableRef,
+    Update,
 )
-from sql.ast.walk import walk
+from sql.ast.walk import AnyNode, walk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 _ENTRIES = (TableRef, SubqueryRef, FunctionRef, JoinRef)
+_STATEMENTS = (Select, Insert, Update, Delete, Merge)
 
 
-def with_unique_names(query: Query) -> Query:
+def with_unique_names(query: AnyNode) -> AnyNode:
     """Return a stored query in which no FROM entry hides one of an enclosing query."""
     bare = {n.parts[0] for n in walk(query) if isinstance(n, ColumnRef) and len(n.parts) == 1}
-    renamed: Query = _Naming(bare).node(query, frozenset(), {})
+    renamed: AnyNode = _Naming(bare).node(query, frozenset(), {})
     return renamed
 
 
@@ -52,6 +56,21 @@ def _names(items: tuple[FromItem, ...]) -> Iterator[str]:
             yield _shown(item)
 
 
+def _entries(node: Select | Insert | Update | Delete | Merge) -> tuple[FromItem, ...]:
+    """Return a statement's FROM entries, the table that it changes first."""
+    match node:
+        case Select():
+            return node.from_items
+        case Insert():
+            return (TableRef(node.table, Alias(node.alias) if node.alias else None),)
+        case Update():
+            return node.table, *node.from_items
+        case Delete():
+            return node.table, *node.using
+        case Merge():
+            return node.table, node.source
+
+
 class _Naming:
     """One query; ``bare`` are names that stand alone and may mean a whole row: they are kept."""
 
@@ -64,7 +83,7 @@ class _Naming:
             return tuple(self.node(item, taken, names) for item in node)
         if not isinstance(node, Node):
             return node
-        if isinstance(node, Select):
+        if isinstance(node, _STATEMENTS):
             own = self._own(node, taken)
             names, taken = names | own, taken | set(own.values())
         changes = {
@@ -76,6 +95,9 @@ class _Naming:
             changes["parts"] = (names.get(node.parts[0], node.parts[0]), *node.parts[1:])
         elif isinstance(node, Star) and len(node.qualifier) == 1:
             changes["qualifier"] = (names.get(node.qualifier[0], node.qualifier[0]),)
+        elif isinstance(node, Insert):
+            new_name = names[node.alias or node.table.name]
+            changes["alias"] = "" if new_name == node.table.name else new_name
         elif isinstance(node, _ENTRIES):
             old_name = _shown(node)
             new_name = names.get(old_name, old_name)
@@ -84,10 +106,12 @@ class _Naming:
                 changes["alias"] = msgspec.structs.replace(alias, name=new_name)
         return msgspec.structs.replace(node, **changes) if changes else node
 
-    def _own(self, node: Select, taken: frozenset[str]) -> dict[str, str]:
+    def _own(
+        self, node: Select | Insert | Update | Delete | Merge, taken: frozenset[str]
+    ) -> dict[str, str]:
         """Return the names that the entries of one FROM get."""
-        names = list(_names(node.from_items))
-        if len(set(names)) < len(names) or node.locking:
+        names = list(_names(_entries(node)))
+        if len(set(names)) < len(names) or (isinstance(node, Select) and node.locking):
             return {name: name for name in names}
         result: dict[str, str] = {}
         for name in names:
