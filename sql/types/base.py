@@ -34,6 +34,8 @@ arrays             ``ArrayValue`` (sql.types.array)
 ranges             ``tuple``: lower bound, upper bound, flags (sql.types.range)
 multiranges        ``tuple`` of ranges (sql.types.multirange)
 record             ``RecordValue`` (sql.types.record), a ``tuple`` of datums that knows their types
+composites         the same, of the fields that are not dropped
+domains            their base type's
 xid, cid, xid8,    ``int``; tid is ``tuple[int, int]``: block, offset
 pg_lsn
 void               ``None``-like: the empty ``str``
@@ -66,13 +68,18 @@ class SqlType(ByReference):
     ``subtype`` is set for range types, ``range`` for the types that they are over.
     ``member`` is the range type of a multirange type, whose ``multirange`` that is.
     ``kind`` is pg_type.typtype: ``b`` base, ``p`` pseudo, ``c`` composite, ``r`` range,
-    ``m`` multirange, ``e`` enum.
+    ``m`` multirange, ``e`` enum, ``d`` domain.
+    ``base`` is the type itself, but for a domain the one below it that is no domain; a domain has
+    that one's ``category``, ``element``, ``subtype`` and ``member``.
+    ``descriptor_id`` is the id of the type or relation that defines it, 0 if it is built in.
     """
 
     __slots__ = (
         "array",
+        "base",
         "category",
         "delimiter",
+        "descriptor_id",
         "display_name",
         "element",
         "kind",
@@ -114,10 +121,16 @@ class SqlType(ByReference):
         self.member = member
         self.multirange: SqlType | None = None
         self.delimiter = ","
+        self.base: SqlType = self
+        self.descriptor_id = 0
 
     def __repr__(self) -> str:
         """Show the display name."""
         return f"<{self.display_name}>"
+
+    def made_of(self) -> tuple[object, ...]:
+        """Return what a type is built on; no DDL changes it."""
+        return self.element, self.subtype, self.member
 
     @property
     def is_array(self) -> bool:

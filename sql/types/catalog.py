@@ -64,6 +64,8 @@ ANYCOMPATIBLEARRAY: Final = SqlType(5078, "anycompatiblearray", -1, "P", kind="p
 ANYCOMPATIBLENONARRAY: Final = SqlType(5079, "anycompatiblenonarray", 4, "P", kind="p")
 CSTRING: Final = SqlType(2275, "cstring", -2, "P", kind="p")
 TRIGGER: Final = SqlType(2279, "trigger", 4, "P", kind="p")
+EVENT_TRIGGER: Final = SqlType(3838, "event_trigger", 4, "P", kind="p")
+REFCURSOR: Final = SqlType(1790, "refcursor", -1, "U")
 INTERNAL: Final = SqlType(2281, "internal", 8, "P", kind="p")
 ACLITEM: Final = SqlType(1033, "aclitem", 12, "U")
 XID8: Final = SqlType(5069, "xid8", 8, "U")
@@ -164,6 +166,7 @@ _ARRAY_OIDS: Final = (
     (BIT, 1561),
     (VARBIT, 1563),
     (RECORD, 2287),
+    (REFCURSOR, 2201),
     (INT4RANGE, 3905),
     (NUMRANGE, 3907),
     (TSRANGE, 3909),
@@ -245,6 +248,8 @@ BASE_TYPES: Final = (
     ANYCOMPATIBLENONARRAY,
     CSTRING,
     TRIGGER,
+    EVENT_TRIGGER,
+    REFCURSOR,
     INTERNAL,
     ACLITEM,
     XID8,
@@ -260,19 +265,75 @@ BASE_TYPES: Final = (
 )
 _BY_OID: Final = index_by_oid(BASE_TYPES + ARRAY_TYPES)
 _BY_NAME: Final = {sql_type.name: sql_type for sql_type in _BY_OID.values()}
+ROW_ARRAY_OFFSET: Final = 1 << 30
+"""A row type has the OID of its relation, the type of its arrays this much more."""
+_RELATION_NAMES: Final[dict[int, tuple[str, str]]] = {}
+"""Plain and quoted, by OID. Few row types are ever used: they are made when asked for."""
 
 
 def type_by_oid(oid: int) -> SqlType | None:
     """Return the type with this OID, or None."""
-    return _BY_OID.get(oid)
+    found = _BY_OID.get(oid)
+    if found is None and (names := _RELATION_NAMES.get(oid % ROW_ARRAY_OFFSET)):
+        composite_type(oid % ROW_ARRAY_OFFSET, *names)
+        return _BY_OID.get(oid)
+    return found
 
 
-def remember_type(sql_type: SqlType) -> None:
-    """Have ``type_by_oid`` find a type that a user has made.
+def remember_type(made: SqlType, array_oid: int, descriptor_id: int) -> SqlType:
+    """Have ``type_by_oid`` find a type that a user has made, and the type of its arrays.
 
-    An OID means one thing in a cluster, for ever; a process that held two clusters would mix them.
+    Returns the one object of that type. An OID means one thing in a cluster, for ever, once it is
+    committed; a process that held two clusters would mix them.
     """
-    _BY_OID[sql_type.oid] = sql_type
+    known = _BY_OID.get(made.oid)
+    if known and known.array and known.array.oid == array_oid and _is_alike(known, made):
+        return known
+    array = _make_array(made, array_oid)
+    made.descriptor_id = array.descriptor_id = descriptor_id
+    name_type(made, made.name, made.display_name)
+    _BY_OID[made.oid], _BY_OID[array_oid] = made, array
+    return made
+
+
+def _is_alike(one: SqlType, other: SqlType) -> bool:
+    """Tell a type from one whose transaction was rolled back, and whose OID is used again."""
+    return one.kind == other.kind and one.made_of() == other.made_of()
+
+
+def name_type(sql_type: SqlType, name: str, display_name: str) -> None:
+    """Give a user's type, and the one of its arrays, the name that messages show."""
+    # Built-in types are told apart by their names in many places, and a table may be called date.
+    sql_type.name = f'"{name}"' if name in _BY_NAME else name
+    sql_type.display_name = display_name
+    assert sql_type.array is not None
+    sql_type.array.name, sql_type.array.display_name = f"_{sql_type.name}", f"{display_name}[]"
+
+
+def composite_type(oid: int, name: str, display_name: str) -> SqlType:
+    """Return the composite or row type of this OID; only a catalog knows its fields."""
+    known = _BY_OID.get(oid)
+    if known is not None and known.kind == "c":
+        return known
+    made = SqlType(oid, name, -1, "C", display_name=display_name, kind="c")
+    return remember_type(made, oid + ROW_ARRAY_OFFSET, oid)
+
+
+def remember_relation(oid: int, name: str, display_name: str) -> None:
+    """Have ``type_by_oid`` find the row type of a relation, under this name."""
+    _RELATION_NAMES[oid] = name, display_name
+    if oid in _BY_OID:
+        name_type(composite_type(oid, name, display_name), name, display_name)
+
+
+def forget_relation(oid: int) -> None:
+    """Let go of the name of a relation that is dropped."""
+    _RELATION_NAMES.pop(oid, None)
+
+
+def is_row(sql_type: SqlType) -> bool:
+    """Tell whether values of a type are rows: record, a composite type, or a domain over one."""
+    return sql_type is RECORD or sql_type.category == "C"
 
 
 def type_by_name(name: str) -> SqlType | None:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.errors import InvalidTextRepresentation
 from sql.types.base import SqlType
-from sql.types.catalog import INT8, remember_type, type_by_oid
+from sql.types.catalog import INT8, name_type, remember_type
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -53,13 +53,8 @@ def invalid_label(sql_type: SqlType, text: str) -> InvalidTextRepresentation:
 
 def enum_type(oid: int, array_oid: int, name: str, labels: Iterable[tuple[int, str]]) -> EnumType:
     """Return the type of this OID, made if it is new; labels it lacks are added to it."""
-    found = type_by_oid(oid)
-    if not isinstance(found, EnumType) or found.array is None or found.array.oid != array_oid:
-        found = EnumType(oid, name)
-        found.array = SqlType(array_oid, f"_{name}", -1, "A", element=found)
-        remember_type(found)
-        remember_type(found.array)
-        name_enum(found, name)
+    found = remember_type(EnumType(oid, name), array_oid, oid)
+    assert isinstance(found, EnumType)
     for position, label in labels:
         found.labels.setdefault(position, label)
     return found
@@ -67,9 +62,7 @@ def enum_type(oid: int, array_oid: int, name: str, labels: Iterable[tuple[int, s
 
 def name_enum(sql_type: EnumType, name: str) -> None:
     """Give a type, and the one of its arrays, the name that messages show."""
-    sql_type.name = sql_type.display_name = name
-    assert sql_type.array is not None
-    sql_type.array.name, sql_type.array.display_name = f"_{name}", f"{name}[]"
+    name_type(sql_type, name, name)
 
 
 def stored_type(sql_type: SqlType) -> SqlType:

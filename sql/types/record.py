@@ -9,6 +9,8 @@ from typing import Any, Final
 
 from sql.types.base import Datum, SqlType
 
+Fields = tuple[tuple[str, SqlType, int], ...]
+"""Of a row: name, type and typmod of each."""
 _NEEDS_QUOTES: Final = re.compile(r'["\\(), \t\n\r\f\v]')
 
 
@@ -31,6 +33,13 @@ class RecordValue(tuple[Datum, ...]):
     def __reduce__(self) -> tuple[type["RecordValue"], tuple[Any, ...]]:
         """Pickle as it is made."""
         return RecordValue, (tuple(self), self.types, self.names)
+
+
+def row_maker(fields: Fields) -> Callable[[Iterable[Datum]], RecordValue]:
+    """Return what makes a row of values that have the types of these fields already."""
+    names = tuple(name for name, _, _ in fields)
+    types = tuple(sql_type for _, sql_type, _ in fields)
+    return lambda values: RecordValue(values, types, names)
 
 
 def record_out(values: tuple[Datum, ...], writers: list[Callable[[Datum], str]]) -> str:
