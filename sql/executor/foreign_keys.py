@@ -112,6 +112,14 @@ class DeferredChecks:
             del self._waiting[name]
         return [entry for _, entry in taken]
 
+    def mark(self) -> object:
+        """Return what waits now, for ``restore``."""
+        return {name: (*entry[:3], set(entry[3])) for name, entry in self._waiting.items()}
+
+    def restore(self, mark: Any) -> None:
+        """Go back to a mark, any number of times."""
+        self._waiting = {name: (*entry[:3], set(entry[3])) for name, entry in mark.items()}
+
     def concern(self, table_id: int) -> bool:
         """Tell whether a check waits that writing this table has left."""
         return any(
