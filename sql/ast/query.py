@@ -129,6 +129,7 @@ class OperatorName(Node, frozen=True):
 
     name: str
     schema: str = ""
+    operator_id: int = 0  # In stored trees, as ``TypeName.type_id``.
 
 
 class UnaryOp(Node, frozen=True):
@@ -420,6 +421,7 @@ class FunctionCall(Node, frozen=True):
     over: WindowDefinition | None = None
     syntax: str = ""
     span: Span = NO_SPAN
+    routine_id: int = 0  # In stored trees, as ``TypeName.type_id``.
 
 
 class GroupingSet(Node, frozen=True):

@@ -48,12 +48,13 @@ class Const:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ParameterRef:
-    """``$n``; ``index`` counts from 0."""
+    """``$n``; ``index`` counts from 0. ``fields``: of a program's variable of type record."""
 
     index: int
     type: SqlType
     typmod: int = NO_TYPMOD
     span: Span = NO_SPAN
+    fields: tuple[tuple[str, SqlType, int], ...] | None = None
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -878,3 +879,7 @@ class BoundStatement:
     row_keys: tuple[tuple[int, int, int], ...] = ()
     """(relation id, start, end) of the last columns, which a cursor keeps to itself: the keys of
     the rows that it stands on."""
+    routines: tuple[int, ...] = ()
+    """Users' routines that it needs EXECUTE on, inlined ones too."""
+    runs_routines: bool = False
+    """Whether a call of a user's routine may be left in it, which may run any statement."""

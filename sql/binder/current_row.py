@@ -13,8 +13,10 @@ from sql.ast.query import CurrentOf, OperatorName
 from sql.binder.bound import BoolExpr, CallExpr, Const
 from sql.binder.dispatch import HANDLERS
 from sql.binder.operators import make_operator
+from sql.binder.scope import Scope
 from sql.binder.state import var_of
 from sql.binder.targets import TargetEntry
+from sql.binder.variables import bind_variable
 from sql.errors import FeatureNotSupported
 from sql.functions.current_row import key_function
 from sql.types.catalog import BOOL, INT4, INT8, TEXT
@@ -22,7 +24,6 @@ from sql.types.catalog import BOOL, INT4, INT8, TEXT
 if TYPE_CHECKING:
     from sql.ast.query import Select
     from sql.binder.bound import BoundExpr, RowLock
-    from sql.binder.scope import Scope
     from sql.binder.state import BindState
 
 
@@ -54,7 +55,10 @@ def _current_of(state: BindState, node: CurrentOf, scope: Scope) -> BoundExpr:
     if scan is None:
         raise FeatureNotSupported("WHERE CURRENT OF on a view is not implemented")
     table = scan.table
-    names = (Const(node.cursor, TEXT), Const(table.name, TEXT), Const(table.id, INT8))
+    cursor = bind_variable(state, (node.cursor,), node.span, Scope())
+    if cursor is None or cursor.type.name != "refcursor":
+        cursor = Const(node.cursor, TEXT)
+    names = (cursor, Const(table.name, TEXT), Const(table.id, INT8))
     tests = []
     for number, position in enumerate(table.clustering_key):
         column = scan.columns[position]

@@ -9,7 +9,7 @@ Source: PostgreSQL docs, "Table Expressions", "The FROM Clause".
 from __future__ import annotations
 
 from contextlib import AbstractContextManager, nullcontext
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -52,7 +52,7 @@ from sql.binder.operators import EQUALS, make_operator
 from sql.binder.row_shapes import named_shape
 from sql.binder.sampling import bind_sample
 from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over
-from sql.binder.state import BindState, BoundQuery, note_bound, var_of
+from sql.binder.state import BindState, BoundQuery, RecordShape, note_bound, var_of
 from sql.catalog.catalog import BindableRelation, VirtualTable, relation_oid
 from sql.catalog.descriptor import Table, View
 from sql.catalog.type_names import resolve_type
@@ -149,6 +149,10 @@ def find_relation(state: BindState, node: TableRef, scope: Scope | None = None) 
     name = node.name
     if node.relation_id:
         relation = state.catalog.relation_by_id(node.relation_id)
+    elif state.transition_tables and not name.schema and name.name in state.transition_tables:
+        raise FeatureNotSupported(
+            f'relation "{name.name}" cannot be the target of a modifying statement'
+        )
     else:
         try:
             relation = state.catalog.find_relation(name)
@@ -183,6 +187,8 @@ def bind_table(state: BindState, node: TableRef, scope: Scope) -> tuple[LogicalP
         if cte is not None:
             scope.reads_itself |= cte.is_recursive_self
             return _bind_cte(state, node, cte)
+        if state.transition_tables and name.name in state.transition_tables:
+            return _bind_transition_table(state, node, state.transition_tables[name.name])
     relation = find_relation(state, node, scope)
     if isinstance(relation, Table):
         return scan_table(state, relation, node.alias, privilege="r", width=node.width)
@@ -265,6 +271,22 @@ def scan_table(
     return scan, item
 
 
+def _bind_transition_table(
+    state: BindState, node: TableRef, shape: RecordShape
+) -> tuple[LogicalPlan, Item]:
+    name = node.name.name
+
+    def rows(context: Any) -> Any:
+        return context.session.programs.transition_rows(name)
+
+    alias = name if node.alias is None else node.alias.name
+    columns = tuple(state.new_column(*field) for field in shape)
+    table = VirtualTable(0, 0, name, tuple(field[:2] for field in shape), rows)
+    names = _rename([c.name for c in columns], node.alias, alias)
+    item = item_over(alias, names, columns, has_user_alias=node.alias is not None)
+    return VirtualScan(table, columns, alias), item
+
+
 def _bind_view(
     state: BindState, view: View, node: TableRef, scope: Scope
 ) -> tuple[LogicalPlan, Item]:
@@ -281,7 +303,8 @@ def _bind_view(
     trackers, state.trackers = state.trackers, []
     recorder, state.recorder = state.recorder, None
     try:
-        bound = state.bind_query(state, handed_on(view.query, alias, scope, is_view=True), None)
+        with state.with_variables(None):
+            bound = state.bind_query(state, handed_on(view.query, alias, scope, is_view=True), None)
     except InvalidObjectDefinition:
         if recorder is None:
             raise

@@ -7,6 +7,7 @@ statement.
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -18,9 +19,10 @@ from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import UNKNOWN
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from sql.ast.query import ColumnRef, DmlStatement, Expression
+    from sql.binder.names import VariableResolver
     from sql.binder.resolve import Resolver
     from sql.binder.scope import Scope
     from sql.catalog.catalog import Catalog
@@ -112,10 +114,13 @@ class BindState:
         "registry",
         "relations",
         "resolver",
+        "routines",
         "row_keys",
         "row_literals",
         "subquery_names",
         "trackers",
+        "transition_tables",
+        "variables",
         "view_columns",
         "view_owner",
         "view_privileges",
@@ -161,6 +166,19 @@ class BindState:
         self.forbidden_subquery = ""
         self.forbidden_column = ""
         self.bind_query = bind_query
+        self.variables: VariableResolver | None = None
+        self.transition_tables: Mapping[str, RecordShape] | None = None
+        self.routines: dict[int, None] = {}
+
+    @contextmanager
+    def with_variables(self, variables: VariableResolver | None) -> Iterator[None]:
+        """Bind a stored tree or a routine's body, which the names of its user do not reach."""
+        outer = self.variables, self.transition_tables
+        self.variables, self.transition_tables = variables, None
+        try:
+            yield
+        finally:
+            self.variables, self.transition_tables = outer
 
     def new_column(
         self,

@@ -17,7 +17,7 @@ from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.query import bind_query
 from sql.binder.resolve import Resolver
 from sql.binder.scope import Scope, item_over
-from sql.binder.state import BindState
+from sql.binder.state import BindState, RecordShape
 from sql.binder.tree import location, walk
 from sql.binder.view_target import NotWritable
 from sql.errors import (
@@ -31,9 +31,10 @@ from sql.functions.builtin import REGISTRY
 from sql.types.base import NO_TYPMOD, SqlType
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from sql.ast.query import DmlStatement, Expression
+    from sql.binder.names import VariableResolver
     from sql.catalog.catalog import Catalog
     from sql.functions.registry import Registry
 
@@ -105,23 +106,30 @@ def bind_statement(
     *,
     registry: Registry = REGISTRY,
     fixed_parameters: bool = False,
+    variables: VariableResolver | None = None,
+    transition_tables: Mapping[str, RecordShape] | None = None,
 ) -> BoundStatement:
     """Resolve names and types of a query or DML statement; None leaves a parameter's type open.
 
     With ``fixed_parameters`` there are no parameters (42P02), as in the simple protocol. Raises the
     errors of PostgreSQL's parse analysis (classes 42, 0A, 22), and 54001 for too deep nesting.
+    In a program, ``variables`` say what ``$n`` and further names mean.
     """
-    state = new_state(catalog, registry, parameter_types)
-    state.fixed_parameters = fixed_parameters
+
+    def start() -> BindState:
+        state = new_state(catalog, registry, parameter_types)
+        state.fixed_parameters = fixed_parameters
+        state.variables, state.transition_tables = variables, transition_tables
+        return state
+
+    state = start()
     try:
         bound = bind_query(state, statement, None)
         plan = assign_collations(bound.plan) if state.collated else bound.plan
     except RecursionError:
         raise too_deep() from None
     except NotWritable as refusal:
-        state = new_state(catalog, registry, parameter_types)
-        state.fixed_parameters = fixed_parameters
-        _check_but_for_target(state, statement, refusal.error)
+        _check_but_for_target(start(), statement, refusal.error)
         raise refusal.error from None
     name = type(statement).__name__
     kind = _KINDS.get(name, "select")
@@ -138,6 +146,8 @@ def bind_statement(
         insert_columns=tuple(state.insert_columns.items()),
         view_columns=tuple(state.view_columns.items()),
         row_keys=state.row_keys,
+        routines=tuple(state.routines),
+        runs_routines=bool(state.routines),
     )
 
 

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from sql.functions.programs import RoutineCall
 from sql.types.base import SqlType
 
 Volatility = Literal["immutable", "stable", "volatile"]
@@ -50,6 +51,8 @@ class Function:
     schema: str = "pg_catalog"
     result_name: str = ""
     """Name of the one OUT column, if the result is a scalar (json_array_elements: ``value``)."""
+    call: RoutineCall | None = None
+    """Set for a user's routine. Its ``name`` has the schema's, so that it is never a built-in's."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -1,0 +1,106 @@
+"""A program's variables in its statements: each becomes a parameter, or a field of one.
+
+Source: PostgreSQL docs, "PL/pgSQL under the Hood": "Variable Substitution"; "Arguments for SQL
+Functions".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.binder.bound import BoundExpr, FieldExpr, ParameterRef
+from sql.binder.row_shapes import record_shape
+from sql.binder.scope import find_column, find_item
+from sql.errors import AmbiguousColumn, SqlError, UndefinedColumn, UndefinedParameter
+
+if TYPE_CHECKING:
+    from sql.ast.query import Parameter, Star
+    from sql.binder.names import ProgramVariable
+    from sql.binder.scope import Scope
+    from sql.binder.state import BindState
+    from sql.span import Span
+
+
+def bind_variable(
+    state: BindState, parts: tuple[str, ...], span: Span, scope: Scope
+) -> BoundExpr | None:
+    """Bind a name as a variable or its field; None where it is for the tables to answer.
+
+    A last part ``*`` asks for a whole row. Raises AmbiguousColumn (42702) for a name that is both.
+    """
+    variables = state.variables
+    if variables is None:
+        return None
+    is_column = variables.conflict != "use_variable" and _is_column(parts, span, scope)
+    if is_column and variables.conflict == "use_column":
+        return None
+    try:
+        found = variables.named(parts)
+    except SqlError:
+        if _is_column(parts, span, scope):
+            return None  # A record lacks the field, and a table of its name has it.
+        raise
+    if found is None or len(parts) > found[1] + 1:
+        return None
+    variable, count = found
+    bound: BoundExpr | None = _reference(variable, span)
+    if count < len(parts):
+        bound = _field(state, variable, parts[-1], span)
+    if bound is None and variable.record_name and not _is_column(parts, span, scope):
+        raise UndefinedColumn(
+            f'record "{variable.record_name}" has no field "{parts[-1]}"', span=span
+        )
+    if bound is not None and is_column:
+        raise AmbiguousColumn(
+            f'column reference "{".".join(parts)}" is ambiguous',
+            span=span,
+            detail="It could refer to either a PL/pgSQL variable or a table column.",
+        )
+    return bound
+
+
+def bind_numbered(state: BindState, node: Parameter) -> BoundExpr:
+    """Bind ``$n`` in a program; UndefinedParameter (42P02)."""
+    assert state.variables is not None
+    variable = state.variables.numbered(node.number)
+    if variable is None:
+        raise UndefinedParameter(f"there is no parameter ${node.number}", span=node.span)
+    return _reference(variable, node.span)
+
+
+def variable_fields(
+    state: BindState, node: Star, scope: Scope
+) -> list[tuple[str, BoundExpr]] | None:
+    """Return the names and values that ``variable.*`` stands for; None for any other star."""
+    row = bind_variable(state, (*node.qualifier, "*"), node.span, scope) if node.qualifier else None
+    if row is None:
+        return None
+    return [
+        (name, FieldExpr(row, index, sql_type, typmod, node.span))
+        for index, (name, sql_type, typmod) in enumerate(record_shape(state, row) or ())
+    ]
+
+
+def _reference(variable: ProgramVariable, span: Span) -> ParameterRef:
+    return ParameterRef(variable.index, variable.type, variable.typmod, span, variable.fields)
+
+
+def _field(state: BindState, variable: ProgramVariable, name: str, span: Span) -> BoundExpr | None:
+    row = _reference(variable, span)
+    shape = record_shape(state, row)
+    if name == "*":
+        return row if shape is not None or variable.record_name else None
+    for index, (field, sql_type, typmod) in enumerate(shape or ()):
+        if field == name:
+            return FieldExpr(row, index, sql_type, typmod, span)
+    return None
+
+
+def _is_column(parts: tuple[str, ...], span: Span, scope: Scope) -> bool:
+    """Tell whether a name means a column or the row of a FROM entry."""
+    if len(parts) == 1:
+        return (find_column(scope, parts[0], span) or find_item(scope, parts[0], span)) is not None
+    found = find_item(scope, parts[-2], span)
+    if found is None or (len(parts) > 2 and found[1].has_user_alias):
+        return False
+    return parts[-1] == "*" or parts[-1] in found[1].index
