@@ -742,6 +742,7 @@ class Insert(Node, frozen=True):
     column_spans: tuple[Span, ...] = ()
     span: Span = NO_SPAN
     column_subscripts: tuple[tuple[Subscript, ...], ...] = ()
+    relation_id: int = 0  # In stored trees.
 
 
 class Update(Node, frozen=True):

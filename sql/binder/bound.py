@@ -825,6 +825,19 @@ class MergePlan:
     columns: tuple[OutputColumn, ...] = ()
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class RulePlan:
+    """What rules make of a statement: commands that run one after the other. Only ever the root.
+
+    Step ``counted`` gives the tag's count, the rows of step ``returned`` go out; -1: none.
+    """
+
+    steps: tuple[LogicalPlan, ...]
+    counted: int
+    returned: int
+    columns: tuple[OutputColumn, ...]
+
+
 LogicalPlan = Union[
     OneRow,
     TableScan,
@@ -849,6 +862,7 @@ LogicalPlan = Union[
     UpdatePlan,
     DeletePlan,
     MergePlan,
+    RulePlan,
 ]
 
 

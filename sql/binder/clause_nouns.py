@@ -29,6 +29,7 @@ CLAUSE_NOUNS = {
     "range": "window RANGE",
     "groups": "window GROUPS",
     "on conflict": "ON CONFLICT DO UPDATE",
+    "trigger when": "trigger WHEN conditions",
     "call": "CALL arguments",
     "from subquery": "FROM clause of their own query level",
 }

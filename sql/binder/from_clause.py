@@ -43,6 +43,7 @@ from sql.binder.bound import (
     ValuesPlan,
     VirtualScan,
 )
+from sql.binder.bound_items import BoundItems
 from sql.binder.calls import bind_from_function
 from sql.binder.coerce import coerce_to_boolean, coerce_to_common, common_type_of, resolve_unknown
 from sql.binder.cte import forbid_recursion
@@ -111,7 +112,7 @@ def _join(
 
 
 def bind_from_item(
-    state: BindState, node: FromItem, scope: Scope
+    state: BindState, node: FromItem | BoundItems, scope: Scope
 ) -> tuple[LogicalPlan, list[Item]]:
     """Bind one FROM item; returns its plan and the namespace items it makes."""
     if isinstance(node, TableRef):
@@ -122,6 +123,9 @@ def bind_from_item(
         plan, item = _bind_subquery(state, node, scope)
     elif isinstance(node, FunctionRef):
         plan, item = _bind_function(state, node, scope)
+    elif isinstance(node, BoundItems):
+        scope.all_items += node.items
+        return node.plan, list(node.items)
     else:
         return _bind_join(state, node, scope)
     scope.all_items.append(item)

@@ -104,6 +104,7 @@ class BindState:
         "insert_columns",
         "late_error",
         "next_id",
+        "open_rules",
         "open_views",
         "origins",
         "parameters",
@@ -152,6 +153,7 @@ class BindState:
         self.view_privileges: dict[tuple[int, int, str], None] = {}
         self.view_columns: dict[tuple[int, str], set[int]] = {}
         self.view_owner = 0
+        self.open_rules: set[tuple[int, str]] = set()
         self.open_views: set[int] = set()
         self.volatile = False
         self.collated = False

@@ -75,8 +75,8 @@ def qualify_view_query(
         assign_collations(bound.plan)
     if analyze is None:
         recorder.bound.clear()
-    stored: Query = _Rewriting(recorder, catalog, analyze).node(query)
-    return stored, bound.columns, _dependencies(bound, recorder)
+    stored: Query = Qualifier(recorder, catalog, analyze).node(query)
+    return stored, bound.columns, dependencies_of(bound, recorder)
 
 
 def output_collations(
@@ -106,7 +106,8 @@ def _refuse(query: Query) -> None:
             raise FeatureNotSupported("views must not contain data-modifying statements in WITH")
 
 
-def _dependencies(bound: BoundQuery, recorder: Recorder) -> Dependencies:
+def dependencies_of(bound: BoundQuery, recorder: Recorder) -> Dependencies:
+    """Return the relations and columns that a stored statement uses."""
     direct = set(recorder.relations.values())
     result: dict[tuple[int, int], None] = {
         (relation_id, -1): None for relation_id in sorted(direct)
@@ -126,7 +127,7 @@ def _dependencies(bound: BoundQuery, recorder: Recorder) -> Dependencies:
     return tuple(result)
 
 
-class _Rewriting:
+class Qualifier:
     """One query made fit to be stored."""
 
     def __init__(self, recorder: Recorder, catalog: Catalog, analyze: Analyze | None) -> None:
