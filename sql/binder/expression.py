@@ -79,6 +79,7 @@ from sql.binder.sorting import require_ordering
 from sql.binder.state import note_column, note_qualifier
 from sql.binder.targets import expand_row_items
 from sql.binder.tree import location
+from sql.binder.variables import bind_numbered, bind_variable
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
     AmbiguousColumn,
@@ -173,6 +174,8 @@ def _null(_: BindState, node: NullLiteral, __: Scope) -> BoundExpr:
 
 
 def _parameter(state: BindState, node: Parameter, __: Scope) -> BoundExpr:
+    if state.variables is not None:
+        return bind_numbered(state, node)
     if state.fixed_parameters or not 0 < node.number <= PARAMETERS_MAX:
         raise UndefinedParameter(f"there is no parameter ${node.number}", span=node.span)
     return state.parameter(node.number, node.span)
@@ -185,6 +188,8 @@ def _column(state: BindState, node: ColumnRef, scope: Scope) -> BoundExpr:
     if state.forbidden_column:
         raise FeatureNotSupported(state.forbidden_column, span=node.span)
     parts = node.parts
+    if state.variables is not None and (variable := bind_variable(state, parts, node.span, scope)):
+        return variable
     if len(parts) == 1:
         name = parts[0]
         found = find_column(scope, name, node.span)
@@ -553,6 +558,8 @@ def _value_function(state: BindState, node: SqlValueFunction, _: Scope) -> Bound
 def _star(state: BindState, node: Star, scope: Scope) -> BoundExpr:
     """Bind ``t.*`` where no list takes its columns: it is t's row."""
     if node.qualifier:
+        if variable := bind_variable(state, (*node.qualifier, "*"), node.span, scope):
+            return variable
         level, item = qualified_item(state, node.qualifier, node.span, scope)
         return whole_row(state, level, item, node.span)
     raise SqlSyntaxError('syntax error at or near "*"', span=node.span)

@@ -22,6 +22,7 @@ from sql.binder.bound import (
     MinMaxExpr,
     NullIfExpr,
     OutputColumn,
+    ParameterRef,
     RowExpr,
     SubqueryExpr,
     SubscriptExpr,
@@ -52,6 +53,10 @@ def record_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
         return tuple(
             (n, e.type, e.typmod) for n, e in zip(expression.names, expression.items, strict=True)
         )
+    if isinstance(expression, ParameterRef) and expression.fields is not None:
+        return expression.fields
+    if isinstance(expression, CallExpr) and expression.function.call and expression.type is RECORD:
+        return expression.function.call.result_fields or None
     if isinstance(expression, ColumnVar):
         return state.record_shapes.get(expression.id)
     if isinstance(expression, SubqueryExpr):

@@ -32,6 +32,7 @@ from sql.binder.scope import find_column, located, qualifier_of
 from sql.binder.sorting import require_equality, require_ordering
 from sql.binder.state import note_column, note_qualifier
 from sql.binder.tree import expression_key, location
+from sql.binder.variables import variable_fields
 from sql.errors import AmbiguousColumn, InvalidColumnReference, SqlSyntaxError, WrongObjectType
 from sql.span import NO_SPAN, Span
 
@@ -94,6 +95,9 @@ def note_targets(
 
 def expand_star(state: BindState, node: Star, scope: Scope) -> list[TargetEntry]:
     """Expand ``*`` or ``t.*``."""
+    fields = variable_fields(state, node, scope)
+    if fields is not None:
+        return [TargetEntry(name, value, span=node.span) for name, value in fields]
     sources = _star_items(state, node, scope)
     if state.recorder is not None:
         state.recorder.stars[id(node)] = [

@@ -66,6 +66,7 @@ CSTRING: Final = SqlType(2275, "cstring", -2, "P", kind="p")
 TRIGGER: Final = SqlType(2279, "trigger", 4, "P", kind="p")
 EVENT_TRIGGER: Final = SqlType(3838, "event_trigger", 4, "P", kind="p")
 REFCURSOR: Final = SqlType(1790, "refcursor", -1, "U")
+LANGUAGE_HANDLER: Final = SqlType(2280, "language_handler", 4, "P", kind="p")
 INTERNAL: Final = SqlType(2281, "internal", 8, "P", kind="p")
 ACLITEM: Final = SqlType(1033, "aclitem", 12, "U")
 XID8: Final = SqlType(5069, "xid8", 8, "U")
@@ -249,6 +250,7 @@ BASE_TYPES: Final = (
     CSTRING,
     TRIGGER,
     EVENT_TRIGGER,
+    LANGUAGE_HANDLER,
     REFCURSOR,
     INTERNAL,
     ACLITEM,
