@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.catalog.derived import derived
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.descriptor import (
     AclItem,
     Column,
     Database,
     Descriptor,
-    Enum,
     Role,
     Schema,
     Sequence,
@@ -26,6 +26,7 @@ from sql.catalog.descriptor import (
     View,
     ViewColumn,
 )
+from sql.catalog.routines import Routine
 from sql.functions.system_acl import RELATION_READERS
 
 if TYPE_CHECKING:
@@ -85,7 +86,9 @@ def kind_of(descriptor: Descriptor) -> str:
             return "schema"
         case Database():
             return "database"
-        case Enum():
+        case Routine():
+            return "function"
+        case TypeDescriptor():
             return "type"
         case _:
             return "table"

@@ -25,12 +25,12 @@ from sql.catalog.descriptor import (
     AnyDescriptor,
     Database,
     Enum,
-    Role,
     Schema,
     Sequence,
     Table,
     View,
 )
+from sql.catalog.snapshot import name_place
 from sql.errors import (
     DuplicateDatabase,
     DuplicateObject,
@@ -39,8 +39,6 @@ from sql.errors import (
     SerializationFailure,
     SqlError,
 )
-from sql.types.catalog import type_by_oid
-from sql.types.enums import EnumType, name_enum
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -100,23 +98,15 @@ def apply_change(snapshot: CatalogSnapshot, change: CatalogChange, index: int) -
     ``index`` is the metadata log index and becomes the schema version.
     """
     for put in change.puts:
-        if isinstance(put, Enum):
-            put.introduce()
-            _show_as_committed(put)
+        put.introduce()
+    for put in change.puts:
+        put.publish()
     return snapshot.with_changes(
         change.puts,
         change.deletes,
         schema_version=index,
         next_id=max(snapshot.next_id, change.next_id),
     )
-
-
-def _show_as_committed(enum: Enum) -> None:
-    """Have messages and statistics name a type and its labels as they now are for everybody."""
-    sql_type = type_by_oid(enum.id)
-    assert isinstance(sql_type, EnumType), enum
-    name_enum(sql_type, enum.name)
-    sql_type.labels.update(enum.name_of)
 
 
 class IdAllocator:
@@ -226,8 +216,7 @@ class CatalogOverlay:
         version = 1 if old is None else old.version + 1
         if descriptor.version != version:
             descriptor = msgspec.structs.replace(descriptor, version=version)
-        if isinstance(descriptor, Enum):
-            descriptor.introduce()
+        descriptor.introduce()
         self._puts[descriptor.id] = descriptor
         self._deletes.pop(descriptor.id, None)
         self._newer[descriptor.id] = descriptor
@@ -321,23 +310,21 @@ class CatalogOverlay:
         return put.version != (1 if now is None else now.version + 1)
 
     def _taken(self, newer: CatalogSnapshot, descriptor: AnyDescriptor) -> SqlError | None:
-        holder = _holder_of_name(newer, descriptor)
-        if holder in (None, descriptor.id) or holder in self._deletes:
+        holder = newer.namesake(descriptor)
+        if holder is None or holder.id == descriptor.id or holder.id in self._deletes:
             return None
-        if holder in self._puts and _name_key(self._puts[holder]) != _name_key(descriptor):
+        if holder.id in self._puts and name_place(self._puts[holder.id]) != name_place(descriptor):
             return None
         name = descriptor.name
         match descriptor:
             case Database():
                 return DuplicateDatabase(f'database "{name}" already exists')
-            case Role():
-                return DuplicateObject(f'role "{name}" already exists')
             case Schema():
                 return DuplicateSchema(f'schema "{name}" already exists')
             case Table() | View() | Sequence():
                 return DuplicateTable(f'relation "{name}" already exists')
-            case Enum():
-                return DuplicateObject(f'type "{name}" already exists')
+            case _:
+                return DuplicateObject(f'{descriptor.NAMES} "{name}" already exists')
 
     def _orphaned(self, newer: CatalogSnapshot, descriptor: AnyDescriptor) -> SqlError | None:
         needed = [descriptor.owner]
@@ -359,33 +346,3 @@ class CatalogOverlay:
             ):
                 return SerializationFailure("could not serialize access due to concurrent delete")
         return None
-
-
-def _name_key(descriptor: AnyDescriptor) -> tuple[str, int, str]:
-    match descriptor:
-        case Database():
-            return ("database", 0, descriptor.name)
-        case Role():
-            return ("role", 0, descriptor.name)
-        case Schema():
-            return ("schema", descriptor.database_id, descriptor.name)
-        case Table() | View() | Sequence():
-            return ("relation", descriptor.schema_id, descriptor.name)
-        case Enum():
-            return ("type", descriptor.schema_id, descriptor.name)
-
-
-def _holder_of_name(snapshot: CatalogSnapshot, descriptor: AnyDescriptor) -> int | None:
-    found: AnyDescriptor | None
-    match descriptor:
-        case Database():
-            found = snapshot.database(descriptor.name)
-        case Role():
-            found = snapshot.role(descriptor.name)
-        case Schema():
-            found = snapshot.schema(descriptor.database_id, descriptor.name)
-        case Table() | View() | Sequence():
-            found = snapshot.relation(descriptor.schema_id, descriptor.name)
-        case Enum():
-            found = snapshot.enum(descriptor.schema_id, descriptor.name)
-    return None if found is None else found.id

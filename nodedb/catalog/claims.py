@@ -34,6 +34,7 @@ from nodedb.kv.locks import (
     SHARE_UPDATE_EXCLUSIVE,
     CatalogResource,
 )
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     AclItem,
@@ -90,12 +91,6 @@ def claims(pairs: Iterable[CatalogPair]) -> list[Claim]:
 def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:
     """Return the names that an object has: (kind, where it must be unique, name)."""
     match descriptor:
-        case Database():
-            return {("database", 0, descriptor.name)}
-        case Role():
-            return {("role", 0, descriptor.name)}
-        case Schema():
-            return {("schema", descriptor.database_id, descriptor.name)}
         case Table():
             names = {descriptor.name, *(index.name for index in descriptor.indexes)}
             if descriptor.primary_name:
@@ -103,8 +98,11 @@ def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:
             claimed = {("relation", descriptor.schema_id, name) for name in names}
             objects = descriptor.statistics_objects
             return claimed | {("statistics", descriptor.schema_id, each.name) for each in objects}
-        case View() | Sequence() | Enum():
+        case View() | Sequence() | TypeDescriptor():
             return {("relation", descriptor.schema_id, descriptor.name)}
+        case _:
+            name = " ".join((descriptor.name, *map(str, descriptor.signature)))
+            return {(descriptor.NAMES, descriptor.parent_id, name)}
 
 
 def _needed_objects(descriptor: AnyDescriptor) -> set[int]:

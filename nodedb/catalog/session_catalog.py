@@ -31,11 +31,14 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, InvalidSchemaName, UndefinedTable
 
 if TYPE_CHECKING:
+    from sql.catalog.base import TypeDescriptor
     from sql.catalog.catalog import BindableRelation
+    from sql.catalog.snapshot import DescriptorT
     from sql.span import Span
 
 _BUILTIN_SCHEMA_BY_ID: Final = {number: name for name, number in BUILTIN_SCHEMA_NAMES.items()}
@@ -197,14 +200,36 @@ class SessionCatalog:
 
     def find_enum(self, name: str, schema: str = "") -> Enum | None:
         """Find an enum type in a schema, or along the search path."""
-        path: tuple[int | None, ...] = self._path
-        if schema:
-            path = (self.explicit_schema_id(QualifiedName(name, schema)),)
-        for schema_id in path:
-            found = None if schema_id is None else self.snapshot.enum(schema_id, name)
-            if found is not None:
-                return found
-        return None
+        found = self.find_type(name, schema)
+        return found if isinstance(found, Enum) else None
+
+    def find_type(self, name: str, schema: str = "") -> TypeDescriptor | None:
+        """Find a type's descriptor in a schema, or along the search path."""
+        found = (self.snapshot.user_type(each, name) for each in self._searched(name, schema))
+        return next(filter(None, found), None)
+
+    def find_routines(self, name: str, schema: str = "") -> list[Routine]:
+        """Return users' routines of a name in path order, those that others hide included."""
+        return self._overloads(Routine, name, schema)
+
+    def find_operators(self, name: str, schema: str = "") -> list[UserOperator]:
+        """Return users' operators of a name in path order, shells and hidden ones included."""
+        return self._overloads(UserOperator, name, schema)
+
+    def _overloads(self, kind: type[DescriptorT], name: str, schema: str) -> list[DescriptorT]:
+        """Temporary ones are found only by their schema: nobody may plant one for another role."""
+        return [
+            found
+            for schema_id in self._searched(name, schema)
+            if schema or schema_id != self.temp_schema_id
+            for found in self.snapshot.named(kind, schema_id, name)
+        ]
+
+    def _searched(self, name: str, schema: str) -> tuple[int, ...]:
+        if not schema:
+            return self._path
+        found = self.explicit_schema_id(QualifiedName(name, schema))
+        return () if found is None else (found,)
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""

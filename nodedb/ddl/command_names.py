@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from sql.ast import ddl as d
+from sql.ast.node import ObjectDdl
 
 _FIXED: Final[dict[type, str]] = {
     d.CreateTable: "CREATE TABLE",
@@ -46,6 +47,8 @@ def command_name(statement: Any) -> str:
     if fixed is not None:
         return fixed
     match statement:
+        case ObjectDdl():
+            return statement.command
         case d.CreateTableAs(materialized_view=True):
             return "CREATE MATERIALIZED VIEW"
         case d.CreateTableAs():

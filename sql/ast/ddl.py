@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Literal, Union
 
 from sql.ast.drops import DropDetail, ForeignKind  # noqa: TC001 (decoded)
-from sql.ast.node import Node
+from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
 from sql.span import NO_SPAN, Span
@@ -796,4 +796,5 @@ DdlStatement = Union[
     AddEnumValue,
     RenameEnumValue,
     UnsupportedDdl,
+    ObjectDdl,
 ]

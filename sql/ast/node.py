@@ -13,3 +13,12 @@ class Node(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
     The tag is the class name, so a class is renamed only with a store migration.
     """
+
+
+class ObjectDdl(Node, frozen=True):
+    """Abstract base of DDL statements that bring their own tag, and a handler found by class."""
+
+    @property
+    def command(self) -> str:
+        """The command tag: ``CREATE FUNCTION``."""
+        raise NotImplementedError

@@ -6,7 +6,7 @@ from typing import Final, Literal, Union
 
 from sql.ast.ddl import CreateTableAs, DdlStatement, OptionValue, StorageOption
 from sql.ast.node import Node
-from sql.ast.query import DmlStatement, Expression, QualifiedName, TypeName
+from sql.ast.query import DmlStatement, Expression, FunctionCall, QualifiedName, TypeName
 from sql.span import NO_SPAN, Span
 
 INTERNAL_SCHEMA: Final = "nodedb_internal"
@@ -393,8 +393,18 @@ class Rebalance(Node, frozen=True):
 
 
 class Do(Node, frozen=True):
-    """``DO 'code'``: 0A000 (no procedural language)."""
+    """``DO [LANGUAGE name] 'source'``; ``source_span`` is the constant's, with its quotes."""
 
+    source: str
+    language: str = "plpgsql"
+    span: Span = NO_SPAN
+    source_span: Span = NO_SPAN
+
+
+class CallProcedure(Node, frozen=True):
+    """``CALL name(arguments)``."""
+
+    call: FunctionCall
     span: Span = NO_SPAN
 
 
@@ -444,6 +454,7 @@ UtilityStatement = Union[
     KillConnection,
     Rebalance,
     Do,
+    CallProcedure,
     EmptyStatement,
 ]
 Statement = Union[DmlStatement, DdlStatement, UtilityStatement]

@@ -13,6 +13,8 @@ from sql.types.base import Datum, Row, SqlType
 
 if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
+    from sql.catalog.base import TypeDescriptor
+    from sql.catalog.routines import Routine, UserOperator
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +75,15 @@ class Catalog(Protocol):
 
     def find_enum(self, name: str, schema: str = "") -> Enum | None:
         """Find an enum type in a schema, or along the search path."""
+
+    def find_type(self, name: str, schema: str = "") -> TypeDescriptor | None:
+        """Find a type's descriptor in a schema, or along the search path."""
+
+    def find_routines(self, name: str, schema: str = "") -> list[Routine]:
+        """Return users' routines of a name in path order, those that others hide included."""
+
+    def find_operators(self, name: str, schema: str = "") -> list[UserOperator]:
+        """Return users' operators of a name in path order, shells and hidden ones included."""
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""

@@ -13,53 +13,39 @@ with the column's ``missing_value``.
 from __future__ import annotations
 
 from functools import cached_property
-from typing import Final, Literal, TypeGuard, Union
+from typing import ClassVar, Final, Literal, TypeGuard, Union
 
 import msgspec
 
 from sql.ast.ddl import ReferentialAction
 from sql.ast.query import Expression, Query
+from sql.catalog.base import (
+    FIRST_USER_ID,
+    SUPERUSER_ID,
+    AclItem,
+    Check,
+    DatabaseObject,
+    Descriptor,
+    SchemaObject,
+    TypeDescriptor,
+)
+from sql.catalog.routines import EventTrigger, Extension, Routine, UserCast, UserOperator
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import type_by_oid
-from sql.types.enums import EnumType, enum_type
+from sql.types.enums import EnumType, enum_type, name_enum
 
-FIRST_USER_ID: Final = 16384
+__all__ = ["FIRST_USER_ID", "SUPERUSER_ID", "AclItem", "Check", "Descriptor"]
+
 PG_CATALOG_ID: Final = 11
 PUBLIC_SCHEMA_ID: Final = 2200
 INFORMATION_SCHEMA_ID: Final = 13200
 INTERNAL_SCHEMA_ID: Final = 12900
 """nodedb's own views; unlisted in pg_catalog, for pg_dump and its like would take them for data."""
-SUPERUSER_ID: Final = 10
 PRIMARY_INDEX_ID: Final = 1
 """Index id of a table's clustered rows; secondary indexes count from 2."""
 PRIMARY_KEY_PLACE: Final = -2
 """In place of a column's position: a view depends on the table's primary key."""
-
-
-class Descriptor(msgspec.Struct, frozen=True, array_like=True, tag=True, dict=True, kw_only=True):
-    """Abstract base: every object has an id, a name, an owner and a version."""
-
-    id: int
-    name: str
-    owner: int = SUPERUSER_ID
-    version: int = 1
-    acl: tuple[AclItem, ...] | None = None
-    comment: str = ""
-
-
-class AclItem(msgspec.Struct, frozen=True, array_like=True):
-    """Privileges of one grantee from one grantor.
-
-    Letters as in PostgreSQL's aclitem (``arwdDxt``...).
-
-    ``grantee`` 0 is PUBLIC. ``grantable`` holds the letters that come with grant option.
-    """
-
-    grantee: int
-    grantor: int
-    privileges: str
-    grantable: str = ""
 
 
 class DefaultAcl(msgspec.Struct, frozen=True, array_like=True):
@@ -78,15 +64,17 @@ class DefaultAcl(msgspec.Struct, frozen=True, array_like=True):
 class Database(Descriptor, frozen=True, kw_only=True):
     """A database; schemas point to it."""
 
+    NAMES: ClassVar[str] = "database"
+
     connection_limit: int = -1
     allow_connections: bool = True
     settings: tuple[tuple[str, str], ...] = ()
 
 
-class Schema(Descriptor, frozen=True, kw_only=True):
+class Schema(DatabaseObject, frozen=True, kw_only=True):
     """A schema (namespace) of one database."""
 
-    database_id: int
+    NAMES: ClassVar[str] = "schema"
 
 
 class Role(Descriptor, frozen=True, kw_only=True):
@@ -94,6 +82,8 @@ class Role(Descriptor, frozen=True, kw_only=True):
 
     ``member_of``: (role id, admin option).
     """
+
+    NAMES: ClassVar[str] = "role"
 
     superuser: bool = False
     create_db: bool = False
@@ -203,17 +193,6 @@ class Index(Descriptor, frozen=True, kw_only=True):
     constraint_comment: str = ""
 
 
-class Check(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
-    """A CHECK constraint."""
-
-    id: int
-    name: str
-    expression: Expression
-    validated: bool = True
-    no_inherit: bool = False
-    comment: str = ""
-
-
 class ForeignKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """A foreign key, part of the referencing table's descriptor; positions are row positions.
 
@@ -303,7 +282,7 @@ class StoredQuery(msgspec.Struct, frozen=True, array_like=True):
     is_populated: bool
 
 
-class Table(Descriptor, frozen=True, kw_only=True):
+class Table(SchemaObject, frozen=True, kw_only=True):
     """A table. ``clustering_key`` are the row positions of the storage key, in order.
 
     A table without primary key has a hidden int8 column ``rowid`` as its clustering key.
@@ -311,7 +290,8 @@ class Table(Descriptor, frozen=True, kw_only=True):
     one. ``storage_id`` is the number in the storage keys: TRUNCATE gives the table a new one.
     """
 
-    schema_id: int
+    NAMES: ClassVar[str] = "relation"
+
     storage_id: int
     columns: tuple[Column, ...]
     clustering_key: tuple[int, ...]
@@ -373,13 +353,14 @@ class ViewColumn(msgspec.Struct, frozen=True, array_like=True):
     acl: tuple[AclItem, ...] | None = None
 
 
-class View(Descriptor, frozen=True, kw_only=True):
+class View(SchemaObject, frozen=True, kw_only=True):
     """A view: a qualified query (TableRef.relation_id set).
 
     ``depends_on``: (relation id, column position, or -1 or ``PRIMARY_KEY_PLACE``).
     """
 
-    schema_id: int
+    NAMES: ClassVar[str] = "relation"
+
     columns: tuple[ViewColumn, ...]
     query: Query
     depends_on: tuple[tuple[int, int], ...] = ()
@@ -394,10 +375,11 @@ class View(Descriptor, frozen=True, kw_only=True):
         return 0 if invoker in ("true", "on", "yes", "1") else self.owner
 
 
-class Sequence(Descriptor, frozen=True, kw_only=True):
+class Sequence(SchemaObject, frozen=True, kw_only=True):
     """A sequence's definition; its running value lives in the data group."""
 
-    schema_id: int
+    NAMES: ClassVar[str] = "relation"
+
     type_oid: int
     start: int
     increment: int
@@ -422,20 +404,20 @@ class EnumLabel(msgspec.Struct, frozen=True, array_like=True):
     """Whether ALTER TYPE ... ADD VALUE has made it in a transaction that is not committed."""
 
 
-class Enum(Descriptor, frozen=True, kw_only=True):
-    """An enum type. ``labels`` are in order; ``array_id`` is the OID of the type of its arrays."""
+class Enum(TypeDescriptor, frozen=True, kw_only=True):
+    """An enum type. ``labels`` are in order."""
 
-    schema_id: int
-    array_id: int
     labels: tuple[EnumLabel, ...] = ()
 
     def introduce(self) -> None:
-        """Make the type known to the process, for tables name it by its OID alone.
-
-        Who makes a descriptor part of the node's own catalog does so, and nobody else: in a backup
-        of another cluster the same OID is another type's.
-        """
+        """Make the type known to the process."""
         enum_type(self.id, self.array_id, self.name, self.name_of.items())
+
+    def publish(self) -> None:
+        """Have messages and statistics name the type and its labels as they now are."""
+        sql_type = enum_type(self.id, self.array_id, self.name, ())
+        name_enum(sql_type, self.name)
+        sql_type.labels.update(self.name_of)
 
     def committed(self) -> Enum:
         """Return the type as it is for everybody once its transaction has committed."""
@@ -487,4 +469,17 @@ def is_plain_table(relation: object) -> TypeGuard[Table]:
     return isinstance(relation, Table) and relation.stored_query is None
 
 
-AnyDescriptor = Union[Database, Schema, Role, Table, View, Sequence, Enum]
+AnyDescriptor = Union[
+    Database,
+    Schema,
+    Role,
+    Table,
+    View,
+    Sequence,
+    Enum,
+    Routine,
+    UserOperator,
+    UserCast,
+    EventTrigger,
+    Extension,
+]

@@ -14,6 +14,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 from sql.ast.utility import INTERNAL_SCHEMA
+from sql.catalog.base import Descriptor, TypeDescriptor
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     INTERNAL_SCHEMA_ID,
@@ -30,12 +31,13 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.mentions import mentioned
+from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.shared_map import SharedMap
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-DescriptorT = TypeVar("DescriptorT", Database, Schema, Role, Table, View, Sequence, Enum)
+DescriptorT = TypeVar("DescriptorT", bound=Descriptor)
 KeyT = TypeVar("KeyT")
 BUILTIN_SCHEMA_NAMES: Final = {
     "pg_catalog": PG_CATALOG_ID,
@@ -84,6 +86,11 @@ def constraint_names(table: Table) -> set[str]:
     return names
 
 
+def name_place(descriptor: Descriptor) -> tuple[str, int, str]:
+    """Return an object's name with where it counts: (space of names, parent, name)."""
+    return descriptor.NAMES, descriptor.parent_id, descriptor.name
+
+
 def _forget(names: SharedMap[KeyT, int], name: KeyT, number: int) -> None:
     """Remove a name unless another object has taken it already."""
     if names.get(name) == number:
@@ -102,12 +109,13 @@ class CatalogSnapshot:
         "_databases",
         "_index_names",
         "_index_tables",
+        "_named",
         "_of_kind",
         "_part_tables",
         "_relations",
         "_roles",
         "_schemas",
-        "_types",
+        "_type_owners",
         "_users",
         "next_id",
         "schema_version",
@@ -128,7 +136,10 @@ class CatalogSnapshot:
         self._schemas: SharedMap[tuple[int, str], int] = SharedMap()
         self._databases: SharedMap[str, int] = SharedMap()
         self._roles: SharedMap[str, int] = SharedMap()
-        self._types: SharedMap[tuple[int, str], int] = SharedMap()
+        self._named: SharedMap[tuple[str, int, str], tuple[int, ...]] = SharedMap()
+        """Objects of the other kinds by (space of names, parent, name); overloads share one."""
+        self._type_owners: SharedMap[int, int] = SharedMap()
+        """Descriptors of types, by the OIDs of all types that they bring."""
         self._users: SharedMap[int, frozenset[int]] = SharedMap()
         """Who mentions an object (``sql.catalog.mentions``)."""
         self._of_kind: dict[type, tuple[AnyDescriptor, ...]] = {}
@@ -158,7 +169,8 @@ class CatalogSnapshot:
         new._schemas = self._schemas.copy()
         new._databases = self._databases.copy()
         new._roles = self._roles.copy()
-        new._types = self._types.copy()
+        new._named = self._named.copy()
+        new._type_owners = self._type_owners.copy()
         new._users = self._users.copy()
         put_list = list(puts)
         if schema_version != self.schema_version:
@@ -174,7 +186,11 @@ class CatalogSnapshot:
             touched.add(type(descriptor))
             new._by_id[descriptor.id] = descriptor
             new._remember(descriptor)
-        new._of_kind = {k: found for k, found in self._of_kind.items() if k not in touched}
+        new._of_kind = {
+            k: found
+            for k, found in self._of_kind.items()
+            if not any(issubclass(t, k) for t in touched)
+        }
         return new
 
     def _remember(self, descriptor: AnyDescriptor) -> None:
@@ -189,8 +205,12 @@ class CatalogSnapshot:
                 self._schemas[descriptor.database_id, descriptor.name] = descriptor.id
             case Table() | View() | Sequence():
                 self._relations[descriptor.schema_id, descriptor.name] = descriptor.id
-            case Enum():
-                self._types[descriptor.schema_id, descriptor.name] = descriptor.id
+            case _:
+                place = name_place(descriptor)
+                self._named[place] = tuple(sorted((*(self._named.get(place) or ()), descriptor.id)))
+        if isinstance(descriptor, TypeDescriptor):
+            for oid in descriptor.type_oids:
+                self._type_owners[oid] = descriptor.id
         if isinstance(descriptor, Table):
             for name, oid in _indexes(descriptor):
                 self._index_names[descriptor.schema_id, name] = oid
@@ -214,8 +234,13 @@ class CatalogSnapshot:
                 _forget(self._schemas, (descriptor.database_id, descriptor.name), descriptor.id)
             case Table() | View() | Sequence():
                 _forget(self._relations, (descriptor.schema_id, descriptor.name), descriptor.id)
-            case Enum():
-                _forget(self._types, (descriptor.schema_id, descriptor.name), descriptor.id)
+            case _:
+                place = name_place(descriptor)
+                if rest := tuple(i for i in self._named.pop(place) or () if i != descriptor.id):
+                    self._named[place] = rest
+        if isinstance(descriptor, TypeDescriptor):
+            for oid in descriptor.type_oids:
+                self._type_owners.pop(oid)
         if isinstance(descriptor, Table):
             for name, oid in _indexes(descriptor):
                 _forget(self._index_names, (descriptor.schema_id, name), oid)
@@ -296,7 +321,60 @@ class CatalogSnapshot:
 
     def enum(self, schema_id: int, name: str) -> Enum | None:
         """Find an enum type by schema and name."""
-        return self._typed(self._types.get((schema_id, name)), Enum)
+        return self.find(Enum, schema_id, name)
+
+    def named(self, kind: type[DescriptorT], parent_id: int, name: str) -> list[DescriptorT]:
+        """Return all of a name in a schema or database; not for relations and what holds them."""
+        found = map(self._by_id.get, self._named.get((kind.NAMES, parent_id, name)) or ())
+        return [descriptor for descriptor in found if isinstance(descriptor, kind)]
+
+    def find(
+        self, kind: type[DescriptorT], parent_id: int, name: str, signature: tuple[int, ...] = ()
+    ) -> DescriptorT | None:
+        """Find the one of those ``named`` so that has a signature."""
+        named = self.named(kind, parent_id, name)
+        return next((each for each in named if each.signature == signature), None)
+
+    def namesake(self, descriptor: Descriptor) -> Descriptor | None:
+        """Find the object that has the name which a descriptor claims."""
+        match descriptor:
+            case Database():
+                return self.database(descriptor.name)
+            case Role():
+                return self.role(descriptor.name)
+            case Schema():
+                return self.schema(descriptor.database_id, descriptor.name)
+            case Table() | View() | Sequence():
+                return self.relation(descriptor.schema_id, descriptor.name)
+            case TypeDescriptor():
+                return self.user_type(descriptor.schema_id, descriptor.name)
+            case _:
+                kind = type(descriptor)
+                return self.find(kind, descriptor.parent_id, descriptor.name, descriptor.signature)
+
+    def has_any(self, kind: type[Descriptor]) -> bool:
+        """Tell whether any database has an object of a class."""
+        return next(self.all(kind), None) is not None
+
+    def user_type(self, schema_id: int, name: str) -> TypeDescriptor | None:
+        """Find a type's descriptor by schema and name."""
+        return self.find(TypeDescriptor, schema_id, name)
+
+    def defining(self, oid: int) -> AnyDescriptor | None:
+        """Return the descriptor of an id, or the one that brings the type of this OID."""
+        return self._by_id.get(self._type_owners.get(oid) or oid)
+
+    def routine(self, routine_id: int) -> Routine | None:
+        """Find a function, procedure or aggregate by id."""
+        return self._typed(routine_id, Routine)
+
+    def operator(self, operator_id: int) -> UserOperator | None:
+        """Find an operator by id."""
+        return self._typed(operator_id, UserOperator)
+
+    def cast(self, database_id: int, source_oid: int, target_oid: int) -> UserCast | None:
+        """Find a cast that a user has made."""
+        return self.find(UserCast, database_id, "", (source_oid, target_oid))
 
     def table(self, table_id: int) -> Table | None:
         """Find a table by id."""

@@ -5,11 +5,12 @@ Every parser class derives from ``TokenCursor``. ``accept_*`` consume and return
 """
 
 from collections.abc import Callable, Iterable
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from sql.ast.ddl import DropBehavior
 from sql.ast.keywords import COL_NAME, KEYWORDS, TYPE_FUNC_NAME, UNRESERVED
 from sql.ast.query import QualifiedName
+from sql.ast.utility import Statement
 from sql.errors import FeatureNotSupported, SqlError, SqlSyntaxError, StatementTooComplex
 from sql.parser.lexer import Tokens, syntax_error, tokenize
 from sql.parser.rules import STANDARD, Rules
@@ -26,6 +27,9 @@ NON_RESERVED: Final = UNRESERVED | COL_NAME | TYPE_FUNC_NAME | {"IDENT"}
 COL_LABEL: Final = KEYWORDS | {"IDENT"}
 
 Item = TypeVar("Item")
+Productions = dict[str, Callable[[Any, int], Statement]]
+"""Methods by the words that their statements begin with. They are called behind these words, with
+the index of the first."""
 
 
 class TokenCursor:
@@ -139,6 +143,16 @@ class TokenCursor:
         self.pos += 1
         return kind
 
+    def word_at(self, index: int) -> str:
+        """Return a token's kind or, where it is a name without quotes, that name."""
+        kind = self.kinds[index]
+        is_bare = kind == "IDENT" and self.text[self.ends[index] - 1] != '"'
+        return self.values[index] if is_bare else kind
+
+    def is_replacing(self, start: int) -> bool:
+        """Tell whether the statement that begins at a token is CREATE OR REPLACE."""
+        return self.kinds[start + 1] == "or"
+
     def at_end(self) -> bool:
         """Tell whether the statement ends here."""
         return self.kinds[self.pos] in (";", "EOF")
@@ -202,6 +216,12 @@ class TokenCursor:
         while self.accept("."):
             parts.append(self.parse_label())
         return tuple(parts)
+
+    def parse_dotted_name(self) -> QualifiedName:
+        """any_name as a QualifiedName."""
+        start = self.pos
+        parts = list(self.parse_any_name())
+        return qualified(parts, self.span(start))
 
     def parse_name_list(self) -> tuple[str, ...]:
         """``name, ...``."""

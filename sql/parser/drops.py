@@ -131,12 +131,6 @@ class DropParser(EnumParser):
             case _:
                 return (self._user_mapping(),)
 
-    def parse_dotted_name(self) -> QualifiedName:
-        """any_name as a QualifiedName."""
-        start = self.pos
-        parts = list(self.parse_any_name())
-        return qualified(parts, self.span(start))
-
     def _drop_database(self, start: int) -> Drop:
         self.pos += 1
         if_exists = self.accept_if_exists()

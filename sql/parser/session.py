@@ -29,7 +29,6 @@ from sql.ast.utility import (
     Deallocate,
     DeclareCursor,
     Discard,
-    Do,
     ExecutePrepared,
     Explain,
     IsolationLevel,
@@ -718,16 +717,3 @@ class SessionParser(CursorStatementParser):
         start = self.pos
         self.pos += 1
         return Load(self.parse_string(), self.span(start))
-
-    def parse_do(self) -> Statement:
-        """DO: a string and possibly LANGUAGE, in either order."""
-        start = self.pos
-        self.pos += 1
-        if self.at_end():
-            raise self.unexpected()
-        while not self.at_end():
-            if self.accept("language"):
-                self.parse_word_or_string()
-            else:
-                self.parse_string()
-        return Do(self.span(start))

@@ -9,7 +9,8 @@ from sql.ast.ddl import CreateTableAs
 from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation, TypeName
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser.cursor import too_deep
+from sql.parser import routines
+from sql.parser.cursor import Productions, too_deep
 from sql.parser.null_tests import with_null_tests
 from sql.parser.objects import ObjectParser
 from sql.parser.rules import STANDARD, Rules
@@ -24,7 +25,7 @@ class ParsedStatement(msgspec.Struct, frozen=True):
     parameter_count: int = 0
 
 
-class Parser(ObjectParser):
+class Parser(ObjectParser, routines.RoutineParser):
     """Every statement."""
 
     __slots__ = ()
@@ -61,6 +62,8 @@ class Parser(ObjectParser):
     def parse_statement(self) -> Statement:
         """Parse one statement up to its semicolon."""
         start = self.pos
+        if self.kinds[start] in _BEGINNINGS and (words := self._accept_production()):
+            return _PRODUCTIONS[words](self, start)
         method = _STATEMENTS.get(self.kinds[start])
         if method is not None:
             return method(self)
@@ -69,6 +72,16 @@ class Parser(ObjectParser):
             if statement is not None:
                 return statement
         return self.as_table_if_into(self.parse_dml(), start)
+
+    def _accept_production(self) -> str:
+        """Consume and return the longest key of ``_PRODUCTIONS`` that stands here, or ""."""
+        found, words, index = "", self.kinds[self.pos], self.pos
+        while words in _BEGINNINGS:
+            index += 1
+            if words in _PRODUCTIONS:
+                found, self.pos = words, index
+            words = f"{words} {self.word_at(index)}"
+        return found
 
     def as_table_if_into(self, statement: DmlStatement, start: int) -> DmlStatement | CreateTableAs:
         """Turn SELECT ... INTO t into CREATE TABLE t AS; INTO anywhere else is 42601."""
@@ -151,6 +164,12 @@ def parse_type_name(text: str) -> TypeName:
     return type_name
 
 
+_PRODUCTIONS: Final[Productions] = {
+    **routines.PRODUCTIONS,
+}
+_BEGINNINGS: Final = frozenset(
+    words.rsplit(" ", cut)[0] for words in _PRODUCTIONS for cut in range(words.count(" ") + 1)
+)
 _STATEMENTS: Final = {
     "begin": Parser.parse_begin,
     "start": Parser.parse_begin,
@@ -181,7 +200,6 @@ _STATEMENTS: Final = {
     "analyse": Parser.parse_analyze,
     "vacuum": Parser.parse_vacuum,
     "checkpoint": Parser.parse_checkpoint,
-    "do": Parser.parse_do,
     "create": Parser.parse_create,
     "alter": Parser.parse_alter,
     "drop": Parser.parse_drop,
@@ -191,7 +209,6 @@ _STATEMENTS: Final = {
     "grant": Parser.parse_grant,
     "revoke": Parser.parse_revoke,
     "reassign": Parser.parse_reassign,
-    "call": Parser.parse_unsupported,
     "cluster": Parser.parse_unsupported,
     "import": Parser.parse_unsupported,
     "load": Parser.parse_load,

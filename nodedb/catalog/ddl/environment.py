@@ -6,7 +6,8 @@ property over ``overlay.snapshot``, so that a statement sees what it has just pu
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -179,3 +180,7 @@ class DdlEnvironment(Protocol):
 
     async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
         """Return (last_value, is_called)."""
+
+
+Handlers = dict[type, Callable[[DdlEnvironment, Any], Awaitable[object]]]
+"""What plans a statement, by its class (``sql.ast.node.ObjectDdl``)."""

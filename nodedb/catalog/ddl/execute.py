@@ -5,7 +5,7 @@ One data definition statement, planned into the transaction's catalog overlay.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, assert_never
+from typing import TYPE_CHECKING, Final, assert_never
 
 from nodedb.catalog.ddl.alter import alter_table
 from nodedb.catalog.ddl.comment import comment
@@ -73,10 +73,13 @@ from sql.ast.ddl import (
     Truncate,
     UnsupportedDdl,
 )
+from sql.ast.node import ObjectDdl
 from sql.errors import ActiveSqlTransaction, DuplicateObject, FeatureNotSupported
 
 if TYPE_CHECKING:
-    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
+
+_HANDLERS: Final[Handlers] = {}
 
 
 async def execute_ddl(statement: DdlStatement, env: DdlEnvironment) -> str:
@@ -92,6 +95,9 @@ async def execute_ddl(statement: DdlStatement, env: DdlEnvironment) -> str:
 
 async def _dispatch(statement: DdlStatement, env: DdlEnvironment) -> str:
     match statement:
+        case ObjectDdl():
+            await _HANDLERS[type(statement)](env, statement)
+            return statement.command
         case CreateTable():
             return await create_table(env, statement)
         case CreateTableAs(materialized_view=True):

@@ -11,16 +11,14 @@ from nodedb.catalog import acl
 from nodedb.catalog.session_catalog import undefined_relation
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.catalog import BindableRelation, VirtualTable
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     INTERNAL_SCHEMA_ID,
     PG_CATALOG_ID,
     AclItem,
-    AnyDescriptor,
-    Database,
     Descriptor,
-    Enum,
     Relation,
     Role,
     Schema,
@@ -79,7 +77,7 @@ def named_role(env: DdlEnvironment, name: str) -> Role:
     return role
 
 
-def kind_of(found: AnyRelation | AnyDescriptor) -> str:
+def kind_of(found: AnyRelation | Descriptor) -> str:
     """Return what a message calls an object."""
     match found:
         case Table():
@@ -92,17 +90,11 @@ def kind_of(found: AnyRelation | AnyDescriptor) -> str:
             return "view" if found.is_view else "table"
         case IndexPlace():
             return "index"
-        case Schema():
-            return "schema"
-        case Database():
-            return "database"
-        case Role():
-            return "role"
-        case Enum():
-            return "type"
+        case _:
+            return found.NAMES
 
 
-def kinds_of(found: AnyRelation | AnyDescriptor) -> str:
+def kinds_of(found: AnyRelation | Descriptor) -> str:
     """Return what a message calls all objects of a kind."""
     kind = kind_of(found)
     return "indexes" if kind == "index" else f"{kind}s"
@@ -116,8 +108,8 @@ def require_owner(
     An index is its table's owner's: ``kind`` and ``name`` say what was meant.
     """
     if not env.catalog.owns(descriptor):
-        shown = kind or kind_of(descriptor)  # type: ignore[arg-type]
-        if isinstance(descriptor, Enum):
+        shown = kind or kind_of(descriptor)
+        if isinstance(descriptor, TypeDescriptor):
             name = RegResolver(env.catalog).type_name(descriptor.id) or ""
         raise InsufficientPrivilege(f"must be owner of {shown} {name or descriptor.name}")
 
@@ -135,11 +127,11 @@ def qualified(env: DdlEnvironment, schema_id: int, name: str) -> str:
     return f"{quote_identifier(catalog.schema_name(schema_id))}.{quote_identifier(name)}"
 
 
-def describe(env: DdlEnvironment, descriptor: AnyDescriptor) -> str:
+def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
     """Return ``table t``, ``view s.v``, ``schema s``... as dependency messages name objects."""
     if isinstance(descriptor, (Table, View, Sequence)):
         return f"{kind_of(descriptor)} {shown_name(env, descriptor)}"
-    if isinstance(descriptor, Enum):
+    if isinstance(descriptor, TypeDescriptor):
         return f"type {RegResolver(env.catalog).type_name(descriptor.id)}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"
 
@@ -348,7 +340,7 @@ def initial_acl(env: DdlEnvironment, kind: str, schema_id: int) -> tuple[AclItem
     owner = env.overlay.snapshot.role_by_id(catalog.user_id)
     if owner is None or not owner.default_acls or is_temporary(env, schema_id):
         return None
-    name = {"r": "table", "S": "sequence", "T": "type", "n": "schema"}[kind]
+    name = {"r": "table", "S": "sequence", "T": "type", "n": "schema", "f": "function"}[kind]
     base = acl.default_acl(name, owner.id)
     result = base
     for item in owner.default_acls:

@@ -1,0 +1,141 @@
+"""What all descriptors have in common: where their names live, and what they depend on.
+
+A kind of object derives from ``SchemaObject``, ``DatabaseObject`` or ``TypeDescriptor`` and joins
+``sql.catalog.descriptor.AnyDescriptor``. Lookup by name, locks, DROP with CASCADE, owners and
+backups then work by what it says here. Fields that hold OIDs are called ``id`` or end in ``_id``,
+``_oid``, ``_ids`` or ``_oids``: a restore finds them by that, at any depth.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, ClassVar, Final, Literal, NamedTuple
+
+import msgspec
+
+from sql.ast.query import Expression
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+FIRST_USER_ID: Final = 16384
+SUPERUSER_ID: Final = 10
+WHOLE: Final = -1
+"""In place of a column's position: the relation as such."""
+
+PartKind = Literal[
+    "object", "column", "default", "constraint", "index", "trigger", "rule", "statistics"
+]
+
+
+class Need(NamedTuple):
+    """A descriptor, or a part of it, cannot be without another object.
+
+    ``on`` is a descriptor's id or any type's OID, of arrays and rows too; what is built in may be
+    named and does not count. ``part`` is a position for a column or default, the ``index_id`` of
+    an index, else the part's OID. ``column`` narrows a relation to one position. What is
+    ``automatic`` goes without CASCADE.
+    """
+
+    on: int
+    kind: PartKind = "object"
+    part: int = 0
+    column: int = WHOLE
+    automatic: bool = False
+
+
+class AclItem(msgspec.Struct, frozen=True, array_like=True):
+    """Privileges of one grantee from one grantor.
+
+    Letters as in PostgreSQL's aclitem (``arwdDxt``...).
+
+    ``grantee`` 0 is PUBLIC. ``grantable`` holds the letters that come with grant option.
+    """
+
+    grantee: int
+    grantor: int
+    privileges: str
+    grantable: str = ""
+
+
+class Check(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
+    """A CHECK constraint."""
+
+    id: int
+    name: str
+    expression: Expression
+    validated: bool = True
+    no_inherit: bool = False
+    comment: str = ""
+
+
+class Descriptor(msgspec.Struct, frozen=True, array_like=True, tag=True, dict=True, kw_only=True):
+    """Abstract base: every object has an id, a name, an owner and a version."""
+
+    NAMES: ClassVar[str] = ""
+    """The space of names that the kind is in, which is also what messages call it."""
+
+    id: int
+    name: str
+    owner: int = SUPERUSER_ID
+    version: int = 1
+    acl: tuple[AclItem, ...] | None = None
+    comment: str = ""
+
+    @property
+    def parent_id(self) -> int:
+        """The schema or database that it is in; 0 for what belongs to the cluster."""
+        return 0
+
+    @property
+    def signature(self) -> tuple[int, ...]:
+        """What tells it from others of its name: the OIDs of a routine's arguments."""
+        return ()
+
+    def needs(self) -> Iterable[Need]:
+        """Return what it depends on, besides its owner and its parent."""
+        return ()
+
+    def introduce(self) -> None:
+        """Make the types it defines known to the process, for others name them by OID alone.
+
+        Who makes a descriptor part of the node's own catalog does so, and nobody else: in a backup
+        of another cluster the same OID is another type's.
+        """
+
+    def publish(self) -> None:
+        """Have the process know its types as they are now, for it is committed."""
+
+
+class DatabaseObject(Descriptor, frozen=True, kw_only=True):
+    """Abstract base of what is in a database and in no schema."""
+
+    database_id: int
+
+    @property
+    def parent_id(self) -> int:
+        """Its database."""
+        return self.database_id
+
+
+class SchemaObject(Descriptor, frozen=True, kw_only=True):
+    """Abstract base of what is in a schema."""
+
+    schema_id: int
+
+    @property
+    def parent_id(self) -> int:
+        """Its schema."""
+        return self.schema_id
+
+
+class TypeDescriptor(SchemaObject, frozen=True, kw_only=True):
+    """Abstract base of types: ``id`` is the type's OID, ``array_id`` that of its arrays."""
+
+    NAMES: ClassVar[str] = "type"
+
+    array_id: int
+
+    @property
+    def type_oids(self) -> tuple[int, ...]:
+        """The OIDs of all types that come and go with it."""
+        return self.id, self.array_id
