@@ -31,7 +31,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, InvalidSchemaName, UndefinedTable
 
@@ -67,6 +67,7 @@ class SessionCatalog:
         search_path: tuple[str, ...] = DEFAULT_SEARCH_PATH,
         session_id: int = 0,
         virtual_tables: VirtualTables | None = None,
+        is_replica: bool = False,
     ) -> None:
         self.snapshot = snapshot
         database = snapshot.get(database_id)
@@ -74,6 +75,7 @@ class SessionCatalog:
         self.database_id = database_id
         self.database_name = database.name
         self.user_id = user_id
+        self.is_replica = is_replica
         self.search_path = search_path
         self.session_id = session_id
         self.virtual_tables = virtual_tables or VirtualTables()
@@ -105,6 +107,7 @@ class SessionCatalog:
             search_path=search_path,
             session_id=self.session_id,
             virtual_tables=self.virtual_tables,
+            is_replica=self.is_replica,
         )
 
     @property
@@ -215,6 +218,29 @@ class SessionCatalog:
     def find_operators(self, name: str, schema: str = "") -> list[UserOperator]:
         """Return users' operators of a name in path order, shells and hidden ones included."""
         return self._overloads(UserOperator, name, schema)
+
+    def routines_named(self, name: str) -> tuple[Routine, ...]:
+        """Return users' routines of a name, of all schemas of the database."""
+        return self._by_name(Routine).get(name, ())
+
+    def operators_named(self, name: str) -> tuple[UserOperator, ...]:
+        """Return users' operators of a name, shells too, of all schemas of the database."""
+        return self._by_name(UserOperator).get(name, ())
+
+    def user_casts(self) -> tuple[UserCast, ...]:
+        """Return the casts that users have made in the database."""
+        return tuple(self.snapshot.named(UserCast, self.database_id, ""))
+
+    def _by_name(self, kind: type[DescriptorT]) -> dict[str, tuple[DescriptorT, ...]]:
+        def gather(snapshot: CatalogSnapshot) -> dict[str, tuple[DescriptorT, ...]]:
+            result: dict[str, tuple[DescriptorT, ...]] = {}
+            for each in snapshot.all(kind):
+                schema = snapshot.get(each.parent_id)
+                if schema is not None and schema.parent_id == self.database_id:
+                    result[each.name] = (*result.get(each.name, ()), each)
+            return result
+
+        return derived(self.snapshot, ("by name", kind, self.database_id), gather)
 
     def _overloads(self, kind: type[DescriptorT], name: str, schema: str) -> list[DescriptorT]:
         """Temporary ones are found only by their schema: nobody may plant one for another role."""

@@ -14,7 +14,7 @@ from sql.types.base import Datum, Row, SqlType
 if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
     from sql.catalog.base import TypeDescriptor
-    from sql.catalog.routines import Routine, UserOperator
+    from sql.catalog.routines import Routine, UserCast, UserOperator
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +52,8 @@ class Catalog(Protocol):
     database_id: int
     database_name: str
     user_id: int
+    is_replica: bool
+    """Whether session_replication_role is replica: it decides which triggers and rules apply."""
 
     @property
     def explicit_path(self) -> tuple[int, ...]:
@@ -79,11 +81,14 @@ class Catalog(Protocol):
     def find_type(self, name: str, schema: str = "") -> TypeDescriptor | None:
         """Find a type's descriptor in a schema, or along the search path."""
 
-    def find_routines(self, name: str, schema: str = "") -> list[Routine]:
-        """Return users' routines of a name in path order, those that others hide included."""
+    def routines_named(self, name: str) -> tuple[Routine, ...]:
+        """Return users' routines of a name, of all schemas of the database."""
 
-    def find_operators(self, name: str, schema: str = "") -> list[UserOperator]:
-        """Return users' operators of a name in path order, shells and hidden ones included."""
+    def operators_named(self, name: str) -> tuple[UserOperator, ...]:
+        """Return users' operators of a name, shells too, of all schemas of the database."""
+
+    def user_casts(self) -> tuple[UserCast, ...]:
+        """Return the casts that users have made in the database."""
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""

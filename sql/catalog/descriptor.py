@@ -29,7 +29,8 @@ from sql.catalog.base import (
     SchemaObject,
     TypeDescriptor,
 )
-from sql.catalog.routines import EventTrigger, Extension, Routine, UserCast, UserOperator
+from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
+from sql.catalog.triggers import RewriteRule, Trigger
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import type_by_oid
@@ -322,6 +323,12 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     stored_query: StoredQuery | None = None
     """Of a materialized view: nothing but REFRESH writes its rows."""
     statistics_objects: tuple[StatisticsObject, ...] = ()
+    triggers: tuple[Trigger, ...] = ()
+    rules: tuple[RewriteRule, ...] = ()
+    disabled_keys: tuple[int, ...] = ()
+    """Ids of foreign keys whose checks and actions on this table DISABLE TRIGGER ALL has ended."""
+    of_type: int = 0
+    """The composite type of CREATE TABLE ... OF."""
 
     @cached_property
     def visible_columns(self) -> tuple[Column, ...]:
@@ -367,6 +374,8 @@ class View(SchemaObject, frozen=True, kw_only=True):
     check_option: str = ""
     options: tuple[tuple[str, str], ...] = ()
     temporary_session: int = 0
+    triggers: tuple[Trigger, ...] = ()
+    rules: tuple[RewriteRule, ...] = ()
 
     @property
     def reads_as(self) -> int:
@@ -481,5 +490,4 @@ AnyDescriptor = Union[
     UserOperator,
     UserCast,
     EventTrigger,
-    Extension,
 ]

@@ -120,8 +120,6 @@ class Routine(SchemaObject, frozen=True, kw_only=True):
     aggregate: AggregateDefinition | None = None
     builtin_oid: int = 0
     """Of LANGUAGE internal: the built-in function that it is another name of."""
-    extension_id: int = 0
-    """The extension that brings its language."""
 
     @cached_property
     def inputs(self) -> tuple[RoutineArgument, ...]:
@@ -144,9 +142,8 @@ class Routine(SchemaObject, frozen=True, kw_only=True):
         return any(argument.mode == "variadic" for argument in self.inputs)
 
     def needs(self) -> Iterator[Need]:
-        """Yield its types, its language, and what its defaults and a standard body name."""
+        """Yield its types, and what its defaults and a standard body name."""
         yield Need(self.result_oid)
-        yield Need(self.extension_id)
         for argument in self.arguments:
             yield Need(argument.type_oid)
             yield from tree_needs(argument.default)
@@ -227,11 +224,3 @@ class EventTrigger(DatabaseObject, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield its function."""
         yield Need(self.function_id)
-
-
-class Extension(DatabaseObject, frozen=True, kw_only=True):
-    """An extension that was created; ``language_id`` is the OID of the language of its name."""
-
-    NAMES: ClassVar[str] = "extension"
-
-    language_id: int = 0

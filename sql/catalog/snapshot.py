@@ -31,7 +31,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.mentions import mentioned
-from sql.catalog.routines import Routine, UserCast, UserOperator
+from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.shared_map import SharedMap
 
 if TYPE_CHECKING:
@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 
 DescriptorT = TypeVar("DescriptorT", bound=Descriptor)
 KeyT = TypeVar("KeyT")
+_OFTEN_NONE: Final = (Routine, UserOperator, EventTrigger)
+"""Kinds that most statements ask for: that there is none is known without a search."""
 BUILTIN_SCHEMA_NAMES: Final = {
     "pg_catalog": PG_CATALOG_ID,
     "information_schema": INFORMATION_SCHEMA_ID,
@@ -142,7 +144,7 @@ class CatalogSnapshot:
         """Descriptors of types, by the OIDs of all types that they bring."""
         self._users: SharedMap[int, frozenset[int]] = SharedMap()
         """Who mentions an object (``sql.catalog.mentions``)."""
-        self._of_kind: dict[type, tuple[AnyDescriptor, ...]] = {}
+        self._of_kind: dict[type, tuple[AnyDescriptor, ...]] = dict.fromkeys(_OFTEN_NONE, ())
         """What ``all`` has found."""
 
     def with_changes(

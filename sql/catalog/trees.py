@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.ast.query import StringLiteral, TypeCast, TypeName
+from sql.ast.query import FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import walk
 from sql.catalog.base import Need
 
@@ -23,6 +23,10 @@ def _named_by(node: Node) -> int:
     match node:
         case TypeName():
             return node.type_id
+        case FunctionCall():
+            return node.routine_id
+        case OperatorName():
+            return node.operator_id
         case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
             return int(text)
         case _:
