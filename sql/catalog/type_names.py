@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.catalog.row_types import RowRelation, row_type
 from sql.catalog.types import find_user_type
 from sql.errors import FeatureNotSupported, InvalidSchemaName, SqlError, UndefinedObject
 from sql.types.base import NO_TYPMOD, SqlType
@@ -52,13 +53,13 @@ def resolve_type(catalog: Catalog, name: TypeName) -> tuple[SqlType, int]:
         raise FeatureNotSupported(message)
     base = type_by_name(name.name)
     if name.type_id:
-        base = type_by_oid(name.type_id)
+        base = _by_id(catalog, name.type_id)
     elif name.schema and name.schema != "pg_catalog":
         if catalog.schema_id(name.schema) is None:
             raise InvalidSchemaName(f'schema "{name.schema}" does not exist', span=name.span)
         base = find_user_type(catalog, name.name, name.schema)
     elif base is None:
-        base = find_user_type(catalog, name.name)
+        base = find_user_type(catalog, name.name, name.schema)
     if base is None:
         if is_unsupported(name):
             raise FeatureNotSupported(f'type "{_shown(name)}" is not supported', span=name.span)
@@ -74,3 +75,8 @@ def resolve_type(catalog: Catalog, name: TypeName) -> tuple[SqlType, int]:
             raise missing_type(name)
         return base.array, typmod
     return base, typmod
+
+
+def _by_id(catalog: Catalog, type_id: int) -> SqlType | None:
+    relation = catalog.relation_by_id(type_id)
+    return row_type(relation) if isinstance(relation, RowRelation) else type_by_oid(type_id)

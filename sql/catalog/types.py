@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.ast.query import TypeName
+from sql.catalog.row_types import RowRelation, row_type
 from sql.types.catalog import type_by_name, type_by_oid
 
 if TYPE_CHECKING:
@@ -23,11 +24,34 @@ if TYPE_CHECKING:
 
 def find_user_type(catalog: Catalog, name: str, schema: str = "") -> SqlType | None:
     """Find a type in a schema or along the search path; ``_name`` is the type of its arrays."""
-    enum = catalog.find_enum(name, schema)
-    if enum is not None:
-        return type_by_oid(enum.id)
-    enum = catalog.find_enum(name[1:], schema) if name.startswith("_") else None
-    return None if enum is None else type_by_oid(enum.array_id)
+    found = _named(catalog, name, schema)
+    if found is None and name.startswith("_"):
+        element = _named(catalog, name[1:], schema)
+        return None if element is None else element.array
+    return found
+
+
+def _named(catalog: Catalog, name: str, schema: str) -> SqlType | None:
+    """Find a type's descriptor or a relation, whichever is earlier on the path.
+
+    Earlier releases let an enum and a table of one schema share a name: it means the enum.
+    """
+    own = catalog.find_type(name, schema)
+    for schema_id in (catalog.schema_id(schema),) if schema else catalog.search_path_ids():
+        if own is not None and own.schema_id == schema_id:
+            break
+        relation = None if schema_id is None else catalog.relation_in(schema_id, name)
+        if isinstance(relation, RowRelation):
+            return row_type(relation)
+    return None if own is None else type_by_oid(own.id)
+
+
+def stored_type_name(sql_type: SqlType) -> TypeName:
+    """Return how stored trees name a type."""
+    is_array = sql_type.element is not None and sql_type.element.array is sql_type
+    if sql_type.descriptor_id:
+        return TypeName("", array_dimensions=int(is_array), type_id=sql_type.descriptor_id)
+    return TypeName(sql_type.name[is_array:], array_dimensions=int(is_array))
 
 
 def pinned_type(catalog: Catalog, name: TypeName) -> TypeName:
@@ -38,9 +62,8 @@ def pinned_type(catalog: Catalog, name: TypeName) -> TypeName:
         return replace(name, schema="", database="")
     if found is None:
         return name
-    element = found.element or found
-    dimensions = name.array_dimensions or int(found.is_array)
-    return TypeName("", array_dimensions=dimensions, type_id=element.oid)
+    stored = stored_type_name(found)
+    return replace(stored, array_dimensions=name.array_dimensions or stored.array_dimensions)
 
 
 _PINNED: Final = re.compile(r'"type (\d+)"')

@@ -36,7 +36,10 @@ Key = Callable[[Datum], Any] | None
 Cuts = list[tuple[Cut, Cut]]
 
 
-def _constructor(key: Key) -> Callable[[ArrayValue], MultirangeValue]:
+def multirange_constructor(member: SqlType) -> Callable[[ArrayValue], MultirangeValue]:
+    """Return what makes a multirange of an array of ranges."""
+    key = bound_key(member)
+
     def construct(ranges: ArrayValue) -> MultirangeValue:
         if len(ranges.dims) > 1:
             raise CardinalityViolation(
@@ -49,7 +52,8 @@ def _constructor(key: Key) -> Callable[[ArrayValue], MultirangeValue]:
     return construct
 
 
-def _of_one(value: RangeValue) -> MultirangeValue:
+def multirange_of(value: RangeValue) -> MultirangeValue:
+    """Return the multirange of one range."""
     return () if value[2] & IS_EMPTY else (value,)
 
 
@@ -57,10 +61,9 @@ def _register_constructors() -> None:
     for each in MULTIRANGE_TYPES:
         assert each.member is not None
         register(f"{each.name}()", lambda: ())
-        register(f"{each.name}({each.member.name})", _of_one)
-        key = bound_key(each.member.subtype)
-        register(f"{each.name}(_{each.member.name})", _constructor(key))
-    register("multirange(anyrange)", _of_one)
+        register(f"{each.name}({each.member.name})", multirange_of)
+        register(f"{each.name}(_{each.member.name})", multirange_constructor(each.member))
+    register("multirange(anyrange)", multirange_of)
 
 
 @implements("lower(anymultirange)")
@@ -97,11 +100,11 @@ def _unnest(value: MultirangeValue) -> MultirangeValue:
 
 
 def _key_of(sql_type: SqlType) -> Key:
-    return bound_key(sql_type.subtype if sql_type.member is None else sql_type.member.subtype)
+    return bound_key(sql_type.member or sql_type.base)
 
 
 def _ranges(value: Datum, sql_type: SqlType) -> MultirangeValue:
-    ranges: MultirangeValue = _of_one(value) if sql_type.member is None else value
+    ranges: MultirangeValue = multirange_of(value) if sql_type.member is None else value
     return ranges
 
 

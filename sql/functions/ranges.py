@@ -37,7 +37,9 @@ Types = tuple[SqlType, ...]
 _BRACKETS: Final = ("[]", "[)", "(]", "()")
 
 
-def _constructor(range_type: SqlType) -> Callable[..., RangeValue]:
+def range_constructor(range_type: SqlType) -> Callable[..., RangeValue]:
+    """Return what makes a range of two bounds, and of its brackets if they are given."""
+
     def construct(lower: Datum, upper: Datum, brackets: str | None = "[)") -> RangeValue:
         if brackets is None:
             raise DataException("range constructor flags argument must not be null")
@@ -61,7 +63,7 @@ def _register_constructors() -> None:
     for range_type in RANGE_TYPES:
         assert range_type.subtype is not None
         name, subtype = range_type.name, range_type.subtype.name
-        construct = _constructor(range_type)
+        construct = range_constructor(range_type)
         register(f"{name}({subtype},{subtype})", construct)
         register(f"{name}({subtype},{subtype},text)", construct)
 

@@ -282,6 +282,13 @@ def type_by_oid(oid: int) -> SqlType | None:
     return found
 
 
+def known_type(oid: int) -> SqlType:
+    """Return the type of an OID that a descriptor holds."""
+    found = type_by_oid(oid)
+    assert found is not None, oid
+    return found
+
+
 def remember_type(made: SqlType, array_oid: int, descriptor_id: int) -> SqlType:
     """Have ``type_by_oid`` find a type that a user has made, and the type of its arrays.
 

@@ -17,6 +17,7 @@ from sql.types.range import (
     BOUND,
     IS_EMPTY,
     RangeValue,
+    UserRangeType,
     cuts,
     order_bounds,
     range_in,
@@ -34,9 +35,11 @@ _START: Final = re.compile(r"\s*(?:[\[(]|(?i:empty))", re.ASCII)
 _LENGTH: Final = struct.Struct("!i")
 
 
-def bound_key(subtype: SqlType | None) -> Callable[[Datum], Any] | None:
-    """Return the order of a subtype's values, None where it is Python's."""
-    return cmp_to_key(order_bounds) if subtype is NUMERIC else None
+def bound_key(range_type: SqlType) -> Callable[[Datum], Any] | None:
+    """Return the order of a range type's bounds, None where it is Python's."""
+    if isinstance(range_type, UserRangeType):
+        return range_type.bound_key
+    return cmp_to_key(order_bounds) if range_type.subtype is NUMERIC else None
 
 
 def merged(ranges: Iterable[RangeValue], to_key: Callable[[Datum], Any] | None) -> MultirangeValue:
@@ -80,7 +83,7 @@ def multirange_in(
         raise _malformed(text, _END if not is_whole else "Expected comma or end of multirange.")
     if stripped[at + 1 :].strip():
         raise _malformed(text, "Junk after closing right brace.")
-    return merged(ranges, bound_key(member.subtype))
+    return merged(ranges, bound_key(member))
 
 
 _END: Final = "Unexpected end of input."
@@ -122,4 +125,4 @@ def multirange_recv(
         at = end
     if at != len(data):
         raise bad_format()
-    return merged(ranges, bound_key(member.subtype))
+    return merged(ranges, bound_key(member))

@@ -26,7 +26,7 @@ from sql.errors import (
 from sql.types.base import DATE_INFINITY, DATE_MINUS_INFINITY, Datum, SqlType
 from sql.types.binary import bad_format, too_short
 from sql.types.calendar import is_valid_date
-from sql.types.catalog import DATE, INT4, INT8
+from sql.types.catalog import DATERANGE, INT4RANGE, INT8RANGE
 
 RangeValue = tuple[Datum, Datum, int]
 Cut = tuple[Any, ...]
@@ -49,6 +49,23 @@ _NEEDS_QUOTES: Final = re.compile(r'["\\()\[\],\s]', re.ASCII)
 _LENGTH: Final = struct.Struct("!i")
 
 
+class UserRangeType(SqlType):
+    """A range type that a user has made; ``bound_key`` orders its bounds, None: Python does."""
+
+    __slots__ = ("bound_key",)
+
+    def __init__(
+        self,
+        oid: int,
+        name: str,
+        display_name: str,
+        subtype: SqlType,
+        bound_key: Callable[[Datum], Any] | None,
+    ) -> None:
+        super().__init__(oid, name, -1, "R", display_name=display_name, kind="r", subtype=subtype)
+        self.bound_key = bound_key
+
+
 def _next_int(limit: int, name: str) -> Callable[[int], int]:
     def after(value: int) -> int:
         if value == limit:
@@ -66,10 +83,10 @@ def _next_date(value: int) -> int:
     return value + 1
 
 
-_NEXT: Final[dict[SqlType | None, Callable[[int], int]]] = {
-    INT4: _next_int((1 << 31) - 1, "integer"),
-    INT8: _next_int((1 << 63) - 1, "bigint"),
-    DATE: _next_date,
+_NEXT: Final[dict[SqlType, Callable[[int], int]]] = {
+    INT4RANGE: _next_int((1 << 31) - 1, "integer"),
+    INT8RANGE: _next_int((1 << 63) - 1, "bigint"),
+    DATERANGE: _next_date,
 }
 
 
@@ -87,12 +104,13 @@ def make_range(
 ) -> RangeValue:
     """Return the range between two bounds. Raises 22000, and 22003 or 22008 beyond the type."""
     if lower is not None and upper is not None:
-        order = order_bounds(lower, upper)
+        key = range_type.bound_key if isinstance(range_type, UserRangeType) else None
+        order = order_bounds(lower, upper) if key is None else order_bounds(key(lower), key(upper))
         if order > 0:
             raise DataException("range lower bound must be less than or equal to range upper bound")
         if order == 0 and not (lower_inclusive and upper_inclusive):
             return EMPTY
-    after = _NEXT.get(range_type.subtype)
+    after = _NEXT.get(range_type)
     if after is not None:
         # An infinite date has none after it, and stays as it is written.
         if lower is not None and not lower_inclusive:

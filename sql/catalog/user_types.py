@@ -1,0 +1,151 @@
+"""Descriptors of domains, composite types, ranges and their multiranges.
+
+A type has a higher id than those it is over, so they are introduced in the order of their ids.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING, ClassVar
+
+import msgspec
+
+from sql.ast.deparse_names import quote_identifier
+from sql.ast.query import Expression
+from sql.catalog.base import Check, Need, TypeDescriptor
+from sql.catalog.trees import tree_needs
+from sql.types.base import NO_TYPMOD, SqlType
+from sql.types.catalog import composite_type, known_type, name_type, remember_type
+from sql.types.compare import sort_key
+from sql.types.domains import DomainType
+from sql.types.range import UserRangeType
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+
+class _UserType(TypeDescriptor, frozen=True, kw_only=True):
+    """Abstract base: messages have a type's new name once that is committed."""
+
+    @property
+    def type(self) -> SqlType:
+        """The type that it defines."""
+        return known_type(self.id)
+
+    def publish(self) -> None:
+        """Have messages name the type as everybody now does."""
+        name_type(self.type, self.name, quote_identifier(self.name))
+
+
+class Domain(_UserType, frozen=True, kw_only=True):
+    """A domain over ``base_oid``, which may be one too. Its checks have one column, ``value``."""
+
+    VALUE: ClassVar[str] = "value"
+
+    base_oid: int
+    typmod: int = NO_TYPMOD
+    collation: str = ""
+    not_null: bool = False
+    default: Expression | None = None
+    checks: tuple[Check, ...] = ()
+
+    def needs(self) -> Iterator[Need]:
+        """Yield its base type, and what its default and its checks name."""
+        yield Need(self.base_oid)
+        yield from tree_needs(self.default)
+        for check in self.checks:
+            yield from tree_needs(check.expression, kind="constraint", part=check.id)
+
+    def introduce(self) -> None:
+        """Make the type known to the process."""
+        shown, parent = quote_identifier(self.name), known_type(self.base_oid)
+        made = DomainType(self.id, self.name, shown, parent, self.typmod, self.collation)
+        remember_type(made, self.array_id, self.id)
+
+
+class Attribute(msgspec.Struct, frozen=True, array_like=True):
+    """A field of a composite type. One that is dropped keeps its place, as stored values do."""
+
+    name: str
+    type_oid: int
+    typmod: int = NO_TYPMOD
+    collation: str = ""
+    dropped: bool = False
+    comment: str = ""
+
+
+class Composite(_UserType, frozen=True, kw_only=True):
+    """A composite type. ``array_id`` is ``id + ROW_ARRAY_OFFSET``, as that of a row type."""
+
+    attributes: tuple[Attribute, ...] = ()
+
+    @cached_property
+    def position_of(self) -> dict[str, int]:
+        """The places of the attributes that are not dropped, by name."""
+        return {each.name: at for at, each in enumerate(self.attributes) if not each.dropped}
+
+    def needs(self) -> Iterator[Need]:
+        """Yield the type of each attribute."""
+        for position in self.position_of.values():
+            yield Need(self.attributes[position].type_oid, "column", position)
+
+    def introduce(self) -> None:
+        """Make the type known to the process."""
+        composite_type(self.id, self.name, quote_identifier(self.name))
+
+    def with_attribute(self, position: int, attribute: Attribute) -> Composite:
+        """Return the type with another attribute in a place, or behind the last."""
+        attributes = (*self.attributes[:position], attribute, *self.attributes[position + 1 :])
+        return msgspec.structs.replace(self, attributes=attributes)
+
+    def without_attribute(self, position: int) -> Composite:
+        """Return the type with an attribute dropped."""
+        name = f"........pg.dropped.{position + 1}........"
+        return self.with_attribute(position, Attribute(name, 0, dropped=True))
+
+
+class RowLayout(msgspec.Struct, frozen=True, array_like=True):
+    """How a column stores the rows of one type: a copy, so that its table alone tells the codec."""
+
+    type_oid: int
+    attributes: tuple[Attribute, ...]
+
+
+class Range(_UserType, frozen=True, kw_only=True):
+    """A range type. ``constructor_ids`` are of the functions with two and three arguments."""
+
+    subtype_oid: int
+    multirange_id: int
+    constructor_ids: tuple[int, ...]
+    collation: str = ""
+    operator_class: str = ""
+    difference_oid: int = 0
+
+    def needs(self) -> Iterator[Need]:
+        """Yield its subtype and the function that subtracts two of these."""
+        yield Need(self.subtype_oid)
+        if self.difference_oid:
+            yield Need(self.difference_oid)
+
+    def introduce(self) -> None:
+        """Make the type known to the process."""
+        shown, subtype = quote_identifier(self.name), known_type(self.subtype_oid)
+        made = UserRangeType(self.id, self.name, shown, subtype, sort_key(subtype))
+        remember_type(made, self.array_id, self.id)
+
+
+class Multirange(_UserType, frozen=True, kw_only=True):
+    """The multirange type of a range. Its constructors take no range, one, and any number."""
+
+    range_id: int
+    constructor_ids: tuple[int, ...]
+
+    def needs(self) -> Iterator[Need]:
+        """Yield its range type, with which it goes."""
+        yield Need(self.range_id, automatic=True)
+
+    def introduce(self) -> None:
+        """Make the type known to the process."""
+        shown, member = quote_identifier(self.name), known_type(self.range_id)
+        made = SqlType(self.id, self.name, -1, "R", display_name=shown, kind="m", member=member)
+        member.multirange = remember_type(made, self.array_id, self.id)

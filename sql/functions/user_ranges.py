@@ -1,0 +1,54 @@
+"""The constructors that come with a range type of a user's, and with its multirange type.
+
+They are not stored: each has the name and the schema of its type.
+
+Source: PostgreSQL docs, "Constructing Ranges and Multiranges", "Defining New Range Types".
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final
+
+from sql.catalog.user_types import Multirange, Range
+from sql.functions.multiranges import multirange_constructor, multirange_of
+from sql.functions.ranges import range_constructor
+from sql.functions.registry import Function
+from sql.types.catalog import TEXT
+
+if TYPE_CHECKING:
+    from sql.catalog.catalog import Catalog
+    from sql.types.base import SqlType
+
+_TYPES_MAX: Final = 1024
+"""Whose constructors are kept: calls are equal expressions if their function is one object."""
+
+
+def range_constructors(catalog: Catalog, name: str, schema: str = "") -> list[Function]:
+    """Return the constructors that a call of this name may mean."""
+    found = catalog.find_type(name, schema)
+    return constructors_of(found) if isinstance(found, Range | Multirange) else []
+
+
+def constructors_of(descriptor: Range | Multirange) -> list[Function]:
+    """Return a type's constructors, in the order of its ``constructor_ids``."""
+    return list(_constructors(descriptor.type, descriptor.name, descriptor.constructor_ids))
+
+
+@lru_cache(_TYPES_MAX)
+def _constructors(made: SqlType, name: str, oids: tuple[int, ...]) -> tuple[Function, ...]:
+    if made.subtype is not None:
+        bounds, construct = (made.subtype, made.subtype), range_constructor(made)
+        return (
+            Function(oids[0], name, bounds, made, construct, strict=False),
+            Function(oids[1], name, (*bounds, TEXT), made, construct, strict=False),
+        )
+    member = made.member
+    assert member is not None
+    assert member.array is not None
+    of_many = multirange_constructor(member)
+    return (
+        Function(oids[0], name, (), made, tuple),
+        Function(oids[1], name, (member,), made, multirange_of),
+        Function(oids[2], name, (member.array,), made, of_many, variadic=True),
+    )

@@ -1,0 +1,80 @@
+"""The constraints of a domain, compiled: what ``Catalog.domain_check`` answers with.
+
+Source: PostgreSQL docs, "CREATE DOMAIN".
+"""
+
+from __future__ import annotations
+
+from operator import attrgetter
+from typing import TYPE_CHECKING
+
+from sql.binder.bound import OutputColumn
+from sql.binder.statement import bind_expression
+from sql.catalog.user_types import Domain
+from sql.errors import CheckViolation, FeatureNotSupported, NotNullViolation, UndefinedObject
+from sql.functions.reg import RegResolver
+from sql.planner.codegen import row_function
+from sql.types.catalog import known_type
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sql.ast.query import Expression
+    from sql.catalog.catalog import Catalog
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, SqlType
+
+
+def compile_domain(
+    catalog: Catalog, sql_type: SqlType
+) -> Callable[[ExecutionContext, Datum], None]:
+    """Return what raises 23502 or 23514 for a value that a domain does not allow.
+
+    The constraints of the domains below it come first, each one's in the order of their names.
+    """
+    chain: list[Domain] = []
+    found = catalog.snapshot.get(sql_type.oid)
+    while isinstance(found, Domain):
+        chain.append(found)
+        found = catalog.snapshot.get(found.base_oid)
+    if not chain:
+        raise UndefinedObject(f"type {sql_type.display_name} does not exist")
+    not_null = any(domain.not_null for domain in chain)
+    tests = [
+        (check.name, compile_check(catalog, domain, check.expression))
+        for domain in reversed(chain)
+        for check in sorted(domain.checks, key=attrgetter("name"))
+    ]
+    shown = RegResolver(catalog).type_name(sql_type.oid)
+    schema, name = catalog.schema_name(chain[0].schema_id), chain[0].name
+
+    def check(context: ExecutionContext, value: Datum) -> None:
+        if value is None and not_null:
+            raise NotNullViolation(
+                f"domain {shown} does not allow null values", schema=schema, datatype=name
+            )
+        for constraint, test in tests:
+            if test(value, context) is False:
+                raise CheckViolation(
+                    f'value for domain {shown} violates check constraint "{constraint}"',
+                    schema=schema,
+                    datatype=name,
+                    constraint=constraint,
+                )
+
+    return check
+
+
+def compile_check(
+    catalog: Catalog, domain: Domain, expression: Expression
+) -> Callable[[Datum, ExecutionContext], bool | None]:
+    """Compile one check of a domain to a function of the value."""
+    value = OutputColumn(0, Domain.VALUE, known_type(domain.base_oid), domain.typmod)
+    bound = bind_expression(expression, (value,), catalog, purpose="check")
+    compiled = row_function([bound], {value.id: "row"}, None, single=True)
+    if compiled.is_async:
+        raise FeatureNotSupported(
+            "functions that wait are not supported in the check constraint of a domain",
+            hint="Call it from a function of your own.",
+        )
+    return compiled.call
