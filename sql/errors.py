@@ -23,6 +23,8 @@ class SqlError(Exception):
     internal_query = ""
     """The text of a stored program that ``internal_position`` points into."""
     internal_position = 0
+    has_call_stack = False
+    """``where`` names the programs that were running."""
 
     def __init__(
         self,
