@@ -171,6 +171,12 @@ class NumericValueOutOfRange(SqlError):
     sqlstate = "22003"
 
 
+class ErrorInAssignment(SqlError):
+    """22005: assignment to a constant."""
+
+    sqlstate = "22005"
+
+
 class InvalidDatetimeFormat(SqlError):
     """22007: malformed date or time."""
 

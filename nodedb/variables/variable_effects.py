@@ -172,9 +172,16 @@ def _set_search_path(settings: EffectiveSettings, value: str) -> None:
 def _renew_meaning(settings: EffectiveSettings) -> None:
     """Have statements planned again that were planned for another search path, or other rules."""
     rules, avoided = settings.rules, settings.avoided_methods
-    is_usual = rules is STANDARD and not avoided
-    settings.meaning = settings.search_path if is_usual else (settings.search_path, rules, avoided)
+    path, is_replica = settings.search_path, settings.is_replica
+    is_usual = rules is STANDARD and not avoided and not is_replica
+    settings.meaning = path if is_usual else (path, rules, avoided, is_replica)
     settings.search_path_version += 1
+
+
+def _set_replication_role(settings: EffectiveSettings, value: str) -> None:
+    """Have statements planned again: their plans say which triggers and rules fire."""
+    settings.is_replica = value == "replica"
+    _renew_meaning(settings)
 
 
 def _set_methods(settings: EffectiveSettings, _value: str) -> None:
@@ -322,7 +329,7 @@ EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     "nodedb.read_consistency": lambda s, v: setattr(s, "read_level", parse_level(v)),
     "role": lambda s, _: s.on_role_change(),
     "session_authorization": lambda s, _: s.on_role_change(),
-    "session_replication_role": lambda s, v: setattr(s, "is_replica", v == "replica"),
+    "session_replication_role": _set_replication_role,
     "transaction_read_only": lambda s, v: setattr(s, "is_read_only", v == "on"),
     "in_hot_standby": lambda s, v: s.set_standby(v == "on"),
     "transaction_isolation": lambda s, v: s.set_isolation(v),
