@@ -86,6 +86,8 @@ def kind_of(descriptor: Descriptor) -> str:
             return "schema"
         case Database():
             return "database"
+        case ProceduralLanguage():
+            return "language"
         case Routine():
             return "function"
         case TypeDescriptor():

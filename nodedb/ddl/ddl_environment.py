@@ -110,12 +110,12 @@ class SessionDdlEnvironment:
         """Return the stored form of a password."""
         return self._session.node.make_scram_secret(password)
 
-    def stored_setting(self, name: str, values: tuple[OptionValue, ...]) -> tuple[str, str]:
+    def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
         """Check ALTER ROLE or DATABASE ...
 
         SET; return the variable's proper name and the text to keep.
         """
-        text = join_values(name, values)
+        text = self._session.settings.get(name) if values is None else join_values(name, values)
         check_stored(self._session, name, text)
         variable = BY_NAME.get(name.lower())
         return (name if variable is None else variable.name), text
@@ -129,6 +129,10 @@ class SessionDdlEnvironment:
         return any(
             role_id in (s.session_user_id, s.user_id) for s in self._session.node.all_sessions()
         )
+
+    def validate_routine(self, routine_id: int) -> None:
+        """Have its language check a routine that was just put."""
+        self._session.services.programs.validate(routine_id)
 
     def connections_to(self, database_id: int) -> int:
         """Return the number of other sessions in a database."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Literal, Union
 
-from sql.ast.drops import DropDetail, ForeignKind  # noqa: TC001 (decoded)
+from sql.ast.drops import DropDetail, ForeignKind, ObjectKind  # noqa: TC001 (decoded)
 from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
@@ -378,28 +378,6 @@ class AlterTable(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-ObjectKind = Literal[
-    "table",
-    "index",
-    "view",
-    "materialized view",
-    "sequence",
-    "schema",
-    "database",
-    "role",
-    "column",
-    "constraint",
-    "function",
-    "type",
-    "domain",
-    "extension",
-    "tablespace",
-    "language",
-    "statistics",
-    "policy",
-]
-
-
 class Rename(Node, frozen=True):
     """``ALTER kind name RENAME [COLUMN|CONSTRAINT old] TO new``.
 
@@ -413,6 +391,7 @@ class Rename(Node, frozen=True):
     if_exists: bool = False
     relation_kind: ObjectKind = "table"
     span: Span = NO_SPAN
+    detail: DropDetail = DropDetail()
 
 
 class SetSchema(Node, frozen=True):
@@ -423,6 +402,7 @@ class SetSchema(Node, frozen=True):
     schema: str
     if_exists: bool = False
     span: Span = NO_SPAN
+    detail: DropDetail = DropDetail()
 
 
 class AlterOwner(Node, frozen=True):
@@ -433,6 +413,7 @@ class AlterOwner(Node, frozen=True):
     role: RoleSpec
     span: Span = NO_SPAN
     if_exists: bool = False
+    detail: DropDetail = DropDetail()
 
 
 class Drop(Node, frozen=True):
@@ -649,9 +630,7 @@ class Grant(Node, frozen=True):
 
     is_grant: bool
     privileges: tuple[Privilege, ...]
-    kind: Literal[
-        "table", "sequence", "schema", "database", "function", "language", "type", "domain"
-    ]
+    kind: ObjectKind
     names: tuple[QualifiedName, ...]
     grantees: tuple[RoleSpec, ...]
     all_in_schema: bool = False
@@ -659,6 +638,7 @@ class Grant(Node, frozen=True):
     granted_by: RoleSpec | None = None
     behavior: DropBehavior = "restrict"
     span: Span = NO_SPAN
+    details: tuple[DropDetail, ...] = ()
 
 
 class GrantRole(Node, frozen=True):
@@ -713,6 +693,7 @@ class Comment(Node, frozen=True):
     text: str | None
     sub_name: str = ""
     span: Span = NO_SPAN
+    detail: DropDetail = DropDetail()
 
 
 class CreateExtension(Node, frozen=True):

@@ -1,50 +1,82 @@
-"""What DROP names besides an object's name, and kinds of objects that only PostgreSQL has."""
+"""Kinds of objects, and what DROP, ALTER, COMMENT and GRANT name besides an object's name."""
 
 from __future__ import annotations
 
+from sql.span import NO_SPAN, Span
 from typing import Literal
 
 from sql.ast.node import Node
 from sql.ast.query import QualifiedName, TypeName  # noqa: TC001 (decoded)
 
-ForeignKind = Literal[
-    "access method",
+ObjectKind = Literal[
+    "table",
+    "index",
+    "view",
+    "materialized view",
+    "sequence",
+    "schema",
+    "database",
+    "role",
+    "column",
+    "constraint",
+    "function",
+    "type",
+    "domain",
+    "extension",
+    "tablespace",
+    "language",
+    "statistics",
+    "policy",
     "aggregate",
     "cast",
-    "collation",
-    "conversion",
     "event trigger",
-    "foreign data wrapper",
-    "foreign table",
     "operator",
-    "operator class",
-    "operator family",
     "procedure",
-    "publication",
     "routine",
     "rule",
+    "trigger",
+]
+ForeignKind = Literal[
+    "access method",
+    "collation",
+    "conversion",
+    "foreign data wrapper",
+    "foreign table",
+    "operator class",
+    "operator family",
+    "publication",
     "server",
-    "statistics",
     "subscription",
     "text search configuration",
     "text search dictionary",
     "text search parser",
     "text search template",
     "transform",
-    "trigger",
     "user mapping",
 ]
 """Nothing of these kinds exists but what PostgreSQL brings along."""
 
 
+class ColumnTypeName(Node, frozen=True):
+    """``relation.column%TYPE``."""
+
+    parts: tuple[str, ...]
+    span: Span = NO_SPAN
+
+
+WrittenType = TypeName | ColumnTypeName
+
+
 class DropDetail(Node, frozen=True):
-    """What names an object of DROP besides its name.
+    """What names an object besides its name.
 
     ``arguments`` of a function (None: not given), an operator (None in it: NONE) or a cast;
     ``relation`` of a trigger, rule or policy; ``method``: the access method of an operator class,
     the language of a transform, the server of a user mapping.
     """
 
-    arguments: tuple[TypeName | None, ...] | None = None
+    arguments: tuple[WrittenType | None, ...] | None = None
     relation: QualifiedName | None = None
     method: str = ""
+    has_modes: bool = False
+    """Without any IN or OUT, a procedure's arguments may include its outputs."""

@@ -12,6 +12,7 @@ with the column's ``missing_value``.
 
 from __future__ import annotations
 
+from sql.catalog.routines import ProceduralLanguage
 from functools import cached_property
 from typing import ClassVar, Final, Literal, TypeGuard, Union
 
@@ -30,7 +31,7 @@ from sql.catalog.base import (
     TypeDescriptor,
 )
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
-from sql.catalog.triggers import RewriteRule, Trigger
+from sql.catalog.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import type_by_oid
@@ -490,4 +491,5 @@ AnyDescriptor = Union[
     UserOperator,
     UserCast,
     EventTrigger,
+    ProceduralLanguage,
 ]

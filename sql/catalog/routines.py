@@ -224,3 +224,12 @@ class EventTrigger(DatabaseObject, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield its function."""
         yield Need(self.function_id)
+
+
+class ProceduralLanguage(DatabaseObject, frozen=True, kw_only=True):
+    """Owner, privileges and comment of a language, stored once a database has changed any.
+
+    The languages themselves are built in, and keep their OIDs.
+    """
+
+    NAMES: ClassVar[str] = "language"

@@ -3,6 +3,7 @@
 Source: PostgreSQL docs, "ALTER TABLE", "CREATE SEQUENCE".
 """
 
+from sql.ast.drops import ObjectKind
 from typing import ClassVar, Final, Literal
 
 from sql.ast.ddl import (
@@ -24,7 +25,6 @@ from sql.ast.ddl import (
     DdlStatement,
     DropColumn,
     DropConstraint,
-    ObjectKind,
     OwnerTo,
     Rename,
     ReplicaIdentity,

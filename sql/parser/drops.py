@@ -7,8 +7,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from sql.ast.ddl import Drop, ObjectKind
-from sql.ast.drops import DropDetail, ForeignKind
+from sql.ast.ddl import Drop
+from sql.ast.drops import DropDetail, ForeignKind, ObjectKind
 from sql.ast.query import QualifiedName, TypeName
 from sql.ast.utility import Statement
 from sql.parser.cursor import COL_ID, TYPE_FUNCTION_NAME, qualified
@@ -57,11 +57,12 @@ _KINDS: Final[tuple[tuple[str, ObjectKind | ForeignKind, str], ...]] = (
     ("user mapping", "user mapping", "user mapping"),
 )
 """(words, kind, what follows)."""
-_MODES: Final = ("in", "out", "inout", "variadic")
+_LISTED: Final = frozenset(("types", "routines", "aggregates", "operators"))
+
 
 
 class DropParser(EnumParser):
-    """DROP, and names of functions with their arguments."""
+    """DROP, and what names an object in it and in COMMENT."""
 
     __slots__ = ()
 
@@ -97,7 +98,7 @@ class DropParser(EnumParser):
         elif form in ("plain name", "name alone"):
             names = (self.parse_single_name(),)
         else:
-            items = self._detailed(form)
+            items = self.parse_list(lambda: self.parse_object(form)) if form in _LISTED else (self.parse_object(form),)
             names, details = tuple(n for n, _ in items), tuple(d for _, d in items)
         behavior = "restrict" if form == "name alone" else self.parse_behavior()
         return Drop(
@@ -110,26 +111,27 @@ class DropParser(EnumParser):
             details=details,
         )
 
-    def _detailed(self, form: str) -> tuple[tuple[QualifiedName, DropDetail], ...]:
+    def parse_object(self, form: str) -> tuple[QualifiedName, DropDetail]:
+        """Parse what names one object, in a form of ``_KINDS``."""
         match form:
             case "types":
-                return self.parse_list(self._dropped_type)
+                return self._dropped_type()
             case "routines":
-                return self.parse_list(self._routine)
+                return self.parse_routine_signature()
             case "aggregates":
-                return self.parse_list(self._aggregate)
+                return self.parse_aggregate_signature()
             case "operators":
-                return self.parse_list(self._operator)
+                return self.parse_operator_signature()
             case "on relation":
-                return (self._on_relation(),)
+                return self._on_relation()
             case "using method":
-                return (self._using_method(),)
+                return self._using_method()
             case "cast":
-                return (self._cast_types(),)
+                return (QualifiedName("cast"), DropDetail(self.parse_cast_types()))
             case "transform":
-                return (self._transform(),)
+                return self._transform()
             case _:
-                return (self._user_mapping(),)
+                return self._user_mapping()
 
     def _drop_database(self, start: int) -> Drop:
         self.pos += 1
@@ -149,7 +151,7 @@ class DropParser(EnumParser):
     # --- what names one object ---
 
     def _dropped_type(self) -> tuple[QualifiedName, DropDetail]:
-        node = self._argument_type()
+        node = self.parse_shown_type()
         name = node.name + "[]" * node.array_dimensions
         return QualifiedName(name, node.schema, span=node.span), DropDetail((node,))
 
@@ -163,17 +165,9 @@ class DropParser(EnumParser):
         self.expect("using")
         return name, DropDetail(method=self.parse_name())
 
-    def _cast_types(self) -> tuple[QualifiedName, DropDetail]:
-        self.expect("(")
-        source = self._argument_type()
-        self.expect("as")
-        target = self._argument_type()
-        self.expect(")")
-        return QualifiedName("cast"), DropDetail((source, target))
-
     def _transform(self) -> tuple[QualifiedName, DropDetail]:
         self.expect("for")
-        node = self._argument_type()
+        node = self.parse_shown_type()
         self.expect("language")
         return QualifiedName("transform"), DropDetail((node,), method=self.parse_name())
 
@@ -189,82 +183,3 @@ class DropParser(EnumParser):
         self.expect("server")
         return name, DropDetail(method=self.parse_name())
 
-    def _routine(self) -> tuple[QualifiedName, DropDetail]:
-        """function_with_argtypes; without the list of arguments there must be one such name."""
-        start = self.pos
-        if self.kinds[start] in COL_ID:
-            parts = list(self.parse_any_name())
-        else:
-            parts = [self.parse_non_reserved()]
-        name = qualified(parts, self.span(start))
-        if not self.accept("("):
-            return name, DropDetail()
-        arguments = () if self.kinds[self.pos] == ")" else self.parse_list(self._dropped_argument)
-        self.expect(")")
-        return name, DropDetail(tuple(a for a in arguments if a is not None))
-
-    def _dropped_argument(self) -> TypeName | None:
-        """func_arg: ``[mode] [name] [mode] type``; None for one that is only put out."""
-        mode = self.accept_any(_MODES)
-        at = self.pos
-        node = None
-        if (
-            self.kinds[at] not in COL_ID
-            or self.kinds[at + 1] in (",", ")", ".", "(", "[")
-            or (self.kinds[at] == "double" and self.kinds[at + 1] == "precision")
-        ):
-            node = self._argument_type()
-        elif self.kinds[at + 1] not in _MODES:
-            # A word may be the argument's name, or begin a type of several words.
-            node = self._argument_type()
-            if self.kinds[self.pos] not in (",", ")"):
-                self.pos, node = at, None
-        if node is None:
-            self.pos = at + 1
-            mode = mode or self.accept_any(_MODES)
-            node = self._argument_type()
-        return None if mode == "out" else node
-
-    def _argument_type(self) -> TypeName:
-        at = self.pos
-        node = self.parse_type_name()
-        first = at + (self.kinds[at] == "setof")
-        is_written = self.kinds[first] in TYPE_FUNCTION_NAME and self.kinds[first] != "double"
-        # A type's own key words mean the catalog's, which notices say.
-        return node if is_written else replace(node, schema="pg_catalog")
-
-    def _aggregate(self) -> tuple[QualifiedName, DropDetail]:
-        """aggregate_with_argtypes: ``name (* | [arguments] [ORDER BY arguments])``."""
-        start = self.pos
-        parts = list(self.parse_any_name())
-        name = qualified(parts, self.span(start))
-        self.expect("(")
-        arguments: list[TypeName | None] = []
-        if not self.accept("*"):
-            if self.kinds[self.pos] != "order":
-                arguments += self.parse_list(self._dropped_argument)
-            if self.accept_all("order", "by"):
-                arguments += self.parse_list(self._dropped_argument)
-        self.expect(")")
-        return name, DropDetail(tuple(a for a in arguments if a is not None))
-
-    def _operator(self) -> tuple[QualifiedName, DropDetail]:
-        """operator_with_argtypes: ``[schema.]operator (type | NONE, type | NONE)``."""
-        start = self.pos
-        parts: list[str] = []
-        while self.kinds[self.pos] in COL_ID:
-            parts.append(self.parse_name())
-            self.expect(".")
-        self.expect_any(OPERATOR_TOKENS)
-        parts.append(self.values[self.pos - 1])
-        name = qualified(parts, self.span(start))
-        self.expect("(")
-        left = None if self.accept("none") else self._argument_type()
-        if self.kinds[self.pos] == ")":
-            error = self.error_at("missing argument", self.pos)
-            error.hint = "Use NONE to denote the missing argument of a unary operator."
-            raise error
-        self.expect(",")
-        right = None if self.accept("none") else self._argument_type()
-        self.expect(")")
-        return name, DropDetail((left, right))

@@ -4,6 +4,8 @@ What PostgreSQL has and nodedb has not becomes ``UnsupportedDdl`` with the leadi
 Source: PostgreSQL docs, "SQL Commands".
 """
 
+from sql.ast.drops import DropDetail
+from sql.ast.drops import ObjectKind
 from typing import ClassVar, Final, Literal
 
 from sql.ast.ddl import (
@@ -21,7 +23,6 @@ from sql.ast.ddl import (
     CreateView,
     DdlStatement,
     Grant,
-    ObjectKind,
     OptionValue,
     RefreshView,
     Reindex,
@@ -39,26 +40,19 @@ from sql.parser.drops import DropParser
 
 _UNSUPPORTED_OBJECTS: Final = (
     ("access", "method"),
-    ("aggregate",),
-    ("cast",),
     ("collation",),
     ("constraint", "trigger"),
     ("conversion",),
     ("default", "conversion"),
     ("domain",),
-    ("event", "trigger"),
     ("foreign", "data", "wrapper"),
     ("foreign", "table"),
-    ("function",),
     ("group",),
     ("large", "object"),
     ("operator", "class"),
     ("operator", "family"),
-    ("operator",),
     ("policy",),
-    ("procedure",),
     ("publication",),
-    ("routine",),
     ("rule",),
     ("server",),
     ("subscription",),
@@ -76,6 +70,18 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("extension",),
     ("assertion",),
 )
+_COMMENT_FORMS: Final[dict[str, tuple[ObjectKind, str]]] = {
+    "function": ("function", "routines"),
+    "procedure": ("procedure", "routines"),
+    "routine": ("routine", "routines"),
+    "aggregate": ("aggregate", "aggregates"),
+    "operator": ("operator", "operators"),
+    "cast": ("cast", "cast"),
+    "trigger": ("trigger", "on relation"),
+    "rule": ("rule", "on relation"),
+    "type": ("type", "types"),
+    "domain": ("domain", "types"),
+}
 _COMMENT_KINDS: Final[dict[str, ObjectKind]] = {
     "table": "table",
     "index": "index",
@@ -84,8 +90,6 @@ _COMMENT_KINDS: Final[dict[str, ObjectKind]] = {
     "schema": "schema",
     "database": "database",
     "role": "role",
-    "type": "type",
-    "domain": "domain",
     "extension": "extension",
     "tablespace": "tablespace",
     "language": "language",
@@ -153,7 +157,7 @@ class ObjectParser(DropParser):
         raise self.unexpected()
 
     def parse_unsupported(self) -> Statement:
-        """Skip a statement nodedb has not at all: CALL, CLUSTER, LOAD..."""
+        """Skip a statement nodedb has not at all: CLUSTER, SECURITY LABEL..."""
         start = self.pos
         word = self.kinds[start]
         self.pos += 1
@@ -435,7 +439,7 @@ class ObjectParser(DropParser):
         self.pos += 1
         self.expect("on")
         word = self.kinds[self.pos]
-        sub_name = ""
+        sub_name, detail = "", DropDetail()
         if self.accept_words("materialized", "view"):
             kind: ObjectKind = "materialized view"
             name = self.parse_dotted_name()
@@ -453,11 +457,17 @@ class ObjectParser(DropParser):
             kind = "constraint"
             sub_name = self.parse_name()
             self.expect("on")
-            self.accept("domain")
+            if self.kinds[self.pos + 1] not in ("is", ".") and self.accept("domain"):
+                kind = "domain"
             name = self.parse_dotted_name()
-        elif word in ("function", "procedure", "routine"):
+        elif self.accept_words("event", "trigger"):
+            kind, name = "event trigger", self.parse_single_name()
+        elif word in _COMMENT_FORMS and not (
+            word == "operator" and self.kinds[self.pos + 1] in ("class", "family")
+        ):
             self.pos += 1
-            kind, name = "function", self.parse_function_name()
+            kind, form = _COMMENT_FORMS[word]
+            name, detail = self.parse_object(form)
         elif word in _COMMENT_KINDS:
             self.pos += 1
             kind, name = _COMMENT_KINDS[word], self.parse_dotted_name()
@@ -465,7 +475,7 @@ class ObjectParser(DropParser):
             return self._unsupported_object("COMMENT ON", start)
         self.expect("is")
         text = None if self.accept("null") else self.parse_string()
-        return Comment(kind, name, text, sub_name, self.span(start))
+        return Comment(kind, name, text, sub_name, self.span(start), detail)
 
     CREATES: ClassVar = {
         "unique": _create_unique_index,

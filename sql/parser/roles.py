@@ -3,6 +3,8 @@
 Source: PostgreSQL docs, "CREATE ROLE", "GRANT", "ALTER DEFAULT PRIVILEGES".
 """
 
+from sql.parser.signatures import SignatureParser
+from sql.ast.drops import DropDetail, ObjectKind
 from typing import Final, Literal
 
 from msgspec.structs import replace
@@ -29,9 +31,6 @@ from sql.errors import ReservedName, SqlError
 from sql.parser.alter import AlterParser
 from sql.parser.cursor import COL_ID, qualified
 
-GrantKind = Literal[
-    "table", "sequence", "schema", "database", "function", "language", "type", "domain"
-]
 _FLAGS: Final = {
     prefix + word: (option, not prefix)
     for word, option in {
@@ -46,16 +45,16 @@ _FLAGS: Final = {
     for prefix in ("", "no")
 }
 _ROLE_LISTS: Final = {"role": "role", "user": "role", "admin": "admin"}
-_PLURAL_KINDS: Final[dict[str, GrantKind]] = {
+_PLURAL_KINDS: Final[dict[str, ObjectKind]] = {
     "tables": "table",
     "sequences": "sequence",
     "functions": "function",
-    "procedures": "function",
-    "routines": "function",
+    "procedures": "procedure",
+    "routines": "routine",
     "types": "type",
     "schemas": "schema",
 }
-_SINGULAR_KINDS: Final[dict[str, GrantKind]] = {
+_SINGULAR_KINDS: Final[dict[str, ObjectKind]] = {
     "table": "table",
     "sequence": "sequence",
     "schema": "schema",
@@ -64,13 +63,13 @@ _SINGULAR_KINDS: Final[dict[str, GrantKind]] = {
     "type": "type",
     "domain": "domain",
     "function": "function",
-    "procedure": "function",
-    "routine": "function",
+    "procedure": "procedure",
+    "routine": "routine",
 }
 _UNSUPPORTED_GRANTS: Final = frozenset(("foreign", "large", "parameter", "tablespace"))
 
 
-class RoleParser(AlterParser):
+class RoleParser(SignatureParser):
     """Roles and privileges."""
 
     __slots__ = ()
@@ -280,7 +279,8 @@ class RoleParser(AlterParser):
         word = self.kinds[self.pos]
         if word in _UNSUPPORTED_GRANTS and self.kinds[self.pos + 1] not in (",", "to", "from"):
             return self.skip_statement(f"GRANT ON {word.upper()}", start)
-        kind, names, in_schema = self._grant_objects()
+        in_schema = word == "all"
+        kind, names, details = self._grant_objects()
         self.expect("to" if is_grant else "from")
         grantees = self.parse_list(self._grantee)
         if is_grant and self.accept("with"):
@@ -299,19 +299,20 @@ class RoleParser(AlterParser):
             granted_by,
             behavior,
             self.span(start),
+            details,
         )
 
     def _grantee(self) -> RoleSpec:
         self.accept("group")
         return self.parse_role_spec()
 
-    def _grant_objects(self) -> tuple[GrantKind, tuple[QualifiedName, ...], bool]:
+    def _grant_objects(self) -> tuple[ObjectKind, tuple[QualifiedName, ...], tuple[DropDetail, ...]]:
         word = self.kinds[self.pos]
         if word == "all":
             self.pos += 1
             kind = _PLURAL_KINDS[self.expect_any(_PLURAL_KINDS)]
             self.expect_all("in", "schema")
-            return kind, self.parse_list(self.parse_single_name), True
+            return kind, self.parse_list(self.parse_single_name), ()
         is_kind = word in _SINGULAR_KINDS and self.kinds[self.pos + 1] not in (
             ",",
             ".",
@@ -319,31 +320,19 @@ class RoleParser(AlterParser):
             "from",
         )
         if not is_kind:
-            return "table", self.parse_list(self.parse_qualified_name), False
+            return "table", self.parse_list(self.parse_qualified_name), ()
         self.pos += 1
         kind = _SINGULAR_KINDS[word]
-        if kind == "function":
-            return kind, self.parse_list(self.parse_function_name), False
+        if kind in ("function", "procedure", "routine"):
+            names, details = zip(*self.parse_list(self.parse_routine_signature), strict=True)
+            return kind, names, details
         item = self.parse_single_name if kind in ("schema", "database", "language") else None
-        return kind, self.parse_list(item or self.parse_qualified_name), False
+        return kind, self.parse_list(item or self.parse_qualified_name), ()
 
     def parse_single_name(self) -> QualifiedName:
         """Parse a name without schema, as a QualifiedName."""
         at = self.pos
         return QualifiedName(self.parse_name(), span=self.token_span(at))
-
-    def parse_function_name(self) -> QualifiedName:
-        """function_with_argtypes: the argument list is read and dropped."""
-        start = self.pos
-        if self.kinds[start] in COL_ID:
-            parts = list(self.parse_any_name())
-        else:
-            parts = [self.parse_non_reserved()]
-        name = qualified(parts, self.span(start))
-        if self.kinds[self.pos] == "(":
-            self.pos = self._skip_to_close(self.pos + 1)
-            self.expect(")")
-        return name
 
     def parse_alter_default_privileges(self, start: int) -> DdlStatement:
         """ALTER DEFAULT PRIVILEGES, behind the word PRIVILEGES."""
@@ -362,7 +351,8 @@ class RoleParser(AlterParser):
         grant_option = not is_grant and self.accept_all("grant", "option", "for")
         privileges = self._privileges()
         self.expect("on")
-        kind = _PLURAL_KINDS[self.expect_any(_PLURAL_KINDS)]
+        word = self.expect_any(_PLURAL_KINDS.keys() - {"procedures"})
+        kind = _PLURAL_KINDS["functions" if word == "routines" else word]
         self.expect("to" if is_grant else "from")
         grantees = self.parse_list(self._grantee)
         if is_grant and self.accept("with"):

@@ -3,6 +3,14 @@
 Source: PostgreSQL docs, "CREATE FUNCTION", "CREATE PROCEDURE", "ALTER FUNCTION", "CALL", "DO".
 """
 
+from sql.ast.query import Select, Target
+from msgspec.structs import replace
+from sql.ast.ddl import OptionValue
+from sql.ast.drops import ObjectKind, WrittenType
+from sql.ast.routines import AlterRoutine, ArgumentDefinition, CreateRoutine, RoutineOption, RoutineSetting
+from sql.ast.utility import Statement
+from sql.parser.cursor import TYPE_FUNCTION_NAME
+from typing import cast
 from typing import Final
 
 from sql.ast.query import FunctionCall
@@ -11,11 +19,133 @@ from sql.errors import SqlSyntaxError
 from sql.parser.cursor import COL_ID, Productions
 from sql.parser.roles import RoleParser
 
+_FIXED_OPTIONS: Final[dict[str, tuple[str, OptionValue]]] = {
+    "called on null input": ("strict", False),
+    "returns null on null input": ("strict", True),
+    "strict": ("strict", True),
+    "immutable": ("volatility", "i"),
+    "stable": ("volatility", "s"),
+    "volatile": ("volatility", "v"),
+    "leakproof": ("leakproof", True),
+    "not leakproof": ("leakproof", False),
+}
+
 
 class RoutineParser(RoleParser):
     """Routines."""
 
     __slots__ = ()
+
+    def parse_create_routine(self, start: int) -> CreateRoutine:
+        """CREATE FUNCTION and CREATE PROCEDURE."""
+        is_function = self.kinds[self.pos - 1] == "function"
+        name = self.parse_routine_name()
+        self.expect("(")
+        arguments = () if self.kinds[self.pos] == ")" else self.parse_list(self._with_default)
+        self.expect(")")
+        result: WrittenType | None = None
+        returns_set = False
+        if is_function and self.kinds[self.pos + 1] != "null" and self.accept("returns"):
+            returns_set = self.kinds[self.pos] in ("setof", "table")
+            if self.accept_words("table", "("):
+                if any(argument.mode in ("out", "inout") for argument in arguments):
+                    raise SqlSyntaxError("OUT and INOUT arguments aren't allowed in TABLE functions")
+                arguments += self.parse_list(self._result_column)
+                self.expect(")")
+            else:
+                result = self.parse_written_type()
+        options: list[RoutineOption | RoutineSetting] = []
+        while not self.at_end() and self.kinds[self.pos] not in ("begin", "return"):
+            options.append(self._defining_option() or self._routine_option())
+        statements = self._atomic() if self.accept_words("begin", "atomic") else None
+        returned = self.parse_expression() if statements is None and self.accept("return") else None
+        return CreateRoutine(
+            "function" if is_function else "procedure",
+            name, arguments, result, returns_set, tuple(options), statements, returned,
+            self.is_replacing(start), self.span(start),
+        )
+
+    def _with_default(self) -> ArgumentDefinition:
+        argument = self.parse_argument()
+        if self.accept_any(("default", "=")):
+            return replace(argument, default=self.parse_expression())
+        return argument
+
+    def _result_column(self) -> ArgumentDefinition:
+        name = self.values[self.pos]
+        self.expect_any(TYPE_FUNCTION_NAME)
+        is_set = self.kinds[self.pos] == "setof"
+        return ArgumentDefinition(name, self.parse_written_type(), "table", is_set=is_set)
+
+    def _atomic(self) -> tuple[Statement, ...]:
+        statements: list[Statement] = []
+        self.enter()
+        while not self.accept("end"):
+            if self.accept("return"):
+                statements.append(Select((Target(self.parse_expression()),)))
+            elif self.kinds[self.pos] != ";":
+                statements.append(self.parse_statement())
+            self.expect(";")
+        self.depth -= 1
+        return tuple(statements)
+
+    def _defining_option(self) -> RoutineOption | None:
+        """Parse a clause that ALTER cannot change, if one stands here."""
+        at = self.pos
+        if self.accept("as"):
+            texts = (self.parse_string(), *((self.parse_string(),) if self.accept(",") else ()))
+            return RoutineOption("source", texts, self.span(at))
+        if self.accept("language"):
+            return RoutineOption("language", self.parse_word_or_string(), self.span(at))
+        if self.accept("window"):
+            return RoutineOption("kind", "window", self.span(at))
+        if self.accept_words("transform", "for", "type"):
+            raise self.not_supported("TRANSFORM FOR TYPE", at)
+        return None
+
+    def _routine_option(self) -> RoutineOption | RoutineSetting:
+        at = self.pos
+        for words, (name, fixed) in _FIXED_OPTIONS.items():
+            if self.accept_words(*words.split()):
+                return RoutineOption(name, fixed, self.span(at))
+        if self.kinds[at] in ("set", "reset"):
+            return self._routine_setting()
+        value: OptionValue | tuple[str, ...]
+        if self.accept("security") or self.accept_words("external", "security"):
+            name, value = "security_definer", self.expect_any(("definer", "invoker")) == "definer"
+        elif self.accept("parallel"):
+            name, value = "parallel", self.parse_name()
+        elif self.accept("support"):
+            name, value = "support", self.parse_any_name()
+        else:
+            name, value = self.expect_any(("cost", "rows")), self.parse_number()
+        return RoutineOption(name, value, self.span(at))
+
+    def _routine_setting(self) -> RoutineSetting:
+        at = self.pos
+        if self.accept("set") and self.kinds[self.pos] in COL_ID:
+            name = self.parse_variable_name()
+            if self.accept_words("from", "current"):
+                return RoutineSetting(name, from_current=True)
+        self.pos = at
+        name, values = self.parse_set_reset()
+        return RoutineSetting(name, values or ())
+
+    def parse_alter_routine(self, start: int) -> Statement:
+        """ALTER FUNCTION, PROCEDURE and ROUTINE."""
+        kind = cast("ObjectKind", self.kinds[self.pos - 1])
+        name, detail = self.parse_routine_signature()
+        word, following = self.kinds[self.pos : self.pos + 2]
+        if word in ("rename", "owner") or (
+            (word, following) == ("set", "schema") and self.kinds[self.pos + 2] in COL_ID
+        ):
+            return self.parse_common_change(start, kind, name, detail)
+        if word in ("depends", "no"):
+            return self.skip_statement(f"ALTER {kind.upper()} DEPENDS ON EXTENSION", start)
+        options = [self._routine_option()]
+        while not self.at_end() and not self.accept("restrict"):
+            options.append(self._routine_option())
+        return AlterRoutine(kind, name, detail, tuple(options), self.span(start))
 
     def parse_do(self, start: int) -> Do:
         """DO: a string and possibly LANGUAGE, in either order."""
@@ -50,6 +180,13 @@ class RoutineParser(RoleParser):
 
 
 PRODUCTIONS: Final[Productions] = {
+    "create function": RoutineParser.parse_create_routine,
+    "create or replace function": RoutineParser.parse_create_routine,
+    "create procedure": RoutineParser.parse_create_routine,
+    "create or replace procedure": RoutineParser.parse_create_routine,
+    "alter function": RoutineParser.parse_alter_routine,
+    "alter procedure": RoutineParser.parse_alter_routine,
+    "alter routine": RoutineParser.parse_alter_routine,
     "do": RoutineParser.parse_do,
     "call": RoutineParser.parse_call_procedure,
 }

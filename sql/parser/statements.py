@@ -1,5 +1,7 @@
 """The whole grammar: texts to statements, by the first word."""
 
+from sql.ast.routines import CreateRoutine
+from sql.parser import definitions
 from typing import Final
 
 import msgspec
@@ -25,7 +27,7 @@ class ParsedStatement(msgspec.Struct, frozen=True):
     parameter_count: int = 0
 
 
-class Parser(ObjectParser, routines.RoutineParser):
+class Parser(ObjectParser, routines.RoutineParser, definitions.DefinitionParser):
     """Every statement."""
 
     __slots__ = ()
@@ -51,6 +53,8 @@ class Parser(ObjectParser, routines.RoutineParser):
                 self._check_as_of(statement)
             span = Span(self.starts[start], self.ends[self.pos - 1])
             count = self._parameter_count(start) if has_parameters else 0
+            if isinstance(statement, CreateRoutine):
+                count = 0  # They are its arguments.
             parsed.append(ParsedStatement(statement, span, count))
 
     def _parameter_count(self, start: int) -> int:
@@ -166,6 +170,7 @@ def parse_type_name(text: str) -> TypeName:
 
 _PRODUCTIONS: Final[Productions] = {
     **routines.PRODUCTIONS,
+    **definitions.PRODUCTIONS,
 }
 _BEGINNINGS: Final = frozenset(
     words.rsplit(" ", cut)[0] for words in _PRODUCTIONS for cut in range(words.count(" ") + 1)

@@ -37,12 +37,12 @@ def analyzed(
     change = _CHANGES.get(type(expression))
     result = expression if change is None else change(expression, bound)
     if isinstance(expression, q.NullLiteral) and implicit and bound.type.name != "unknown":
-        return q.TypeCast(expression, _type_name((casts[0] if casts else bound).type))
+        return q.TypeCast(expression, stored_type_name((casts[0] if casts else bound).type))
     if isinstance(expression, q.IntegerLiteral | q.NumericLiteral) and implicit:
         result = _folded(expression, result, bound)
     for cast in reversed(casts) if implicit else ():
         if cast.method != "typmod":
-            result = q.TypeCast(result, _type_name(cast.type))
+            result = q.TypeCast(result, stored_type_name(cast.type))
     return result
 
 
@@ -57,7 +57,8 @@ def _operands(
     )
 
 
-def _type_name(sql_type: SqlType) -> q.TypeName:
+def stored_type_name(sql_type: SqlType) -> q.TypeName:
+    """Return how a stored tree names a type."""
     type_id = user_type_id(sql_type.oid)
     if type_id:
         return q.TypeName("", array_dimensions=int(sql_type.is_array), type_id=type_id)
@@ -76,7 +77,7 @@ def _string(node: q.StringLiteral, bound: b.BoundExpr) -> q.Expression:
             return q.BooleanLiteral(bool(bound.value))
         if sql_type.category not in "SZE" and not sql_type.name.startswith("reg"):
             text = text_output(sql_type)(bound.value)
-    return q.TypeCast(q.StringLiteral(text), _type_name(sql_type))
+    return q.TypeCast(q.StringLiteral(text), stored_type_name(sql_type))
 
 
 def _integer(node: q.IntegerLiteral, _bound: b.BoundExpr) -> q.Expression:
@@ -99,7 +100,7 @@ def _folded(
     own = ("int4", "int8") if isinstance(literal, q.IntegerLiteral) else ("numeric", "int8")
     if not isinstance(bound, b.Const) or bound.type.name in own:
         return shown
-    return q.TypeCast(shown, _type_name(bound.type))
+    return q.TypeCast(shown, stored_type_name(bound.type))
 
 
 def _cast(node: q.TypeCast, bound: b.BoundExpr) -> q.Expression:
@@ -184,7 +185,7 @@ def _in_list(node: q.InList, bound: b.BoundExpr) -> q.Expression:
         return node
     array, cast = bound.array, None
     if isinstance(array, b.CastExpr):
-        array, cast = array.operand, _type_name(array.type)
+        array, cast = array.operand, stored_type_name(array.type)
     items = _operands(node.items, array.elements) if isinstance(array, b.ArrayExpr) else None
     if items is None:
         return node
@@ -238,7 +239,7 @@ def _case(node: q.Case, bound: b.BoundExpr) -> q.Expression:
     )
     default: q.Expression
     if node.default is None or bound.default is None:
-        default = q.TypeCast(q.NullLiteral(), _type_name(bound.type))
+        default = q.TypeCast(q.NullLiteral(), stored_type_name(bound.type))
     else:
         default = analyzed(node.default, bound.default, implicit=True)
     return q.Case(operand, whens, default)

@@ -405,6 +405,14 @@ class DropPlan:
         self.env.overlay.delete(descriptor_id)
 
 
+async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, cascade: bool) -> None:
+    """Drop objects and what goes with them; 2BP01 if that needs ``cascade``."""
+    plan = DropPlan(env, roots)
+    await plan.lock()
+    plan.run_checks(cascade=cascade)
+    await plan.execute()
+
+
 def _without_defaults(view: View, positions: set[int]) -> View:
     columns = tuple(
         msgspec.structs.replace(column, default=None) if position in positions else column

@@ -87,14 +87,17 @@ class DdlEnvironment(Protocol):
     def make_scram_secret(self, password: str) -> str:
         """Return pg_authid.rolpassword text for a password in clear."""
 
-    def stored_setting(self, name: str, values: tuple[OptionValue, ...]) -> tuple[str, str]:
+    def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
         """Check ALTER ROLE or DATABASE ... SET; return the variable's proper name and its text.
 
-        Raises 42704, 22023, 42501, 55P02.
+        None is FROM CURRENT. Raises 42704, 22023, 42501, 55P02.
         """
 
     def may_store_setting(self, name: str) -> bool:
         """Tell whether the role may store a variable's value, and take a stored one away."""
+
+    def validate_routine(self, routine_id: int) -> None:
+        """Have its language check a routine that was just put."""
 
     def connections_to(self, database_id: int) -> int:
         """Return the number of other sessions in a database."""

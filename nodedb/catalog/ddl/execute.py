@@ -5,6 +5,7 @@ One data definition statement, planned into the transaction's catalog overlay.
 
 from __future__ import annotations
 
+from nodedb.catalog.ddl import routines
 from typing import TYPE_CHECKING, Final, assert_never
 
 from nodedb.catalog.ddl.alter import alter_table
@@ -79,7 +80,9 @@ from sql.errors import ActiveSqlTransaction, DuplicateObject, FeatureNotSupporte
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
 
-_HANDLERS: Final[Handlers] = {}
+_HANDLERS: Final[Handlers] = {
+    **routines.HANDLERS,
+}
 
 
 async def execute_ddl(statement: DdlStatement, env: DdlEnvironment) -> str:

@@ -114,6 +114,13 @@ def require_owner(
         raise InsufficientPrivilege(f"must be owner of {shown} {name or descriptor.name}")
 
 
+def require_changeable(env: DdlEnvironment, found: Descriptor, kind: str = "", name: str = "") -> None:
+    """As ``require_owner``; what is built in not even a superuser can change (0A000)."""
+    require_owner(env, found, kind, name)
+    if found.id < FIRST_USER_ID:
+        raise FeatureNotSupported(f"built-in {describe(env, found)} cannot be changed")
+
+
 def shown_name(env: DdlEnvironment, relation: Relation) -> str:
     """Return a relation's name, quoted, qualified unless it is visible."""
     return qualified(env, relation.schema_id, relation.name)
@@ -133,6 +140,10 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
         return f"{kind_of(descriptor)} {shown_name(env, descriptor)}"
     if isinstance(descriptor, TypeDescriptor):
         return f"type {RegResolver(env.catalog).type_name(descriptor.id)}"
+    if isinstance(descriptor, Routine | UserOperator):
+        return f"{descriptor.NAMES} {shown_signature(env, descriptor)}"
+    if isinstance(descriptor, UserCast):
+        return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"
 
 

@@ -1,0 +1,243 @@
+"""Routines and operators as DDL names them: found by signature, and shown in messages.
+
+What is built in comes as a descriptor too, of pg_catalog and never stored, so that callers ask
+both kinds the same questions.
+
+Source: PostgreSQL docs, "DROP FUNCTION", "DROP PROCEDURE", "DROP OPERATOR".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from functools import cache
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+
+def written_name(name: QualifiedName) -> str:
+    """Return a name as the statement has it, without quotes."""
+    return ".".join(filter(None, (name.catalog, name.schema, name.name)))
+
+
+def written_type(node: WrittenType) -> str:
+    """Return a type as the statement has it, without modifiers."""
+    if isinstance(node, ColumnTypeName):
+        return ".".join(node.parts) + "%TYPE"
+    return written_name(QualifiedName(node.name, node.schema)) + "[]" * bool(node.array_dimensions)
+
+
+def known_type(oid: int) -> SqlType:
+    """Return a type that a descriptor names."""
+    found = type_by_oid(oid)
+    assert found is not None, oid
+    return found
+
+
+def shown_types(env: DdlEnvironment, *oids: int, separator: str = ", ") -> str:
+    """Return the names of types, qualified unless they are visible; 0 is NONE."""
+    resolver = RegResolver(env.catalog)
+    return separator.join((oid and resolver.type_name(oid)) or "NONE" for oid in oids)
+
+
+def named_type(env: DdlEnvironment, node: WrittenType) -> SqlType:
+    """Resolve a type of a signature; errors have no position."""
+    if isinstance(node, ColumnTypeName):
+        return _type_of_column(env, node)
+    try:
+        return resolve_type(env.catalog, node)[0]
+    except SqlError as error:
+        error.position = 0
+        raise
+
+
+def _type_of_column(env: DdlEnvironment, node: ColumnTypeName) -> SqlType:
+    *path, column = node.parts
+    if len(path) > 3:
+        dotted = ".".join(node.parts)
+        raise SqlSyntaxError(f"improper %TYPE reference (too many dotted names): {dotted}")
+    database, schema, relation = ("", "", *path)[-3:]
+    require_schema(env, QualifiedName(relation, schema, database))
+    row = find_user_type(env.catalog, relation, schema)
+    fields = None if row is None else fields_of(env.catalog, row)
+    if fields is None:
+        raise undefined_relation(QualifiedName(relation, schema))
+    for name, sql_type, _ in fields:
+        if name == column:
+            shown = shown_types(env, sql_type.oid)
+            env.notice("NOTICE", "00000", f"type reference {written_type(node)} converted to {shown}")
+            return sql_type
+    raise UndefinedColumn(f'column "{column}" of relation "{relation}" does not exist')
+
+
+def require_schema(env: DdlEnvironment, name: QualifiedName) -> None:
+    """Raise 3F000 if a name has a schema that does not exist, 42501 if it may not be used."""
+    if name.schema and env.catalog.explicit_schema_id(replace(name, span=NO_SPAN)) is None:
+        raise InvalidSchemaName(f'schema "{name.schema}" does not exist')
+
+
+def require_type_usage(env: DdlEnvironment, *oids: int) -> None:
+    """Raise 42501 unless the role may use these types."""
+    for oid in oids:
+        found = env.overlay.snapshot.defining(oid)
+        if isinstance(found, TypeDescriptor) and "U" not in env.catalog.privileges_on(found):
+            raise InsufficientPrivilege(f"permission denied for type {shown_types(env, found.id)}")
+
+
+def require_execute(env: DdlEnvironment, routine: Routine) -> None:
+    """Raise 42501 unless the role may call a routine."""
+    if "X" not in env.catalog.privileges_on(routine):
+        raise InsufficientPrivilege(f"permission denied for function {routine.name}")
+
+
+# --- routines ---
+
+
+@cache
+def _builtin_routine(oid: int) -> Routine:
+    row = LISTED_FUNCTIONS[oid]
+    arguments = [RoutineArgument("", sql_type.oid) for sql_type in row.arguments]
+    if row.variadic:
+        arguments[-1] = replace(arguments[-1], mode="variadic")
+    return Routine(
+        id=oid,
+        name=row.name,
+        schema_id=PG_CATALOG_ID,
+        kind="function" if row.kind == "f" else "window" if row.kind == "w" else "aggregate",
+        arguments=tuple(arguments),
+        result_oid=row.result.oid,
+        returns_set=row.returns_set,
+        language="internal",
+        volatility=row.volatility,
+        strict=row.strict,
+    )
+
+
+def builtin_routines(name: str) -> list[Routine]:
+    """Return the built-in functions and aggregates of a name."""
+    return [_builtin_routine(oid) for oid, row in LISTED_FUNCTIONS.items() if row.name == name]
+
+
+def routine_by_id(env: DdlEnvironment, oid: int) -> Routine:
+    """Return a routine that is known to exist, built in or not."""
+    return env.overlay.snapshot.routine(oid) or _builtin_routine(oid)
+
+
+def _unhidden(
+    env: DdlEnvironment, name: QualifiedName, made: list[DescriptorT], built_in: list[DescriptorT]
+) -> list[DescriptorT]:
+    """Return for each signature what comes first on the search path."""
+    require_schema(env, name)
+    if name.schema:
+        return built_in if name.schema == "pg_catalog" else made
+    path = env.catalog.search_path_ids()
+    last_first = sorted((*made, *built_in), key=lambda each: -path.index(each.parent_id))
+    return list({each.signature: each for each in last_first}.values())
+
+
+def visible_routines(env: DdlEnvironment, name: QualifiedName) -> list[Routine]:
+    """Return the routines that a name may mean."""
+    made = env.catalog.find_routines(name.name, name.schema)
+    return _unhidden(env, name, made, builtin_routines(name.name))
+
+
+def find_function(env: DdlEnvironment, name: QualifiedName, type_oids: Iterable[int]) -> Routine:
+    """Find the function or aggregate with exactly these arguments; UndefinedFunction (42883)."""
+    signature = tuple(type_oids)
+    for routine in visible_routines(env, name):
+        if routine.signature == signature and routine.kind != "procedure":
+            return routine
+    raise UndefinedFunction(f"function {written_name(name)}({shown_types(env, *signature)}) does not exist")
+
+
+def find_routine(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail) -> Routine:
+    """Find what FUNCTION, PROCEDURE, ROUTINE or AGGREGATE names; 42883, 42725, 42809."""
+    noun = "function" if kind == "routine" else kind
+    if detail.arguments is None:
+        found = [r for r in visible_routines(env, name) if is_of_kind(r, kind)]
+        if not found:
+            raise UndefinedFunction(f'could not find a {noun} named "{written_name(name)}"')
+        return _only(found, kind, name, f"Specify the argument list to select the {kind} unambiguously.")
+    signature = tuple(named_type(env, node).oid for node in detail.arguments if node is not None)
+    with_outputs = kind in ("procedure", "routine") and not detail.has_modes
+    found = [
+        r
+        for r in visible_routines(env, name)
+        if r.signature == signature
+        or (with_outputs and is_of_kind(r, kind) and tuple(a.type_oid for a in r.arguments) == signature)
+    ]
+    types = shown_types(env, *signature)
+    shown = f"{written_name(name)}({types or '*' * (kind == 'aggregate' and not found)})"
+    if not found:
+        raise UndefinedFunction(f"{noun} {shown} does not exist")
+    routine = _only(found, kind, name)
+    if is_of_kind(routine, kind):
+        return routine
+    if kind == "aggregate":
+        raise WrongObjectType(f"function {shown} is not an aggregate")
+    raise WrongObjectType(f"{shown} is not a {kind}")
+
+
+def is_of_kind(routine: Routine, kind: str) -> bool:
+    """Tell whether a word of DDL covers a routine: FUNCTION all but procedures."""
+    return routine.kind != "procedure" if kind == "function" else kind in ("routine", routine.kind)
+
+
+def _only(found: list[Routine], kind: str, name: QualifiedName, hint: str = "") -> Routine:
+    if len(found) > 1:
+        raise AmbiguousFunction(f'{kind} name "{written_name(name)}" is not unique', hint=hint)
+    return found[0]
+
+
+# --- operators ---
+
+
+def visible_operators(env: DdlEnvironment, name: QualifiedName) -> list[UserOperator]:
+    """Return the operators that a name may mean, shells included."""
+    built_in = [
+        UserOperator(
+            id=row.oid,
+            name=row.name,
+            schema_id=PG_CATALOG_ID,
+            left_oid=_builtin_oid(row.left),
+            right_oid=_builtin_oid(row.right),
+            function_id=row.function,
+        )
+        for row in OPERATOR_ROWS
+        if row.name == name.name
+    ]
+    return _unhidden(env, name, env.catalog.find_operators(name.name, name.schema), built_in)
+
+
+def _builtin_oid(type_name: str) -> int:
+    found = type_by_name(type_name)
+    return 0 if found is None else found.oid
+
+
+def operator_for(env: DdlEnvironment, name: QualifiedName, signature: tuple[int, ...]) -> UserOperator:
+    """Find the operator with exactly these operands; UndefinedFunction (42883)."""
+    for operator in visible_operators(env, name):
+        if operator.signature == signature:
+            return operator
+    left, right = (shown_types(env, oid) if oid else "" for oid in signature)
+    if not right:
+        raise SqlSyntaxError("postfix operators are not supported")
+    raise UndefinedFunction("operator does not exist: " + f"{left} {written_name(name)} {right}".lstrip())
+
+
+def operand_oids(env: DdlEnvironment, detail: DropDetail) -> tuple[int, ...]:
+    """Return the types that name an operator or a cast; 0 for NONE."""
+    return tuple(0 if n is None else named_type(env, n).oid for n in detail.arguments or ())
+
+
+def shown_signature(env: DdlEnvironment, found: Routine | UserOperator) -> str:
+    """Return ``name(type,type)``, with the schema unless the search path finds it."""
+    is_routine = isinstance(found, Routine)
+    visible = (visible_routines if is_routine else visible_operators)(env, QualifiedName(found.name))
+    name = quote_identifier(found.name) if is_routine else found.name
+    if all(each.id != found.id for each in visible):
+        name = f"{quote_identifier(env.catalog.schema_name(found.schema_id))}.{name}"
+    return f"{name}({shown_types(env, *found.signature, separator=',')})"
