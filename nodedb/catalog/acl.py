@@ -26,7 +26,7 @@ from sql.catalog.descriptor import (
     View,
     ViewColumn,
 )
-from sql.catalog.routines import Routine
+from sql.catalog.routines import ProceduralLanguage, Routine
 from sql.functions.system_acl import RELATION_READERS
 
 if TYPE_CHECKING:

@@ -16,11 +16,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.claims import claims
+from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.catalog.ddl.newer import STATISTICS_VERSION, TYPES_VERSION, newer_feature
 from nodedb.context.cluster_version import require_version
 from nodedb.ddl import online_index
-from nodedb.ddl.command_names import command_name
 from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
 from nodedb.execution import constraints
 from nodedb.kv.locks import ROW_EXCLUSIVE

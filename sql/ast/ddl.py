@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Literal, Union
 
-from sql.ast.drops import DropDetail, ForeignKind, ObjectKind  # noqa: TC001 (decoded)
+from sql.ast.drops import DropDetail, ForeignKind, ObjectKind
 from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)

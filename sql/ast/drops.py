@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from sql.span import NO_SPAN, Span
 from typing import Literal
 
 from sql.ast.node import Node
-from sql.ast.query import QualifiedName, TypeName  # noqa: TC001 (decoded)
+from sql.ast.query import QualifiedName, TypeName
+from sql.span import NO_SPAN, Span
 
 ObjectKind = Literal[
     "table",

@@ -1,5 +1,7 @@
 """Statements that define routines, operators, casts and event triggers. Syntax only."""
 
+from typing import Literal
+
 from sql.ast.ddl import OptionValue
 from sql.ast.drops import DropDetail, ObjectKind, WrittenType
 from sql.ast.node import Node, ObjectDdl
@@ -7,7 +9,6 @@ from sql.ast.query import Expression, QualifiedName, TypeName
 from sql.ast.triggers import Firing
 from sql.ast.utility import Statement
 from sql.span import NO_SPAN, Span
-from typing import Literal
 
 ArgumentMode = Literal["in", "out", "inout", "variadic", "table"]
 
@@ -176,4 +177,3 @@ class AlterEventTrigger(ObjectDdl, frozen=True):
     def command(self) -> str:
         """The command tag."""
         return "ALTER EVENT TRIGGER"
-

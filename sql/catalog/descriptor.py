@@ -12,7 +12,6 @@ with the column's ``missing_value``.
 
 from __future__ import annotations
 
-from sql.catalog.routines import ProceduralLanguage
 from functools import cached_property
 from typing import ClassVar, Final, Literal, TypeGuard, Union
 
@@ -30,7 +29,7 @@ from sql.catalog.base import (
     SchemaObject,
     TypeDescriptor,
 )
-from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
+from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
 from sql.catalog.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType

@@ -3,8 +3,7 @@
 Source: PostgreSQL docs, "ALTER TABLE", "CREATE SEQUENCE".
 """
 
-from sql.ast.drops import ObjectKind
-from typing import ClassVar, Final, Literal
+from typing import TYPE_CHECKING, ClassVar, Final, Literal
 
 from sql.ast.ddl import (
     AddColumn,
@@ -39,6 +38,9 @@ from sql.ast.query import QualifiedName
 from sql.ast.sequences import SequenceOptions
 from sql.errors import SqlError
 from sql.parser.tables import CONSTRAINT_STARTS, TableParser
+
+if TYPE_CHECKING:
+    from sql.ast.drops import ObjectKind
 
 RelationKind = Literal["table", "index", "view", "materialized view", "sequence"]
 _UNSUPPORTED_ACTIONS: Final = {

@@ -7,7 +7,15 @@ Source: PostgreSQL docs, "CREATE AGGREGATE", "CREATE OPERATOR", "CREATE CAST",
 from typing import Final
 
 from sql.ast.drops import DropDetail, ObjectKind
-from sql.ast.routines import AlterEventTrigger, AlterOperator, CreateAggregate, CreateCast, CreateEventTrigger, CreateOperator, DefinitionItem
+from sql.ast.routines import (
+    AlterEventTrigger,
+    AlterOperator,
+    CreateAggregate,
+    CreateCast,
+    CreateEventTrigger,
+    CreateOperator,
+    DefinitionItem,
+)
 from sql.ast.triggers import Firing
 from sql.ast.utility import Statement
 from sql.parser.cursor import Productions
@@ -30,7 +38,9 @@ class DefinitionParser(RoleParser):
         has_basetype = self.kinds[self.pos + 2 : self.pos + 3] == ["="]
         arguments, direct = (None, None) if has_basetype else self.parse_aggregate_arguments()
         items = self._definition_items()
-        return CreateAggregate(name, arguments, direct, items, self.is_replacing(start), self.span(start))
+        return CreateAggregate(
+            name, arguments, direct, items, self.is_replacing(start), self.span(start)
+        )
 
     def parse_alter_aggregate(self, start: int) -> Statement:
         """ALTER AGGREGATE."""

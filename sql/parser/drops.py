@@ -5,15 +5,11 @@ Source: PostgreSQL docs, "SQL Commands", the DROP statements.
 
 from typing import Final
 
-from msgspec.structs import replace
-
 from sql.ast.ddl import Drop
 from sql.ast.drops import DropDetail, ForeignKind, ObjectKind
-from sql.ast.query import QualifiedName, TypeName
+from sql.ast.query import QualifiedName
 from sql.ast.utility import Statement
-from sql.parser.cursor import COL_ID, TYPE_FUNCTION_NAME, qualified
 from sql.parser.enums import EnumParser
-from sql.parser.expressions import OPERATOR_TOKENS
 
 _KINDS: Final[tuple[tuple[str, ObjectKind | ForeignKind, str], ...]] = (
     ("table", "table", "names"),
@@ -60,7 +56,6 @@ _KINDS: Final[tuple[tuple[str, ObjectKind | ForeignKind, str], ...]] = (
 _LISTED: Final = frozenset(("types", "routines", "aggregates", "operators"))
 
 
-
 class DropParser(EnumParser):
     """DROP, and what names an object in it and in COMMENT."""
 
@@ -98,7 +93,11 @@ class DropParser(EnumParser):
         elif form in ("plain name", "name alone"):
             names = (self.parse_single_name(),)
         else:
-            items = self.parse_list(lambda: self.parse_object(form)) if form in _LISTED else (self.parse_object(form),)
+            items = (
+                self.parse_list(lambda: self.parse_object(form))
+                if form in _LISTED
+                else (self.parse_object(form),)
+            )
             names, details = tuple(n for n, _ in items), tuple(d for _, d in items)
         behavior = "restrict" if form == "name alone" else self.parse_behavior()
         return Drop(
@@ -182,4 +181,3 @@ class DropParser(EnumParser):
         name = QualifiedName(role, span=self.token_span(at))
         self.expect("server")
         return name, DropDetail(method=self.parse_name())
-

@@ -4,8 +4,6 @@ What PostgreSQL has and nodedb has not becomes ``UnsupportedDdl`` with the leadi
 Source: PostgreSQL docs, "SQL Commands".
 """
 
-from sql.ast.drops import DropDetail
-from sql.ast.drops import ObjectKind
 from typing import ClassVar, Final, Literal
 
 from sql.ast.ddl import (
@@ -33,6 +31,7 @@ from sql.ast.ddl import (
     StorageOption,
     Truncate,
 )
+from sql.ast.drops import DropDetail, ObjectKind
 from sql.ast.utility import AlterSystem, Statement
 from sql.errors import FeatureNotSupported, SqlSyntaxError
 from sql.parser.cursor import NON_RESERVED, qualified

@@ -3,8 +3,6 @@
 Source: PostgreSQL docs, "CREATE ROLE", "GRANT", "ALTER DEFAULT PRIVILEGES".
 """
 
-from sql.parser.signatures import SignatureParser
-from sql.ast.drops import DropDetail, ObjectKind
 from typing import Final, Literal
 
 from msgspec.structs import replace
@@ -26,10 +24,10 @@ from sql.ast.ddl import (
     RoleOption,
     RoleSpec,
 )
+from sql.ast.drops import DropDetail, ObjectKind
 from sql.ast.query import QualifiedName
 from sql.errors import ReservedName, SqlError
-from sql.parser.alter import AlterParser
-from sql.parser.cursor import COL_ID, qualified
+from sql.parser.signatures import SignatureParser
 
 _FLAGS: Final = {
     prefix + word: (option, not prefix)
@@ -306,7 +304,9 @@ class RoleParser(SignatureParser):
         self.accept("group")
         return self.parse_role_spec()
 
-    def _grant_objects(self) -> tuple[ObjectKind, tuple[QualifiedName, ...], tuple[DropDetail, ...]]:
+    def _grant_objects(
+        self,
+    ) -> tuple[ObjectKind, tuple[QualifiedName, ...], tuple[DropDetail, ...]]:
         word = self.kinds[self.pos]
         if word == "all":
             self.pos += 1

@@ -3,21 +3,26 @@
 Source: PostgreSQL docs, "CREATE FUNCTION", "CREATE PROCEDURE", "ALTER FUNCTION", "CALL", "DO".
 """
 
-from sql.ast.query import Select, Target
-from msgspec.structs import replace
-from sql.ast.ddl import OptionValue
-from sql.ast.drops import ObjectKind, WrittenType
-from sql.ast.routines import AlterRoutine, ArgumentDefinition, CreateRoutine, RoutineOption, RoutineSetting
-from sql.ast.utility import Statement
-from sql.parser.cursor import TYPE_FUNCTION_NAME
-from typing import cast
-from typing import Final
+from typing import TYPE_CHECKING, Final, cast
 
-from sql.ast.query import FunctionCall
-from sql.ast.utility import CallProcedure, Do
+from msgspec.structs import replace
+
+from sql.ast.ddl import OptionValue
+from sql.ast.query import FunctionCall, Select, Target
+from sql.ast.routines import (
+    AlterRoutine,
+    ArgumentDefinition,
+    CreateRoutine,
+    RoutineOption,
+    RoutineSetting,
+)
+from sql.ast.utility import CallProcedure, Do, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser.cursor import COL_ID, Productions
+from sql.parser.cursor import COL_ID, TYPE_FUNCTION_NAME, Productions
 from sql.parser.roles import RoleParser
+
+if TYPE_CHECKING:
+    from sql.ast.drops import ObjectKind, WrittenType
 
 _FIXED_OPTIONS: Final[dict[str, tuple[str, OptionValue]]] = {
     "called on null input": ("strict", False),
@@ -49,7 +54,9 @@ class RoutineParser(RoleParser):
             returns_set = self.kinds[self.pos] in ("setof", "table")
             if self.accept_words("table", "("):
                 if any(argument.mode in ("out", "inout") for argument in arguments):
-                    raise SqlSyntaxError("OUT and INOUT arguments aren't allowed in TABLE functions")
+                    raise SqlSyntaxError(
+                        "OUT and INOUT arguments aren't allowed in TABLE functions"
+                    )
                 arguments += self.parse_list(self._result_column)
                 self.expect(")")
             else:
@@ -61,8 +68,15 @@ class RoutineParser(RoleParser):
         returned = self.parse_expression() if statements is None and self.accept("return") else None
         return CreateRoutine(
             "function" if is_function else "procedure",
-            name, arguments, result, returns_set, tuple(options), statements, returned,
-            self.is_replacing(start), self.span(start),
+            name,
+            arguments,
+            result,
+            returns_set,
+            tuple(options),
+            statements,
+            returned,
+            self.is_replacing(start),
+            self.span(start),
         )
 
     def _with_default(self) -> ArgumentDefinition:

@@ -18,7 +18,12 @@ from sql.parser.cursor import COL_ID, TYPE_FUNCTION_NAME, qualified
 from sql.parser.expressions import OPERATOR_TOKENS
 from sql.parser.type_names import SPECIAL_TYPES
 
-_MODES: Final[dict[str, ArgumentMode]] = {"in": "in", "out": "out", "inout": "inout", "variadic": "variadic"}
+_MODES: Final[dict[str, ArgumentMode]] = {
+    "in": "in",
+    "out": "out",
+    "inout": "inout",
+    "variadic": "variadic",
+}
 TYPE_STARTS: Final = TYPE_FUNCTION_NAME | SPECIAL_TYPES | {"interval", "setof"}
 
 

@@ -1,7 +1,5 @@
 """The whole grammar: texts to statements, by the first word."""
 
-from sql.ast.routines import CreateRoutine
-from sql.parser import definitions
 from typing import Final
 
 import msgspec
@@ -9,9 +7,10 @@ from msgspec.structs import replace
 
 from sql.ast.ddl import CreateTableAs
 from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation, TypeName
+from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser import routines
+from sql.parser import definitions, routines
 from sql.parser.cursor import Productions, too_deep
 from sql.parser.null_tests import with_null_tests
 from sql.parser.objects import ObjectParser

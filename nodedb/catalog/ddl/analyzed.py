@@ -14,13 +14,11 @@ import msgspec
 
 from sql.ast import query as q
 from sql.binder import bound as b
-from sql.catalog.descriptor import user_type_id
+from sql.catalog.types import stored_type_name
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-    from sql.types.base import SqlType
 
 
 def analyzed(
@@ -55,16 +53,6 @@ def _operands(
     return tuple(
         analyzed(e, bound, implicit=True) for e, bound in zip(expressions, bounds, strict=True)
     )
-
-
-def stored_type_name(sql_type: SqlType) -> q.TypeName:
-    """Return how a stored tree names a type."""
-    type_id = user_type_id(sql_type.oid)
-    if type_id:
-        return q.TypeName("", array_dimensions=int(sql_type.is_array), type_id=type_id)
-    if sql_type.element is not None and sql_type.name.startswith("_"):
-        return q.TypeName(sql_type.element.name, array_dimensions=1)
-    return q.TypeName(sql_type.name)
 
 
 def _string(node: q.StringLiteral, bound: b.BoundExpr) -> q.Expression:

@@ -8,11 +8,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.catalog.ddl.analyzed import analyzed
-from sql.ast.query import NullLiteral, StringLiteral, TypeCast, TypeName
+from sql.ast.query import DmlStatement, NullLiteral, StringLiteral, TypeCast, TypeName
+from sql.ast.walk import strip_spans
 from sql.binder.bound import OutputColumn
-from sql.binder.statement import bind_expression, bind_statement
-from sql.binder.view import qualify_view_query
+from sql.binder.state import Recorder
+from sql.binder.statement import bind_expression, bind_statement, new_state
+from sql.binder.view import Dependencies, Qualifier, dependencies_of, qualify_view_query
 from sql.catalog.descriptor import Column, ViewColumn
+from sql.functions.builtin import REGISTRY
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import TEXT
 
@@ -20,6 +23,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.query import Expression, Query
     from sql.binder.bound import BoundExpr
+    from sql.binder.names import VariableResolver
 
 
 class BoundView(NamedTuple):
@@ -79,6 +83,18 @@ def bind_view(env: DdlEnvironment, query: Query) -> BoundView:
     """Bind a view's query and make it fit for storing."""
     stored, columns, depends_on = qualify_view_query(query, env.catalog, analyze=_analyzed)
     return BoundView(stored, _columns(columns), depends_on)
+
+
+def bind_stored(
+    env: DdlEnvironment, statement: DmlStatement, variables: VariableResolver
+) -> tuple[DmlStatement, Dependencies]:
+    """Bind a statement of a routine's body and make it fit for storing, as a view's query."""
+    state = new_state(env.catalog, REGISTRY, ())
+    state.fixed_parameters, state.variables = True, variables
+    recorder = state.recorder = Recorder()
+    bound = state.bind_query(state, statement, None)
+    stored = Qualifier(recorder, env.catalog, _analyzed).node(statement)
+    return strip_spans(stored), dependencies_of(bound, recorder)
 
 
 def query_columns(env: DdlEnvironment, query: Query) -> tuple[ViewColumn, ...]:

@@ -5,9 +5,9 @@ One data definition statement, planned into the transaction's catalog overlay.
 
 from __future__ import annotations
 
-from nodedb.catalog.ddl import routines
 from typing import TYPE_CHECKING, Final, assert_never
 
+from nodedb.catalog.ddl import routines
 from nodedb.catalog.ddl.alter import alter_table
 from nodedb.catalog.ddl.comment import comment
 from nodedb.catalog.ddl.drop import drop, truncate

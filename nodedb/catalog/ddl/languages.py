@@ -5,9 +5,13 @@ Source: PostgreSQL docs, "Procedural Languages", "GRANT".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
-from msgspec.structs import replace
+from sql.catalog.routines import PYTHON_LANGUAGE, ProceduralLanguage
+from sql.errors import InsufficientPrivilege, UndefinedObject
+
+if TYPE_CHECKING:
+    from nodedb.catalog.session_catalog import SessionCatalog
 
 TRUSTED_LANGUAGES: Final = frozenset(("sql", "plpgsql"))
 _LANGUAGES: Final = TRUSTED_LANGUAGES | {"internal", "c", PYTHON_LANGUAGE}

@@ -8,10 +8,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
+from nodedb.catalog.ddl.routine_names import shown_signature, shown_types
 from nodedb.catalog.session_catalog import undefined_relation
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
-from sql.catalog.base import TypeDescriptor
+from sql.catalog.base import FIRST_USER_ID, TypeDescriptor
 from sql.catalog.catalog import BindableRelation, VirtualTable
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
@@ -27,6 +28,7 @@ from sql.catalog.descriptor import (
     View,
     is_plain_table,
 )
+from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     DuplicateTable,
@@ -114,7 +116,9 @@ def require_owner(
         raise InsufficientPrivilege(f"must be owner of {shown} {name or descriptor.name}")
 
 
-def require_changeable(env: DdlEnvironment, found: Descriptor, kind: str = "", name: str = "") -> None:
+def require_changeable(
+    env: DdlEnvironment, found: Descriptor, kind: str = "", name: str = ""
+) -> None:
     """As ``require_owner``; what is built in not even a superuser can change (0A000)."""
     require_owner(env, found, kind, name)
     if found.id < FIRST_USER_ID:

@@ -5,11 +5,40 @@ Source: PostgreSQL docs, "CREATE FUNCTION", "Polymorphic Types", "Pseudo-Types".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from nodedb.catalog.ddl.rewrite import storable
+from nodedb.catalog.ddl.routine_names import (
+    named_type,
+    require_type_usage,
+    shown_types,
+    written_type,
+)
+from sql.ast.query import Expression, NullLiteral, TypeCast
+from sql.binder.coerce import coerce_assignment
+from sql.binder.dispatch import bind
+from sql.binder.scope import Scope
+from sql.binder.statement import new_state
+from sql.binder.tree import location
+from sql.catalog.routines import Routine, RoutineArgument
+from sql.catalog.types import stored_type_name
+from sql.errors import (
+    DatatypeMismatch,
+    InvalidFunctionDefinition,
+    TooManyArguments,
+    UndefinedObject,
+)
+from sql.functions.builtin import REGISTRY
 from sql.types import catalog as types
+from sql.types.base import NO_TYPMOD, SqlType
+from sql.types.catalog import known_type
+
+if TYPE_CHECKING:
+    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from sql.ast.routines import ArgumentDefinition, CreateRoutine
+    from sql.binder.bound import BoundExpr
 
 ARGUMENTS_MAX: Final = 100
 _RANGES: Final = (types.ANYRANGE, types.ANYMULTIRANGE)
@@ -18,7 +47,12 @@ _FAMILIES: Final = (
     _RANGES,
     _COMPATIBLE_RANGES,
     (types.ANYELEMENT, types.ANYARRAY, types.ANYNONARRAY, types.ANYENUM, *_RANGES),
-    (types.ANYCOMPATIBLE, types.ANYCOMPATIBLEARRAY, types.ANYCOMPATIBLENONARRAY, *_COMPATIBLE_RANGES),
+    (
+        types.ANYCOMPATIBLE,
+        types.ANYCOMPATIBLEARRAY,
+        types.ANYCOMPATIBLENONARRAY,
+        *_COMPATIBLE_RANGES,
+    ),
 )
 """A polymorphic type follows from any of the first of these that it is among."""
 POLYMORPHIC_OIDS: Final = frozenset(member.oid for family in _FAMILIES for member in family)
@@ -50,7 +84,9 @@ def resolve_arguments(
     return tuple(result)
 
 
-def _fault_after(earlier: list[RoutineArgument], new: RoutineArgument, *, is_procedure: bool) -> str:
+def _fault_after(
+    earlier: list[RoutineArgument], new: RoutineArgument, *, is_procedure: bool
+) -> str:
     """Say why an argument cannot follow others; "" if it can."""
     is_passed = new.is_input or is_procedure
     if is_passed and any(other.mode == "variadic" for other in earlier):
@@ -74,7 +110,7 @@ def _fault_after(earlier: list[RoutineArgument], new: RoutineArgument, *, is_pro
     return "procedure OUT parameters cannot appear after one with a default value"
 
 
-def bind_default(env: DdlEnvironment, default: Expression, sql_type: SqlType) -> BoundExpr:
+def bind_argument_default(env: DdlEnvironment, default: Expression, sql_type: SqlType) -> BoundExpr:
     """Bind an argument's default; it keeps its own type where the argument has none (42804)."""
     state = new_state(env.catalog, REGISTRY, ())
     state.fixed_parameters = True
@@ -102,10 +138,12 @@ def _is_instance(actual: SqlType, polymorphic: SqlType) -> bool:
 def _stored_default(env: DdlEnvironment, default: Expression, sql_type: SqlType) -> Expression:
     if isinstance(default, NullLiteral) and sql_type.kind != "p":
         return TypeCast(NullLiteral(), stored_type_name(sql_type))
-    return storable(env, default, bind_default(env, default, sql_type))
+    return storable(env, default, bind_argument_default(env, default, sql_type))
 
 
-def resolve_result(env: DdlEnvironment, statement: CreateRoutine, arguments: tuple[RoutineArgument, ...]) -> int:
+def resolve_result(
+    env: DdlEnvironment, statement: CreateRoutine, arguments: tuple[RoutineArgument, ...]
+) -> int:
     """Return the OID of what a routine returns: as declared, or as its outputs imply."""
     outputs = [argument.type_oid for argument in arguments if argument.is_output]
     if statement.kind == "procedure":

@@ -8,14 +8,42 @@ Source: PostgreSQL docs, "DROP FUNCTION", "DROP PROCEDURE", "DROP OPERATOR".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from functools import cache
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from functools import cache
+from nodedb.catalog.session_catalog import undefined_relation
+from sql.ast.deparse_names import quote_identifier
+from sql.ast.drops import ColumnTypeName, DropDetail, WrittenType
+from sql.ast.query import QualifiedName
+from sql.catalog.base import TypeDescriptor
+from sql.catalog.descriptor import PG_CATALOG_ID
+from sql.catalog.routines import Routine, RoutineArgument, UserOperator
+from sql.catalog.row_types import fields_of
+from sql.catalog.type_names import resolve_type
+from sql.catalog.types import find_user_type
+from sql.errors import (
+    AmbiguousFunction,
+    InsufficientPrivilege,
+    InvalidSchemaName,
+    SqlError,
+    SqlSyntaxError,
+    UndefinedColumn,
+    UndefinedFunction,
+    WrongObjectType,
+)
+from sql.functions.reg import RegResolver
+from sql.functions.tables import LISTED_FUNCTIONS, OPERATOR_ROWS
+from sql.span import NO_SPAN
+from sql.types.catalog import type_by_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+
+    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from sql.catalog.snapshot import DescriptorT
+    from sql.types.base import SqlType
 
 
 def written_name(name: QualifiedName) -> str:
@@ -28,13 +56,6 @@ def written_type(node: WrittenType) -> str:
     if isinstance(node, ColumnTypeName):
         return ".".join(node.parts) + "%TYPE"
     return written_name(QualifiedName(node.name, node.schema)) + "[]" * bool(node.array_dimensions)
-
-
-def known_type(oid: int) -> SqlType:
-    """Return a type that a descriptor names."""
-    found = type_by_oid(oid)
-    assert found is not None, oid
-    return found
 
 
 def shown_types(env: DdlEnvironment, *oids: int, separator: str = ", ") -> str:
@@ -68,7 +89,9 @@ def _type_of_column(env: DdlEnvironment, node: ColumnTypeName) -> SqlType:
     for name, sql_type, _ in fields:
         if name == column:
             shown = shown_types(env, sql_type.oid)
-            env.notice("NOTICE", "00000", f"type reference {written_type(node)} converted to {shown}")
+            env.notice(
+                "NOTICE", "00000", f"type reference {written_type(node)} converted to {shown}"
+            )
             return sql_type
     raise UndefinedColumn(f'column "{column}" of relation "{relation}" does not exist')
 
@@ -150,24 +173,34 @@ def find_function(env: DdlEnvironment, name: QualifiedName, type_oids: Iterable[
     for routine in visible_routines(env, name):
         if routine.signature == signature and routine.kind != "procedure":
             return routine
-    raise UndefinedFunction(f"function {written_name(name)}({shown_types(env, *signature)}) does not exist")
+    raise UndefinedFunction(
+        f"function {written_name(name)}({shown_types(env, *signature)}) does not exist"
+    )
 
 
-def find_routine(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail) -> Routine:
+def find_routine(
+    env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail
+) -> Routine:
     """Find what FUNCTION, PROCEDURE, ROUTINE or AGGREGATE names; 42883, 42725, 42809."""
     noun = "function" if kind == "routine" else kind
     if detail.arguments is None:
         found = [r for r in visible_routines(env, name) if is_of_kind(r, kind)]
         if not found:
             raise UndefinedFunction(f'could not find a {noun} named "{written_name(name)}"')
-        return _only(found, kind, name, f"Specify the argument list to select the {kind} unambiguously.")
+        return _only(
+            found, kind, name, f"Specify the argument list to select the {kind} unambiguously."
+        )
     signature = tuple(named_type(env, node).oid for node in detail.arguments if node is not None)
     with_outputs = kind in ("procedure", "routine") and not detail.has_modes
     found = [
         r
         for r in visible_routines(env, name)
         if r.signature == signature
-        or (with_outputs and is_of_kind(r, kind) and tuple(a.type_oid for a in r.arguments) == signature)
+        or (
+            with_outputs
+            and is_of_kind(r, kind)
+            and tuple(a.type_oid for a in r.arguments) == signature
+        )
     ]
     types = shown_types(env, *signature)
     shown = f"{written_name(name)}({types or '*' * (kind == 'aggregate' and not found)})"
@@ -217,7 +250,9 @@ def _builtin_oid(type_name: str) -> int:
     return 0 if found is None else found.oid
 
 
-def operator_for(env: DdlEnvironment, name: QualifiedName, signature: tuple[int, ...]) -> UserOperator:
+def operator_for(
+    env: DdlEnvironment, name: QualifiedName, signature: tuple[int, ...]
+) -> UserOperator:
     """Find the operator with exactly these operands; UndefinedFunction (42883)."""
     for operator in visible_operators(env, name):
         if operator.signature == signature:
@@ -225,7 +260,9 @@ def operator_for(env: DdlEnvironment, name: QualifiedName, signature: tuple[int,
     left, right = (shown_types(env, oid) if oid else "" for oid in signature)
     if not right:
         raise SqlSyntaxError("postfix operators are not supported")
-    raise UndefinedFunction("operator does not exist: " + f"{left} {written_name(name)} {right}".lstrip())
+    raise UndefinedFunction(
+        "operator does not exist: " + f"{left} {written_name(name)} {right}".lstrip()
+    )
 
 
 def operand_oids(env: DdlEnvironment, detail: DropDetail) -> tuple[int, ...]:
@@ -236,7 +273,9 @@ def operand_oids(env: DdlEnvironment, detail: DropDetail) -> tuple[int, ...]:
 def shown_signature(env: DdlEnvironment, found: Routine | UserOperator) -> str:
     """Return ``name(type,type)``, with the schema unless the search path finds it."""
     is_routine = isinstance(found, Routine)
-    visible = (visible_routines if is_routine else visible_operators)(env, QualifiedName(found.name))
+    visible = (visible_routines if is_routine else visible_operators)(
+        env, QualifiedName(found.name)
+    )
     name = quote_identifier(found.name) if is_routine else found.name
     if all(each.id != found.id for each in visible):
         name = f"{quote_identifier(env.catalog.schema_name(found.schema_id))}.{name}"

@@ -5,9 +5,50 @@ Source: PostgreSQL docs, "CREATE FUNCTION", "CREATE PROCEDURE", "ALTER FUNCTION"
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from msgspec.structs import replace
+
+from nodedb.catalog.ddl.binding import bind_stored
+from nodedb.catalog.ddl.command_names import command_name
+from nodedb.catalog.ddl.languages import require_language
+from nodedb.catalog.ddl.objects import (
+    creation_schema,
+    initial_acl,
+    require_changeable,
+    require_owner,
+)
+from nodedb.catalog.ddl.routine_arguments import (
+    POLYMORPHIC_OIDS,
+    bind_argument_default,
+    check_result,
+    resolve_arguments,
+    resolve_result,
+)
+from nodedb.catalog.ddl.routine_names import (
+    builtin_routines,
+    find_routine,
+    shown_signature,
+    written_name,
+)
+from sql.ast.query import DmlStatement, Select, Target
+from sql.ast.routines import AlterRoutine, CreateRoutine, RoutineOption, RoutineSetting
+from sql.binder.names import ArgumentNames
+from sql.catalog.routines import Routine, StandardBody
+from sql.errors import (
+    DuplicateFunction,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidFunctionDefinition,
+    InvalidParameterValue,
+    SqlSyntaxError,
+    UndefinedFunction,
+    WrongObjectType,
+)
+from sql.types.catalog import RECORD, known_type
+
+if TYPE_CHECKING:
+    from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
 
 Options = tuple[RoutineOption | RoutineSetting, ...]
 _OF_PROCEDURES: Final = frozenset(("source", "language", "security_definer"))
@@ -68,7 +109,9 @@ def _fields(env: DdlEnvironment, options: Options, kind: str) -> dict[str, Any]:
         if isinstance(option, RoutineSetting):
             continue
         if kind == "procedure" and option.name not in _OF_PROCEDURES:
-            raise InvalidFunctionDefinition("invalid attribute in procedure definition", span=option.span)
+            raise InvalidFunctionDefinition(
+                "invalid attribute in procedure definition", span=option.span
+            )
         if option.name in fields:
             raise SqlSyntaxError("conflicting or redundant options", span=option.span)
         fields[option.name] = option.value
@@ -141,7 +184,7 @@ def _standard_body(env: DdlEnvironment, statement: CreateRoutine, routine: Routi
     for each in written or ():
         if not isinstance(each, DmlStatement):
             raise FeatureNotSupported(
-                f"{env.command_name(each)} is not yet supported in unquoted SQL function body"
+                f"{command_name(each)} is not yet supported in unquoted SQL function body"
             )
         tree, read = bind_stored(env, each, variables)
         stored.append(tree)
@@ -161,7 +204,9 @@ def _aliasing(routine: Routine) -> Routine:
         is_shaped_so = len(own) == len(theirs) and found.returns_set == routine.returns_set
         if is_shaped_so and all(map(_passes_for, own, theirs)):
             return replace(routine, source=name, builtin_oid=found.id)
-    raise InvalidFunctionDefinition(f'built-in function "{name}" has other argument or result types')
+    raise InvalidFunctionDefinition(
+        f'built-in function "{name}" has other argument or result types'
+    )
 
 
 def _passes_for(own_oid: int, builtin_oid: int) -> bool:
@@ -179,9 +224,18 @@ def store_routine(env: DdlEnvironment, routine: Routine, *, or_replace: bool) ->
     elif or_replace:
         require_owner(env, old)
         _check_replacement(env, old, routine)
-        routine = replace(routine, id=old.id, owner=old.owner, version=old.version, acl=old.acl, comment=old.comment)
+        routine = replace(
+            routine,
+            id=old.id,
+            owner=old.owner,
+            version=old.version,
+            acl=old.acl,
+            comment=old.comment,
+        )
     else:
-        raise DuplicateFunction(f'function "{routine.name}" already exists with same argument types')
+        raise DuplicateFunction(
+            f'function "{routine.name}" already exists with same argument types'
+        )
     env.overlay.put(routine)
     return routine
 
@@ -215,7 +269,15 @@ def _check_replacement(env: DdlEnvironment, old: Routine, new: Routine) -> None:
         if after.default is None:
             raise refusal("cannot remove parameter defaults from existing function")
         declared = known_type(before.type_oid)
-        if len({bind_default(env, d, declared).type for d in (before.default, after.default)}) > 1:
+        if (
+            len(
+                {
+                    bind_argument_default(env, d, declared).type
+                    for d in (before.default, after.default)
+                }
+            )
+            > 1
+        ):
             raise refusal("cannot change data type of existing parameter default value")
 
 
