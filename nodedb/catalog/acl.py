@@ -62,6 +62,8 @@ ALL_PRIVILEGES: Final = {
     "schema": "UC",
     "database": "CTc",
     "function": "X",
+    "procedure": "X",
+    "routine": "X",
     "language": "U",
     "type": "U",
     "domain": "U",

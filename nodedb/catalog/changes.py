@@ -24,7 +24,6 @@ from sql.catalog.descriptor import (
     FIRST_USER_ID,
     AnyDescriptor,
     Database,
-    Enum,
     Schema,
     Sequence,
     Table,
@@ -328,10 +327,13 @@ class CatalogOverlay:
 
     def _orphaned(self, newer: CatalogSnapshot, descriptor: AnyDescriptor) -> SqlError | None:
         needed = [descriptor.owner]
-        if isinstance(descriptor, Schema):
-            needed.append(descriptor.database_id)
-        elif isinstance(descriptor, (Table, View, Sequence, Enum)):
-            needed.append(descriptor.schema_id)
+        if descriptor.parent_id:
+            needed.append(descriptor.parent_id)
+        old = newer.get(descriptor.id)
+        for need in set(descriptor.needed).difference(() if old is None else old.needed):
+            if need.column is None:
+                found = self.snapshot.defining(need.on) or self.snapshot.owner_of_part(need.on)
+                needed.append(need.on if found is None else found.id)
         if isinstance(descriptor, View):
             # Relations below are system tables, which are not stored.
             needed.extend(on for on, _ in descriptor.depends_on if on >= FIRST_USER_ID)

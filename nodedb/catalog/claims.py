@@ -27,7 +27,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.catalog.bootstrap import bootstrap_catalog
-from nodedb.catalog.ddl.type_use import type_uses
 from nodedb.kv.locks import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -40,14 +39,13 @@ from sql.catalog.descriptor import (
     AclItem,
     AnyDescriptor,
     Database,
-    Enum,
     Role,
     Schema,
     Sequence,
     Table,
     View,
 )
-from sql.catalog.mentions import relations_in
+from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable
@@ -75,6 +73,8 @@ def claims(pairs: Iterable[CatalogPair]) -> list[Claim]:
         if before is not None:
             mode = ACCESS_EXCLUSIVE if after is None else SHARE_UPDATE_EXCLUSIVE
             result.add(Claim(object_resource(before.id), mode))
+        if after is None and isinstance(before, TypeDescriptor):
+            result.update(Claim(object_resource(oid), ACCESS_EXCLUSIVE) for oid in before.type_oids)
         if after is None:
             continue
         for name in _names(after) - (_names(before) if before is not None else set()):
@@ -106,29 +106,20 @@ def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:
 
 
 def _needed_objects(descriptor: AnyDescriptor) -> set[int]:
-    """Return the roles, schemas, databases and types that an object mentions."""
+    """Return the roles, schemas, databases, types and routines that an object mentions."""
     lists: list[tuple[AclItem, ...]] = [descriptor.acl or ()]
-    needed = {descriptor.owner}
+    needed = {descriptor.owner, descriptor.parent_id}
+    needed |= {need.on % ROW_ARRAY_OFFSET for need in descriptor.needed if need.column is None}
     match descriptor:
-        case Schema():
-            needed.add(descriptor.database_id)
         case Role():
             needed |= {role_id for role_id, _ in descriptor.member_of}
             needed |= {entry[0] for entry in descriptor.settings}
             for default in descriptor.default_acls:
                 needed |= {default.database_id, default.schema_id}
                 lists.append(default.acl)
-        case Table():
-            needed.add(descriptor.schema_id)
+        case Table() | View():
             lists.extend(column.acl for column in descriptor.columns if column.acl)
-            needed |= {use.type_id for use in type_uses(descriptor)}
-        case View():
-            needed.add(descriptor.schema_id)
-            lists.extend(column.acl for column in descriptor.columns if column.acl)
-            needed |= {use.type_id for use in type_uses(descriptor)}
-        case Sequence() | Enum():
-            needed.add(descriptor.schema_id)
-        case Database():
+        case _:
             pass
     for items in lists:
         for item in items:
@@ -143,25 +134,9 @@ _DROPPABLE: Final = frozenset(
 
 
 def _needed_relations(descriptor: AnyDescriptor) -> set[int]:
-    """Return the relations that a view reads, defaults draw from, or a sequence is owned by.
+    """Return the relations that stored statements use, defaults draw from, or a sequence is of.
 
     Foreign keys lock the tables they refer to themselves, before they look at rows.
     """
-    needed: set[int] = set()
-    match descriptor:
-        case View():
-            needed = {on for on, _ in descriptor.depends_on}
-            for shown in descriptor.columns:
-                if shown.default is not None:
-                    needed |= set(relations_in(shown.default))
-        case Table():
-            for column in descriptor.columns:
-                if column.default is not None:
-                    needed |= set(relations_in(column.default))
-            if descriptor.stored_query is not None:
-                needed |= {on for on, _ in descriptor.stored_query.depends_on}
-        case Sequence():
-            needed = {descriptor.owned_by[0]} if descriptor.owned_by is not None else set()
-        case Database() | Role() | Schema() | Enum():
-            pass
+    needed = {need.on for need in descriptor.needed if need.column is not None}
     return {number for number in needed if number >= FIRST_USER_ID}

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from sql.catalog.descriptor import Enum, Relation, Sequence, StoredQuery, Table, View
+from sql.catalog.descriptor import AnyDescriptor, Enum, Relation, Sequence, StoredQuery, Table, View
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Iterator
@@ -58,6 +58,11 @@ def schema_objects(snapshot: CatalogSnapshot) -> Iterator[Relation | Enum]:
     """Yield everything that is in a schema: types first, for relations need them."""
     yield from snapshot.all(Enum)
     yield from relations(snapshot)
+
+
+def contents(snapshot: CatalogSnapshot, *database_ids: int) -> list[AnyDescriptor]:
+    """Return everything in some databases, their schemas included, in id order."""
+    return [item for item in snapshot.everything() if snapshot.database_of(item) in database_ids]
 
 
 def readers(snapshot: CatalogSnapshot) -> Iterator[tuple[View | Table, View | StoredQuery]]:

@@ -18,7 +18,13 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog.claims import claims
 from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.execute import execute_ddl
-from nodedb.catalog.ddl.newer import STATISTICS_VERSION, TYPES_VERSION, newer_feature
+from nodedb.catalog.ddl.newer import (
+    PROGRAMS_VERSION,
+    STATISTICS_VERSION,
+    TYPES_VERSION,
+    newer_feature,
+    program_feature,
+)
 from nodedb.context.cluster_version import require_version
 from nodedb.ddl import online_index
 from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
@@ -81,6 +87,8 @@ async def change_catalog(
             overlay = block.ensure_overlay()
             changed = overlay.changed_since(before)
             for _, after in changed:
+                if feature := program_feature(after):
+                    require_version(session.node, PROGRAMS_VERSION, feature)
                 if feature := newer_feature(after):
                     require_version(session.node, TYPES_VERSION, feature)
                 if isinstance(after, Table) and after.statistics_objects:

@@ -8,11 +8,13 @@ backups then work by what it says here. Fields that hold OIDs are called ``id`` 
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import TYPE_CHECKING, ClassVar, Final, Literal, NamedTuple
 
 import msgspec
 
 from sql.ast.query import Expression
+from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -32,14 +34,14 @@ class Need(NamedTuple):
 
     ``on`` is a descriptor's id or any type's OID, of arrays and rows too; what is built in may be
     named and does not count. ``part`` is a position for a column or default, the ``index_id`` of
-    an index, else the part's OID. ``column`` narrows a relation to one position. What is
-    ``automatic`` goes without CASCADE.
+    an index, else the part's OID. ``column`` is a position or ``WHOLE`` where a relation is
+    meant, and not its row type. What is ``automatic`` goes without CASCADE.
     """
 
     on: int
     kind: PartKind = "object"
     part: int = 0
-    column: int = WHOLE
+    column: int | None = None
     automatic: bool = False
 
 
@@ -94,6 +96,15 @@ class Descriptor(msgspec.Struct, frozen=True, array_like=True, tag=True, dict=Tr
     def needs(self) -> Iterable[Need]:
         """Return what it depends on, besides its owner and its parent."""
         return ()
+
+    @cached_property
+    def needed(self) -> tuple[Need, ...]:
+        """Its ``needs``, each once and without built-in types and functions."""
+        return tuple(
+            need
+            for need in dict.fromkeys(self.needs())
+            if need.on % ROW_ARRAY_OFFSET >= FIRST_USER_ID or need.column is not None
+        )
 
     def introduce(self) -> None:
         """Make the types it defines known to the process, for others name them by OID alone.

@@ -13,28 +13,35 @@ with the column's ``missing_value``.
 from __future__ import annotations
 
 from functools import cached_property
-from typing import ClassVar, Final, Literal, TypeGuard, Union
+from typing import TYPE_CHECKING, ClassVar, Final, Literal, TypeGuard, Union
 
 import msgspec
 
 from sql.ast.ddl import ReferentialAction
-from sql.ast.query import Expression, Query
+from sql.ast.query import ColumnRef, Expression, Query
+from sql.ast.walk import walk
 from sql.catalog.base import (
     FIRST_USER_ID,
     SUPERUSER_ID,
+    WHOLE,
     AclItem,
     Check,
     DatabaseObject,
     Descriptor,
+    Need,
     SchemaObject,
     TypeDescriptor,
 )
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
+from sql.catalog.trees import read_needs, tree_needs
 from sql.catalog.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import type_by_oid
 from sql.types.enums import EnumType, enum_type, name_enum
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 __all__ = ["FIRST_USER_ID", "SUPERUSER_ID", "AclItem", "Check", "Descriptor"]
 
@@ -340,6 +347,29 @@ class Table(SchemaObject, frozen=True, kw_only=True):
         """Live, visible columns by name."""
         return {c.name: c for c in self.visible_columns}
 
+    def needs(self) -> Iterator[Need]:
+        """Yield what its parts need, foreign keys aside; a materialized view needs as a whole."""
+        yield Need(self.of_type)
+        if self.stored_query is not None:
+            yield from read_needs(self.stored_query.depends_on)
+            yield from tree_needs(self.stored_query.query)
+            yield from (Need(column.type_oid) for column in self.visible_columns)
+        for column in self.visible_columns:
+            yield Need(column.type_oid, "column", column.position)
+            if column.generated is not None:
+                yield from tree_needs(column.generated, kind="column", part=column.position)
+            if column.default is not None:
+                yield from tree_needs(column.default, kind="default", part=column.position)
+        for check in self.checks:
+            yield from tree_needs(check.expression, kind="constraint", part=check.id)
+        for index in self.indexes:
+            trees = (key.expression for key in index.keys)
+            yield from tree_needs(index.predicate, *trees, kind="index", part=index.index_id)
+        for each in self.statistics_objects:
+            trees = (key.expression for key in each.keys)
+            yield from tree_needs(*trees, kind="statistics", part=each.id)
+        yield from _needs_of_programs(self)
+
 
 def user_type_id(type_oid: int) -> int:
     """Return the id of the descriptor behind a type or the type of its arrays; 0: built in."""
@@ -383,6 +413,31 @@ class View(SchemaObject, frozen=True, kw_only=True):
         invoker = dict(self.options).get("security_invoker", "").lower()
         return 0 if invoker in ("true", "on", "yes", "1") else self.owner
 
+    def needs(self) -> Iterator[Need]:
+        """Yield what its query, its defaults, its triggers and its rules need."""
+        yield from read_needs(self.depends_on)
+        yield from tree_needs(self.query)
+        for position, column in enumerate(self.columns):
+            yield Need(column.type_oid)
+            yield from tree_needs(column.default, kind="default", part=position)
+        yield from _needs_of_programs(self)
+
+
+def _needs_of_programs(relation: Table | View) -> Iterator[Need]:
+    for trigger in relation.triggers:
+        yield Need(trigger.function_id, "trigger", trigger.id)
+        if trigger.referenced_table_id:
+            yield Need(trigger.referenced_table_id, "trigger", trigger.id, WHOLE, automatic=True)
+        yield from tree_needs(trigger.condition, kind="trigger", part=trigger.id)
+        nodes = () if trigger.condition is None else walk(trigger.condition)
+        named = {node.parts[-1] for node in nodes if isinstance(node, ColumnRef)}
+        for position, name in enumerate(column.name for column in relation.columns):
+            if position in trigger.columns or name in named:
+                yield Need(relation.id, "trigger", trigger.id, position)
+    for rule in relation.rules:
+        yield from read_needs(rule.depends_on, "rule", rule.id)
+        yield from tree_needs(rule.condition, *rule.actions, kind="rule", part=rule.id)
+
 
 class Sequence(SchemaObject, frozen=True, kw_only=True):
     """A sequence's definition; its running value lives in the data group."""
@@ -401,6 +456,11 @@ class Sequence(SchemaObject, frozen=True, kw_only=True):
     identity: bool = False
     storage_id: int = 0
     temporary_session: int = 0
+
+    def needs(self) -> Iterator[Need]:
+        """Yield the column that it belongs to."""
+        if self.owned_by is not None:
+            yield Need(self.owned_by[0], column=self.owned_by[1], automatic=True)
 
 
 class EnumLabel(msgspec.Struct, frozen=True, array_like=True):

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import StringLiteral, TypeCast
 from sql.ast.walk import walk
-from sql.catalog.descriptor import Sequence, Table, View
+from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression
@@ -26,16 +26,5 @@ def relations_in(expression: Expression) -> set[int]:
 
 
 def mentioned(descriptor: AnyDescriptor) -> set[int]:
-    """Return what a view reads, defaults draw from, and the table that a sequence belongs to."""
-    match descriptor:
-        case Table() | View():
-            stored = descriptor if isinstance(descriptor, View) else descriptor.stored_query
-            result = set() if stored is None else {on for on, _ in stored.depends_on}
-            for column in descriptor.columns:
-                if column.default is not None:
-                    result |= relations_in(column.default)
-            return result
-        case Sequence(owned_by=(table_id, _)):
-            return {table_id}
-        case _:
-            return set()
+    """Return the OIDs that a descriptor needs; an array of rows counts as its relation."""
+    return {need.on % ROW_ARRAY_OFFSET for need in descriptor.needed}

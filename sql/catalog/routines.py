@@ -16,7 +16,7 @@ import msgspec
 from sql.ast.query import DmlStatement, Expression
 from sql.ast.routines import ArgumentMode
 from sql.catalog.base import DatabaseObject, Need, SchemaObject
-from sql.catalog.trees import tree_needs
+from sql.catalog.trees import read_needs, tree_needs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -149,7 +149,7 @@ class Routine(SchemaObject, frozen=True, kw_only=True):
             yield from tree_needs(argument.default)
         if self.standard_body is not None:
             yield from tree_needs(*self.standard_body.statements)
-            yield from (Need(on, column=at) for on, at in self.standard_body.depends_on)
+            yield from read_needs(self.standard_body.depends_on)
         if self.aggregate is not None:
             yield from self.aggregate.needs()
 

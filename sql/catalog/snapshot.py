@@ -33,6 +33,8 @@ from sql.catalog.descriptor import (
 from sql.catalog.mentions import mentioned
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.shared_map import SharedMap
+from sql.catalog.user_types import Domain, Multirange, Range
+from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -63,8 +65,21 @@ def _indexes(table: Table) -> Iterator[tuple[str, int]]:
         yield index.name, index.id
 
 
-def _part_ids(table: Table) -> Iterator[int]:
-    """Yield the OIDs of a table's constraints and statistics objects."""
+def _part_ids(owner: Descriptor) -> Iterator[int]:
+    """Yield the OIDs of what is stored inside a descriptor, indexes and labels aside."""
+    if isinstance(owner, Table):
+        yield from _table_part_ids(owner)
+    if isinstance(owner, Table | View):
+        for trigger in owner.triggers:
+            yield from filter(None, (trigger.id, trigger.constraint_id))
+        yield from (rule.id for rule in owner.rules)
+    elif isinstance(owner, Domain):
+        yield from (check.id for check in owner.checks)
+    elif isinstance(owner, Range | Multirange):
+        yield from owner.constructor_ids
+
+
+def _table_part_ids(table: Table) -> Iterator[int]:
     if table.primary_name:
         yield table.primary_id + 1
     for check in table.checks:
@@ -83,6 +98,7 @@ def constraint_names(table: Table) -> set[str]:
     names = {check.name for check in table.checks}
     names.update(key.name for key in table.foreign_keys)
     names.update(index.name for index in table.indexes if index.constraint)
+    names.update(trigger.name for trigger in table.triggers if trigger.constraint_id)
     if table.primary_name:
         names.add(table.primary_name)
     return names
@@ -113,7 +129,7 @@ class CatalogSnapshot:
         "_index_tables",
         "_named",
         "_of_kind",
-        "_part_tables",
+        "_part_owners",
         "_relations",
         "_roles",
         "_schemas",
@@ -131,8 +147,8 @@ class CatalogSnapshot:
         self._index_names: SharedMap[tuple[int, str], int] = SharedMap()
         self._index_tables: SharedMap[int, int] = SharedMap()
         """Of both, primary keys among them, by the index's OID."""
-        self._part_tables: SharedMap[int, int] = SharedMap()
-        """By the OID of a constraint or statistics object."""
+        self._part_owners: SharedMap[int, int] = SharedMap()
+        """By the OIDs of ``_part_ids``."""
         self._constraints: SharedMap[tuple[int, str], int] = SharedMap()
         """How many tables of a schema have a constraint of a name."""
         self._schemas: SharedMap[tuple[int, str], int] = SharedMap()
@@ -166,7 +182,7 @@ class CatalogSnapshot:
         new._relations = self._relations.copy()
         new._index_names = self._index_names.copy()
         new._index_tables = self._index_tables.copy()
-        new._part_tables = self._part_tables.copy()
+        new._part_owners = self._part_owners.copy()
         new._constraints = self._constraints.copy()
         new._schemas = self._schemas.copy()
         new._databases = self._databases.copy()
@@ -196,6 +212,8 @@ class CatalogSnapshot:
         return new
 
     def _remember(self, descriptor: AnyDescriptor) -> None:
+        for oid in _part_ids(descriptor):
+            self._part_owners[oid] = descriptor.id
         for number in mentioned(descriptor):
             self._users[number] = (self._users.get(number) or frozenset()) | {descriptor.id}
         match descriptor:
@@ -217,13 +235,13 @@ class CatalogSnapshot:
             for name, oid in _indexes(descriptor):
                 self._index_names[descriptor.schema_id, name] = oid
                 self._index_tables[oid] = descriptor.id
-            for oid in _part_ids(descriptor):
-                self._part_tables[oid] = descriptor.id
             for name in constraint_names(descriptor):
                 key = descriptor.schema_id, name
                 self._constraints[key] = (self._constraints.get(key) or 0) + 1
 
     def _forget(self, descriptor: AnyDescriptor) -> None:
+        for oid in _part_ids(descriptor):
+            self._part_owners.pop(oid)
         for number in mentioned(descriptor):
             if others := (self._users.pop(number) or frozenset()) - {descriptor.id}:
                 self._users[number] = others
@@ -247,8 +265,6 @@ class CatalogSnapshot:
             for name, oid in _indexes(descriptor):
                 _forget(self._index_names, (descriptor.schema_id, name), oid)
                 self._index_tables.pop(oid)
-            for oid in _part_ids(descriptor):
-                self._part_tables.pop(oid)
             for name in constraint_names(descriptor):
                 key = descriptor.schema_id, name
                 if count := (self._constraints.pop(key) or 0) - 1:
@@ -272,10 +288,7 @@ class CatalogSnapshot:
         return iter(found)  # type: ignore[arg-type]
 
     def users(self, descriptor_id: int, kind: type[DescriptorT]) -> list[DescriptorT]:
-        """Return the descriptors of one class that mention an object, in id order.
-
-        These are views that read it, relations with defaults that draw from it, its sequences.
-        """
+        """Return the descriptors of one class that need an object or a type, in id order."""
         found = map(self._by_id.get, sorted(self._users.get(descriptor_id) or ()))
         return [descriptor for descriptor in found if isinstance(descriptor, kind)]
 
@@ -317,9 +330,22 @@ class CatalogSnapshot:
             return None
         return IndexPlace(table, next((i for i in table.indexes if i.id == oid), None))
 
+    def owner_of_part(self, oid: int) -> AnyDescriptor | None:
+        """Find what has a constraint, statistics object, trigger, rule or range constructor."""
+        return self._by_id.get(self._part_owners.get(oid) or 0)
+
+    def database_of(self, descriptor: Descriptor) -> int:
+        """Return the id of the database that an object is in; 0 for databases and roles."""
+        parent = self._by_id.get(descriptor.parent_id)
+        return 0 if parent is None else parent.parent_id or parent.id
+
+    def everything(self) -> list[AnyDescriptor]:
+        """Return all descriptors, in id order."""
+        return sorted(self._by_id.values(), key=attrgetter("id"))
+
     def table_of_part(self, oid: int) -> Table | None:
         """Find the table that has a constraint or statistics object, by the OID of that."""
-        return self._typed(self._part_tables.get(oid), Table)
+        return self._typed(self._part_owners.get(oid), Table)
 
     def enum(self, schema_id: int, name: str) -> Enum | None:
         """Find an enum type by schema and name."""
@@ -364,7 +390,7 @@ class CatalogSnapshot:
 
     def defining(self, oid: int) -> AnyDescriptor | None:
         """Return the descriptor of an id, or the one that brings the type of this OID."""
-        return self._by_id.get(self._type_owners.get(oid) or oid)
+        return self._by_id.get(self._type_owners.get(oid) or oid % ROW_ARRAY_OFFSET)
 
     def routine(self, routine_id: int) -> Routine | None:
         """Find a function, procedure or aggregate by id."""

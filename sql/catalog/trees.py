@@ -6,28 +6,33 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import walk
-from sql.catalog.base import Need
+from sql.catalog.base import WHOLE, Need
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sql.ast.node import Node
     from sql.catalog.base import PartKind
 
 
 def tree_needs(*trees: Node | None, kind: PartKind = "object", part: int = 0) -> list[Need]:
     """Return the needs of a part for the types, routines, operators and regclasses of its trees."""
-    found = {_named_by(node) for tree in trees if tree is not None for node in walk(tree)}
-    return [Need(on, kind, part) for on in sorted(found) if on]
+    result: list[Need] = []
+    for node in (node for tree in trees if tree is not None for node in walk(tree)):
+        match node:
+            case (
+                TypeName(type_id=on) | FunctionCall(routine_id=on) | OperatorName(operator_id=on)
+            ) if on:
+                result.append(Need(on, kind, part))
+            case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
+                result.append(Need(int(text), kind, part, WHOLE))
+            case _:
+                pass
+    return result
 
 
-def _named_by(node: Node) -> int:
-    match node:
-        case TypeName():
-            return node.type_id
-        case FunctionCall():
-            return node.routine_id
-        case OperatorName():
-            return node.operator_id
-        case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
-            return int(text)
-        case _:
-            return 0
+def read_needs(
+    depends_on: Iterable[tuple[int, int]], kind: PartKind = "object", part: int = 0
+) -> list[Need]:
+    """Return the needs of a part for the relations and columns that its statements use."""
+    return [Need(on, kind, part, column) for on, column in depends_on]

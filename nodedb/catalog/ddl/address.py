@@ -1,14 +1,14 @@
-"""What may depend on something, or be depended on: a descriptor, or a part of a table."""
+"""What may depend on something, or be depended on: a descriptor, or a part of one."""
 
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
-PartKind = Literal["object", "column", "default", "constraint", "index"]
+from sql.catalog.base import PartKind
 
 
 class ObjectAddress(NamedTuple):
     """``kind`` object: ``id`` alone.
 
-    Column, default: ``part`` is the row position. constraint: its OID. index: index_id.
+    Column, default: ``part`` is the row position. Index: its index_id. Else its OID.
     """
 
     kind: PartKind

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from nodedb.catalog.ddl.enums import find_enum, require_enum
 from nodedb.catalog.ddl.objects import (
     find_any,
     kind_of,
@@ -22,9 +21,9 @@ from nodedb.catalog.ddl.roles import current_role
 from nodedb.catalog.ddl.statistics import comment_statistics
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, View
-from sql.catalog.snapshot import IndexPlace
+from sql.catalog.snapshot import IndexPlace, constraint_names
+from sql.catalog.user_types import Composite
 from sql.errors import (
-    FeatureNotSupported,
     InsufficientPrivilege,
     InvalidSchemaName,
     SqlSyntaxError,
@@ -75,11 +74,6 @@ async def comment(env: DdlEnvironment, statement: Comment) -> str:
             await comment_statistics(env, name, text)
         case "extension" if name.name == "plpgsql":
             pass
-        case "type" if find_enum(env, name) is not None:
-            enum = require_enum(env, name)
-            env.overlay.put(msgspec.structs.replace(enum, comment=text))
-        case "function" | "aggregate" | "operator" | "cast" | "language":
-            raise FeatureNotSupported(f"comments on {statement.kind}s are not supported")
         case _:
             raise UndefinedObject(f'{statement.kind} "{name.name}" does not exist')
     return "COMMENT"
@@ -114,6 +108,10 @@ async def _comment_part(env: DdlEnvironment, statement: Comment, text: str) -> N
     if not name.name or not part:
         raise SqlSyntaxError("column name must be qualified")
     found = find_any(env, name)
+    composite = None if found else env.catalog.find_type(name.name, name.schema)
+    if isinstance(composite, Composite) and statement.kind == "column":
+        _comment_attribute(env, composite, part, text)
+        return
     if found is None:
         raise undefined(env, name)
     refuse_system(env, found)
@@ -145,6 +143,15 @@ async def _comment_part(env: DdlEnvironment, statement: Comment, text: str) -> N
     env.overlay.put(_with_constraint_comment(found, part, text))
 
 
+def _comment_attribute(env: DdlEnvironment, composite: Composite, name: str, text: str) -> None:
+    position = composite.position_of.get(name)
+    if position is None:
+        raise UndefinedColumn(f'column "{name}" of relation "{composite.name}" does not exist')
+    require_owner(env, composite, "relation")
+    attribute = msgspec.structs.replace(composite.attributes[position], comment=text)
+    env.overlay.put(composite.with_attribute(position, attribute))
+
+
 def _with_constraint_comment(table: Table, name: str, text: str) -> Table:
     changed = msgspec.structs.replace(
         table,
@@ -155,6 +162,12 @@ def _with_constraint_comment(table: Table, name: str, text: str) -> Table:
             msgspec.structs.replace(k, comment=text) if k.name == name else k
             for k in table.foreign_keys
         ),
+        triggers=tuple(
+            msgspec.structs.replace(t, constraint_comment=text)
+            if t.constraint_id and t.name == name
+            else t
+            for t in table.triggers
+        ),
         indexes=tuple(
             msgspec.structs.replace(i, constraint_comment=text)
             if i.constraint and i.name == name
@@ -164,8 +177,6 @@ def _with_constraint_comment(table: Table, name: str, text: str) -> Table:
     )
     if table.primary_name == name:
         changed = msgspec.structs.replace(changed, primary_constraint_comment=text)
-    known = {c.name for c in table.checks} | {k.name for k in table.foreign_keys}
-    known |= {i.name for i in table.indexes if i.constraint} | {table.primary_name} - {""}
-    if name not in known:
+    if name not in constraint_names(table):
         raise UndefinedObject(f'constraint "{name}" for table "{table.name}" does not exist')
     return changed

@@ -1,7 +1,8 @@
 """What depends on what, and DROP with RESTRICT and CASCADE.
 
-An object is an ``ObjectAddress``: a descriptor, or a part of a table (column, default, constraint,
-index). Dependents come in two strengths: automatic ones go silently with what they belong to (an
+An object is an ``ObjectAddress``: a descriptor, or a part of one (column, default, constraint, index,
+trigger, rule); descriptors say what they and their parts need (``sql.catalog.base.Need``).
+Dependents come in two strengths: automatic ones go silently with what they belong to (an
 index with its table, a serial's sequence with its column), normal ones need CASCADE. The order of
 messages is PostgreSQL's: what was made first comes first.
 
@@ -10,24 +11,24 @@ Source: PostgreSQL docs, "Dependency Tracking", "DROP TABLE".
 
 from __future__ import annotations
 
+from functools import reduce
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
 from nodedb.catalog.ddl.address import ObjectAddress
-from nodedb.catalog.ddl.objects import describe, qualified, shown_name
+from nodedb.catalog.ddl.objects import describe, programs_of, qualified, shown_name
 from nodedb.catalog.ddl.rewrite import columns_in
-from nodedb.catalog.ddl.type_use import type_uses
+from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.ddl.view_queries import columns_dropped, follow_in_views, places_of
-from nodedb.catalog.derived import readers_of, relations
 from sql.ast.deparse_names import quote_identifier
+from sql.catalog.base import Descriptor, Need, SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     PRIMARY_INDEX_ID,
     PRIMARY_KEY_PLACE,
     Check,
     Column,
-    Enum,
     ForeignKey,
     Index,
     Relation,
@@ -36,9 +37,10 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.mentions import relations_in
+from sql.catalog.routines import UserOperator
+from sql.catalog.user_types import Composite, Domain, Multirange
 from sql.errors import DependentObjectsStillExist
-from sql.types.catalog import INT8
+from sql.types.catalog import INT8, ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -57,6 +59,8 @@ class Dependent(NamedTuple):
     automatic: bool
     order: int
     """OID, or something close to it: creation order."""
+    type_oid: int = 0
+    """The type that it needs, where that comes with the object: of its arrays, of its rows."""
 
 
 def dependents(snapshot: CatalogSnapshot, address: ObjectAddress) -> list[Dependent]:
@@ -66,45 +70,51 @@ def dependents(snapshot: CatalogSnapshot, address: ObjectAddress) -> list[Depend
             found = snapshot.get(address.id)
             if isinstance(found, Schema):
                 return list(_in_schema(snapshot, found))
-            if isinstance(found, Table):
-                return list(_of_table(snapshot, found))
-            if isinstance(found, View):
-                return list(_views_over(snapshot, found.id, None))
-            if isinstance(found, Sequence):
-                return list(_of_sequence(snapshot, found))
-            if isinstance(found, Enum):
-                return list(_of_type(snapshot, found))
-            return []
+            assert found is not None, address
+            keys = _keys_to(snapshot, found) if isinstance(found, Table) else ()
+            return [*keys, *_needing(snapshot, found)]
         case "column":
             return list(_of_column(snapshot, address))
         case "constraint" | "index":
             return list(_of_key(snapshot, address))
-        case "default":
+        case "default" | "trigger" | "rule" | "statistics":
             return []
 
 
-def _of_type(snapshot: CatalogSnapshot, enum: Enum) -> Iterator[Dependent]:
-    for relation in relations(snapshot):
-        for use in type_uses(relation):
-            if use.type_id == enum.id:
-                address = ObjectAddress(use.kind, relation.id, use.part)
-                yield Dependent(address, automatic=False, order=relation.id)
+def _needing(
+    snapshot: CatalogSnapshot, found: Descriptor, column: int | None = None
+) -> Iterator[Dependent]:
+    """Yield what says that it needs an object or a type of it, or one ``column``."""
+    oids = found.type_oids if isinstance(found, TypeDescriptor) else (found.id,)
+    users = {user.id: user for oid in oids for user in snapshot.users(oid, Descriptor)}
+    for user in users.values():
+        for need in user.needed:
+            if need.on % ROW_ARRAY_OFFSET not in oids or column not in (None, need.column):
+                continue
+            is_row = need.column is None and isinstance(found, Table | View)
+            yield Dependent(
+                ObjectAddress(need.kind, user.id, need.part),
+                need.automatic,
+                _creation_order(user, need),
+                need.on if is_row or need.on != found.id else 0,
+            )
+
+
+def _creation_order(user: Descriptor, need: Need) -> int:
+    if need.kind == "index" and isinstance(user, Table):
+        return next(index.id for index in user.indexes if index.index_id == need.part)
+    return user.id if need.kind in ("object", "column", "default") else need.part
 
 
 def _in_schema(snapshot: CatalogSnapshot, schema: Schema) -> Iterator[Dependent]:
-    for relation in relations(snapshot):
-        if relation.schema_id == schema.id and not (
-            isinstance(relation, Sequence) and relation.owned_by
-        ):
-            yield Dependent(
-                ObjectAddress("object", relation.id), automatic=False, order=relation.id
-            )
-    for enum in snapshot.all(Enum):
-        if enum.schema_id == schema.id:
-            yield Dependent(ObjectAddress("object", enum.id), automatic=False, order=enum.id)
+    for item in snapshot.all(SchemaObject):
+        if item.schema_id == schema.id and not (isinstance(item, Sequence) and item.owned_by):
+            # A range cannot be without its multirange.
+            number = item.range_id if isinstance(item, Multirange) else item.id
+            yield Dependent(ObjectAddress("object", number), automatic=False, order=number)
 
 
-def _of_table(snapshot: CatalogSnapshot, table: Table) -> Iterator[Dependent]:
+def _keys_to(snapshot: CatalogSnapshot, table: Table) -> Iterator[Dependent]:
     for other_id in table.referenced_by:
         other = snapshot.table(other_id)
         if other is None or other_id == table.id:
@@ -114,54 +124,20 @@ def _of_table(snapshot: CatalogSnapshot, table: Table) -> Iterator[Dependent]:
                 yield Dependent(
                     ObjectAddress("constraint", other_id, key.id), automatic=False, order=key.id
                 )
-    yield from _views_over(snapshot, table.id, None)
-    for sequence in snapshot.users(table.id, Sequence):
-        yield Dependent(ObjectAddress("object", sequence.id), automatic=True, order=sequence.id)
-
-
-def _views_over(
-    snapshot: CatalogSnapshot, relation_id: int, position: int | None
-) -> Iterator[Dependent]:
-    for view, stored in readers_of(snapshot, relation_id):
-        if any(
-            on == relation_id and (position is None or position == at)
-            for on, at in stored.depends_on
-        ):
-            yield Dependent(ObjectAddress("object", view.id), automatic=False, order=view.id)
-
-
-def _of_sequence(snapshot: CatalogSnapshot, sequence: Sequence) -> Iterator[Dependent]:
-    for table in snapshot.users(sequence.id, Table):
-        for column in table.visible_columns:
-            if column.default is not None and sequence.id in relations_in(column.default):
-                yield Dependent(
-                    ObjectAddress("default", table.id, column.position),
-                    automatic=False,
-                    order=table.id,
-                )
-    for view in snapshot.users(sequence.id, View):
-        for position, shown in enumerate(view.columns):
-            if shown.default is not None and sequence.id in relations_in(shown.default):
-                yield Dependent(
-                    ObjectAddress("default", view.id, position), automatic=False, order=view.id
-                )
-    yield from _views_over(snapshot, sequence.id, None)
 
 
 def _of_column(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Dependent]:
-    table = snapshot.table(address.id)
+    table, position = snapshot.get(address.id), address.part
     assert table is not None, address
-    position = address.part
+    yield from _needing(snapshot, table, position)
+    if not isinstance(table, Table):
+        return
     name = table.columns[position].name
-    yield from _views_over(snapshot, table.id, position)
     for column in table.visible_columns:
         if column.generated is not None and name in columns_in(column.generated):
             yield Dependent(
                 ObjectAddress("column", table.id, column.position), automatic=False, order=table.id
             )
-    for sequence in snapshot.users(table.id, Sequence):
-        if sequence.owned_by == (table.id, position):
-            yield Dependent(ObjectAddress("object", sequence.id), automatic=True, order=sequence.id)
     for check in table.checks:
         if name in columns_in(check.expression):
             yield Dependent(
@@ -204,7 +180,8 @@ def index_uses(table: Table, index: Index, position: int) -> bool:
 def _of_key(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Dependent]:
     """Foreign keys, and views, that rely on a primary key or unique index."""
     table = snapshot.table(address.id)
-    assert table is not None, address
+    if table is None:
+        return
     index_id = address.part if address.kind == "index" else 0
     if address.kind == "constraint":
         if table.primary_name and address.part == table.primary_id + 1:
@@ -215,7 +192,7 @@ def _of_key(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Depen
     if not index_id:
         return
     if index_id == PRIMARY_INDEX_ID:
-        yield from _views_over(snapshot, table.id, PRIMARY_KEY_PLACE)
+        yield from _needing(snapshot, table, PRIMARY_KEY_PLACE)
     for other_id in table.referenced_by:
         other = snapshot.table(other_id)
         if other is None:
@@ -248,11 +225,19 @@ def describe_address(
     assert found is not None, address
     if address.kind == "object":
         return describe(env, found)
+    if isinstance(found, Domain):
+        return "constraint " + next(c.name for c in found.checks if c.id == address.part)
+    if isinstance(found, Composite):
+        name = found.attributes[address.part].name
+        return f"column {name} of composite {describe(env, found)}"
+    assert isinstance(found, Table | View), address
+    if address.kind == "trigger" or address.kind == "rule":
+        name = next(p.name for p in programs_of(found, address.kind) if p.id == address.part)
+        return f"{address.kind} {name} on {describe(env, found)}"
     if isinstance(found, View):
         assert address.kind == "default", address
         name = quote_identifier(found.columns[address.part].name)
         return f"default value for column {name} of view {shown_name(env, found)}"
-    assert isinstance(found, Table), address
     table = describe(env, found)
     match address.kind:
         case "column":
@@ -265,15 +250,21 @@ def describe_address(
             if key_as_index:
                 return f"index {qualified(env, found.schema_id, name)}"
             return f"constraint {quote_identifier(name)} on {table}"
+        case "statistics":
+            name = next(s.name for s in found.statistics_objects if s.id == address.part)
+            return f"statistics object {qualified(env, found.schema_id, name)}"
         case "index":
             index = next(i for i in found.indexes if i.index_id == address.part)
             return f"index {qualified(env, found.schema_id, index.name)}"
 
 
-class _Target(NamedTuple):
+class DropTarget(NamedTuple):
+    """Something that goes, ``because`` another does; ``type_oid`` as in ``Dependent``."""
+
     address: ObjectAddress
     automatic: bool
     because: ObjectAddress | None
+    type_oid: int = 0
 
 
 class DropPlan:
@@ -282,30 +273,32 @@ class DropPlan:
     def __init__(self, env: DdlEnvironment, roots: list[ObjectAddress]) -> None:
         self.env = env
         self.roots = roots
-        self._targets: dict[ObjectAddress, _Target] = {}
+        self._targets: dict[ObjectAddress, DropTarget] = {}
         self._order: list[ObjectAddress] = []
         for root in roots:
-            self._visit(root, automatic=False, because=None)
+            self._visit(DropTarget(root, automatic=False, because=None))
 
-    def _visit(
-        self, address: ObjectAddress, *, automatic: bool, because: ObjectAddress | None
-    ) -> None:
+    def _visit(self, target: DropTarget) -> None:
+        address = target.address
         known = self._targets.get(address)
         if known is not None:
-            if automatic and not known.automatic and known.because is not None:
+            if target.automatic and not known.automatic and known.because is not None:
                 self._targets[address] = known._replace(automatic=True)
             return
-        self._targets[address] = _Target(address, automatic, because)
+        self._targets[address] = target
         found = dependents(self.env.overlay.snapshot, address)
-        for item in sorted(found, key=lambda item: -item.order):
+        # The types that come with an object are older than all that needs it.
+        for item in sorted(found, key=lambda item: (item.type_oid, -item.order)):
             if not self._is_inside(item.address):
-                self._visit(item.address, automatic=item.automatic, because=address)
+                self._visit(DropTarget(item.address, item.automatic, address, item.type_oid))
         self._order.append(address)
 
     def _is_inside(self, address: ObjectAddress) -> bool:
         """Tell whether it is a part of a table that goes as a whole: no need to mention it."""
         if address.kind == "object":
             return False
+        if address.kind == "default" and address._replace(kind="column") in self._targets:
+            return True
         return ObjectAddress("object", address.id) in self._targets
 
     def run_checks(self, *, cascade: bool) -> None:
@@ -325,10 +318,8 @@ class DropPlan:
             return
         if not cascade:
             lines = [
-                f"{describe_address(self.env, target.address)} depends on "
-                + describe_address(self.env, target.because, key_as_index=True)
+                f"{describe_address(self.env, target.address)} depends on {self._cause(target)}"
                 for target in others
-                if target.because is not None
             ]
             what = describe_address(self.env, self.roots[0])
             message = f"cannot drop {what} because other objects depend on it"
@@ -342,6 +333,12 @@ class DropPlan:
             self.env.notice(
                 "NOTICE", "00000", f"drop cascades to {len(texts)} other objects", _lines(texts)
             )
+
+    def _cause(self, target: DropTarget) -> str:
+        assert target.because is not None, target
+        if target.type_oid:
+            return f"type {shown_types(self.env, target.type_oid)}"
+        return describe_address(self.env, target.because, key_as_index=True)
 
     async def lock(self) -> None:
         """Lock what goes, before anything is said about it: who else drops it may be first.
@@ -364,13 +361,17 @@ class DropPlan:
             if address.kind != "object" and address.id not in whole:
                 parts.setdefault(address.id, []).append(address)
         for table_id, addresses in parts.items():
-            view = self.env.overlay.snapshot.get(table_id)
-            if isinstance(view, View):
-                self.env.overlay.put(_without_defaults(view, {a.part for a in addresses}))
+            table = self.env.overlay.snapshot.get(table_id)
+            if isinstance(table, Domain | Composite):
+                self.env.overlay.put(_type_without(table, {a.part for a in addresses}))
                 continue
-            table = self.env.overlay.snapshot.table(table_id)
-            assert table is not None
+            assert isinstance(table, Table | View), table_id
             await self.env.lock_table(table_id, "access exclusive")
+            table = _without_programs(table, addresses)
+            if isinstance(table, View):
+                defaults = {a.part for a in addresses if a.kind == "default"}
+                self.env.overlay.put(_without_defaults(table, defaults))
+                continue
             changed = await remove_parts(self.env, table, addresses)
             await _unlink(self.env, table, changed)
             self.env.overlay.put(changed)
@@ -402,6 +403,8 @@ class DropPlan:
             await self.env.clear_storage(found.storage_id)
         elif isinstance(found, Sequence):
             await self.env.clear_sequence(found.storage_id)
+        elif isinstance(found, UserOperator):
+            _unlink_operator(self.env, found)
         self.env.overlay.delete(descriptor_id)
 
 
@@ -411,6 +414,30 @@ async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, casca
     await plan.lock()
     plan.run_checks(cascade=cascade)
     await plan.execute()
+
+
+def _unlink_operator(env: DdlEnvironment, gone: UserOperator) -> None:
+    for other in env.overlay.snapshot.all(UserOperator):
+        links = {k: 0 for k in ("commutator_id", "negator_id") if getattr(other, k) == gone.id}
+        if links:
+            env.overlay.put(msgspec.structs.replace(other, **links))
+
+
+def _type_without(found: Domain | Composite, parts: set[int]) -> Domain | Composite:
+    if isinstance(found, Composite):
+        return reduce(Composite.without_attribute, parts, found)
+    return msgspec.structs.replace(
+        found, checks=tuple(c for c in found.checks if c.id not in parts)
+    )
+
+
+def _without_programs(relation: Table | View, addresses: list[ObjectAddress]) -> Table | View:
+    gone = {a.part for a in addresses if a.kind in ("trigger", "rule")}
+    return msgspec.structs.replace(
+        relation,
+        triggers=tuple(trigger for trigger in relation.triggers if trigger.id not in gone),
+        rules=tuple(rule for rule in relation.rules if rule.id not in gone),
+    )
 
 
 def _without_defaults(view: View, positions: set[int]) -> View:
@@ -487,7 +514,8 @@ async def remove_parts(env: DdlEnvironment, table: Table, addresses: list[Object
         statistics_objects=tuple(
             each
             for each in table.statistics_objects
-            if not any(
+            if ObjectAddress("statistics", table.id, each.id) not in addresses
+            and not any(
                 key.position in gone_columns
                 or (key.expression is not None and gone_names & set(columns_in(key.expression)))
                 for key in each.keys

@@ -10,11 +10,10 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.catalog.ddl.address import ObjectAddress
-from nodedb.catalog.ddl.dependency import DropPlan, constraint_name
+from nodedb.catalog.ddl.dependency import constraint_name, drop_objects
 from nodedb.catalog.ddl.drop_foreign import drop_foreign
-from nodedb.catalog.ddl.enums import find_enum
+from nodedb.catalog.ddl.drop_programs import DROPPED_KINDS, find_dropped
 from nodedb.catalog.ddl.objects import (
-    describe,
     find_any,
     kind_of,
     not_a,
@@ -60,8 +59,8 @@ async def drop(env: DdlEnvironment, statement: Drop) -> str:
     tag = f"DROP {statement.kind.upper()}"
     if statement.kind == "schema":
         roots = _find_schemas(env, statement)
-    elif statement.kind in ("type", "domain"):
-        roots = _find_types(env, statement)
+    elif statement.kind in DROPPED_KINDS:
+        roots = find_dropped(env, statement)
     elif statement.kind in _MISSING:
         _check_concurrently(env, statement)
         roots = _find_relations(env, statement)
@@ -76,10 +75,7 @@ async def drop(env: DdlEnvironment, statement: Drop) -> str:
     for root in roots:
         if root.kind != "object":
             await env.lock_table(root.id, "access exclusive")
-    plan = DropPlan(env, roots)
-    await plan.lock()
-    plan.run_checks(cascade=statement.behavior == "cascade")
-    await plan.execute()
+    await drop_objects(env, roots, cascade=statement.behavior == "cascade")
     return tag
 
 
@@ -112,47 +108,6 @@ def _find_schemas(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
         require_owner(env, schema)
         _add(roots, ObjectAddress("object", schema.id))
     return roots
-
-
-def _find_types(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
-    roots: list[ObjectAddress] = []
-    for name in statement.names:
-        shown = f"{name.schema}.{name.name}" if name.schema else name.name
-        if name.schema and env.catalog.schema_id(name.schema) is None:
-            missing = f'schema "{name.schema}"'
-            if not statement.if_exists:
-                raise InvalidSchemaName(f"{missing} does not exist")
-            skip_missing(env, missing)
-            continue
-        is_domain = statement.kind == "domain"
-        found = find_enum(env, name, "" if is_domain else "drop", what="domain")
-        if found is None:
-            _refuse_row_type(env, name, is_domain=is_domain)
-            if not statement.if_exists:
-                raise UndefinedObject(f'type "{shown}" does not exist')
-            skip_missing(env, f'type "{shown}"')
-            continue
-        if is_domain:
-            raise WrongObjectType(f'"{shown}" is not a domain')
-        schema = env.overlay.snapshot.get(found.schema_id)
-        if not (schema is not None and env.catalog.owns(schema)):
-            require_owner(env, found)
-        _add(roots, ObjectAddress("object", found.id))
-    return roots
-
-
-def _refuse_row_type(env: DdlEnvironment, name: QualifiedName, *, is_domain: bool) -> None:
-    """Raise 2BP01 for the row type of a relation: it goes with that."""
-    relation = find_any(env, name)
-    if not isinstance(relation, Table | View):
-        return
-    if is_domain:
-        raise WrongObjectType(f'"{name.name}" is not a domain')
-    what = describe(env, relation)
-    raise DependentObjectsStillExist(
-        f"cannot drop type {shown_name(env, relation)} because {what} requires it",
-        hint=f"You can drop {what} instead.",
-    )
 
 
 def _add(roots: list[ObjectAddress], address: ObjectAddress) -> None:

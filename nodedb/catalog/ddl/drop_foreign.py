@@ -1,4 +1,4 @@
-"""DROP of what nodedb never has: triggers, functions, casts, operators....
+"""DROP of what nodedb never has: collations, servers, operator classes....
 
 All that exists of these kinds is built in, and stays. The rest is missing, which IF EXISTS turns
 into a notice: migrations and dumps begin with such statements.
@@ -11,39 +11,28 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.catalog.ddl.objects import (
-    describe,
     find_any,
-    kind_of,
     not_a,
-    shown_name,
+    required_by,
     undefined,
 )
-from nodedb.catalog.ddl.types import resolve_type
+from nodedb.catalog.ddl.routine_names import named_type, shown_types, written_name, written_type
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.drops import DropDetail
-from sql.ast.query import QualifiedName
-from sql.catalog.descriptor import Table, View
-from sql.catalog.snapshot import IndexPlace
+from sql.ast.query import QualifiedName, TypeName
+from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import (
     ActiveSqlTransaction,
-    AmbiguousFunction,
-    DependentObjectsStillExist,
     FeatureNotSupported,
     InsufficientPrivilege,
     InvalidSchemaName,
     SqlError,
-    UndefinedFunction,
     UndefinedObject,
-    WrongObjectType,
 )
-from sql.functions.tables import CAST_ROWS, OPERATOR_ROWS, SIGNATURE_ROWS
-from sql.types.base import SqlType
-from sql.types.catalog import type_by_name
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import Drop
-    from sql.ast.query import TypeName
 
 _BUILT_IN: Final[dict[str, frozenset[str]]] = {
     "access method": frozenset(("heap", "btree", "hash", "gist", "gin", "spgist", "brin")),
@@ -69,8 +58,6 @@ _IN_SCHEMAS: Final = frozenset(
         "text search template",
     )
 )
-_ROUTINES: Final = {"function": "fw", "procedure": "p", "aggregate": "aho", "routine": "fwpaho"}
-"""Kinds of the signature table that a word of DROP stands for."""
 
 
 class _Missing(NamedTuple):
@@ -87,21 +74,17 @@ def drop_foreign(env: DdlEnvironment, statement: Drop) -> None:
         raise ActiveSqlTransaction("DROP TABLESPACE cannot run inside a transaction block")
     details = statement.details or (DropDetail(),) * len(statement.names)
     for name, detail in zip(statement.names, details, strict=True):
-        missing = _context(env, name, detail) or _missing(env, kind, name, detail)
+        missing = missing_context(env, name, detail) or _missing(env, kind, name, detail)
         if not statement.if_exists:
             raise missing.error
         env.notice("NOTICE", "00000", f"{missing.notice}, skipping")
 
 
 def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail) -> _Missing:
-    if kind in _ROUTINES:
-        return _missing_routine(env, kind, name, detail)
-    if kind in ("trigger", "rule", "policy"):
-        return _missing_on_relation(env, kind, name.name, detail)
-    if kind == "operator":
-        return _missing_operator(env, name, detail)
-    if kind in ("cast", "transform"):
-        return _missing_for_types(env, kind, detail)
+    if kind == "transform":
+        return _missing_transform(env, detail)
+    if kind == "language" and name.name in ("plpgsql", PYTHON_LANGUAGE):
+        raise required_by(f"language {name.name}", f"extension {name.name}")
     if kind == "user mapping":
         if name.name and env.overlay.snapshot.role(name.name) is None:
             return _object(f'role "{name.name}"')
@@ -111,7 +94,7 @@ def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDe
     if kind == "tablespace" and name.name in _TABLESPACES:
         raise InsufficientPrivilege(f"permission denied for tablespace {name.name}")
     if name.name in _BUILT_IN.get(kind, ()) and name.schema in ("", "pg_catalog"):
-        raise _required(f"{kind} {quote_identifier(name.name)}")
+        raise required_by(f"{kind} {quote_identifier(name.name)}")
     if kind == "foreign table" and (found := find_any(env, name)) is not None:
         raise not_a(kind, found, name.name, to_drop=True)
     shown = f'{_NOUNS.get(kind, kind)} "{name.name}"'
@@ -131,157 +114,33 @@ def _object(shown: str) -> _Missing:
     return _Missing(UndefinedObject(text), text)
 
 
-def _required(shown: str) -> DependentObjectsStillExist:
-    return DependentObjectsStillExist(
-        f"cannot drop {shown} because it is required by the database system"
-    )
-
-
-def _context(env: DdlEnvironment, name: QualifiedName, detail: DropDetail) -> _Missing | None:
+def missing_context(
+    env: DdlEnvironment, name: QualifiedName, detail: DropDetail
+) -> _Missing | None:
     """Return what an object lacks around it: a schema, its relation, the type of an argument."""
     for schema in (name.schema, detail.relation.schema if detail.relation is not None else ""):
         if schema and env.catalog.schema_id(schema) is None:
             text = f'schema "{schema}" does not exist'
             return _Missing(InvalidSchemaName(text), text)
     if detail.relation is not None and find_any(env, detail.relation) is None:
-        text = f'relation "{detail.relation.name}" does not exist'
+        text = f'relation "{written_name(detail.relation)}" does not exist'
         return _Missing(undefined(env, detail.relation), text)
     for node in detail.arguments or ():
-        if node is None:
+        if not isinstance(node, TypeName):
             continue
         if node.schema and env.catalog.schema_id(node.schema) is None:
-            return _context(env, QualifiedName(node.name, node.schema), DropDetail())
+            return missing_context(env, QualifiedName(node.name, node.schema), DropDetail())
         try:
-            resolve_type(env.catalog, node)
+            named_type(env, node)
         except UndefinedObject as error:
-            error.position = 0
             return _Missing(error, error.message)
     return None
 
 
-def _types(env: DdlEnvironment, detail: DropDetail) -> list[SqlType | None]:
-    """Return types of arguments, None for NONE; the row type of a relation under its name."""
-    return [
-        None if node is None else _row_type(env, node) or resolve_type(env.catalog, node)[0]
-        for node in detail.arguments or ()
-    ]
-
-
-def _row_type(env: DdlEnvironment, node: TypeName) -> SqlType | None:
-    relation = find_any(env, QualifiedName(node.name, node.schema))
-    if not isinstance(relation, Table | View) or type_by_name(node.name) is not None:
-        return None
-    name = shown_name(env, relation) + "[]" * bool(node.array_dimensions)
-    return SqlType(relation.id, name, -1, "C", kind="c")
-
-
-def _written(node: TypeName | None) -> str:
-    """Return a type as the statement has it, without modifiers."""
-    assert node is not None
-    name = f"{node.schema}.{node.name}" if node.schema else node.name
-    return name + "[]" * node.array_dimensions
-
-
-# --- functions and operators ---
-
-
-def _missing_routine(
-    env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail
-) -> _Missing:
-    rows = [r for r in SIGNATURE_ROWS if r.name == name.name and name.schema in ("", "pg_catalog")]
-    if detail.arguments is None:
-        rows = [row for row in rows if row.kind in _ROUTINES[kind]]
-        if len(rows) > 1:
-            raise AmbiguousFunction(
-                f'{kind} name "{name.name}" is not unique',
-                hint=f"Specify the argument list to select the {kind} unambiguously.",
-            )
-        if rows:
-            arguments = ",".join(a.display_name for a in rows[0].arguments)
-            raise _required(f"function {name.name}({arguments})")
-        noun = "function" if kind == "routine" else kind
-        error = UndefinedFunction(f'could not find a {noun} named "{name.name}"')
-        return _Missing(error, f"{kind} {name.name}() does not exist")
-    types = [t for t in _types(env, detail) if t is not None]
-    signature = f"{name.name}({','.join(t.display_name for t in types)})"
-    found = next((row for row in rows if list(row.arguments) == types), None)
-    if found is not None:
-        raise _wrong_kind(kind, found.kind, name.name, signature) or _required(
-            f"function {signature}"
-        )
-    shown = ", ".join(t.display_name for t in types)
-    if kind == "aggregate" and not types:
-        shown = "*"
-    error = UndefinedFunction(f"{kind} {name.name}({shown}) does not exist")
-    written = ",".join(map(_written, detail.arguments))
-    return _Missing(error, f"{kind} {name.name}({written}) does not exist")
-
-
-def _wrong_kind(kind: str, actual: str, name: str, signature: str) -> WrongObjectType | None:
-    """Return the error for a routine that another word drops; None when the word fits."""
-    if actual in _ROUTINES[kind]:
-        return None
-    if kind == "procedure":
-        return WrongObjectType(f"{signature} is not a procedure")
-    if kind == "aggregate":
-        return WrongObjectType(f"function {signature} is not an aggregate")
-    return WrongObjectType(
-        f'"{name}" is an aggregate function',
-        hint="Use DROP AGGREGATE to drop aggregate functions.",
-    )
-
-
-def _missing_operator(env: DdlEnvironment, name: QualifiedName, detail: DropDetail) -> _Missing:
-    left, right = _types(env, detail)
-    shown = f"{name.schema}.{name.name}" if name.schema else name.name
-    names = ("" if left is None else left.name, "" if right is None else right.name)
-    if any((row.left, row.right) == names and row.name == name.name for row in OPERATOR_ROWS):
-        sides = ",".join("none" if t is None else t.display_name for t in (left, right))
-        raise _required(f"operator {shown}({sides})")
-    parts = [t if isinstance(t, str) else t.display_name for t in (left, shown, right) if t]
-    error = UndefinedFunction(f"operator does not exist: {' '.join(parts)}")
-    return _Missing(error, f"operator {shown} does not exist")
-
-
-def _missing_for_types(env: DdlEnvironment, kind: str, detail: DropDetail) -> _Missing:
-    """Return what is missing of the kinds that types name: casts and transforms."""
-    names = [t.display_name for t in _types(env, detail) if t is not None]
-    written = list(map(_written, detail.arguments or ()))
-    if kind == "cast":
-        source, target = (t.name for t in _types(env, detail) if t is not None)
-        if any((row.source, row.target) == (source, target) for row in CAST_ROWS):
-            raise _required(f"cast from {names[0]} to {names[1]}")
-        error = UndefinedObject(f"cast from type {names[0]} to type {names[1]} does not exist")
-        text = f"cast from type {written[0]} to type {written[1]} does not exist"
-        return _Missing(error, text)
-    if detail.method not in _BUILT_IN["language"]:
-        error = UndefinedObject(f'language "{detail.method}" does not exist')
-    else:
-        error = UndefinedObject(
-            f'transform for type {names[0]} language "{detail.method}" does not exist'
-        )
-    text = f'transform for type {written[0]} language "{detail.method}" does not exist'
-    return _Missing(error, text)
-
-
-# --- triggers, rules, policies ---
-
-
-def _missing_on_relation(env: DdlEnvironment, kind: str, name: str, detail: DropDetail) -> _Missing:
-    assert detail.relation is not None
-    found = find_any(env, detail.relation)
-    assert found is not None
-    relation = detail.relation.name
-    if isinstance(found, IndexPlace):
-        raise WrongObjectType(f'"{relation}" is an index')
-    is_view = isinstance(found, View) or kind_of(found) == "materialized view"
-    if kind == "rule" and name == "_RETURN" and is_view:
-        assert isinstance(found, View | Table)
-        view = describe(env, found)
-        raise DependentObjectsStillExist(
-            f"cannot drop rule {name} on {view} because {view} requires it",
-            hint=f"You can drop {view} instead.",
-        )
-    noun = "relation" if kind == "rule" else "table"
-    error = UndefinedObject(f'{kind} "{name}" for {noun} "{relation}" does not exist')
-    return _Missing(error, f'{kind} "{name}" for relation "{relation}" does not exist')
+def _missing_transform(env: DdlEnvironment, detail: DropDetail) -> _Missing:
+    (node,) = filter(None, detail.arguments or ())
+    language = f'language "{detail.method}" does not exist'
+    message = language
+    if detail.method in _BUILT_IN["language"]:
+        message = f"transform for type {shown_types(env, named_type(env, node).oid)} {language}"
+    return _Missing(UndefinedObject(message), f"transform for type {written_type(node)} {language}")

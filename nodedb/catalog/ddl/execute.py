@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Final, assert_never
 
 from nodedb.catalog.ddl import routines
 from nodedb.catalog.ddl.alter import alter_table
+from nodedb.catalog.ddl.alter_object import ALTERED_KINDS, alter_object
+from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.comment import comment
 from nodedb.catalog.ddl.drop import drop, truncate
 from nodedb.catalog.ddl.enums import add_enum_value, create_enum, rename_enum_value
@@ -117,6 +119,9 @@ async def _dispatch(statement: DdlStatement, env: DdlEnvironment) -> str:
             return await alter_statistics(env, statement)
         case SetSchema(kind="statistics") | AlterOwner(kind="statistics"):
             return place_statistics(env, statement)
+        case Rename() | SetSchema() | AlterOwner() | Comment() if statement.kind in ALTERED_KINDS:
+            await alter_object(env, statement)
+            return command_name(statement)
         case Rename():
             return await rename(env, statement)
         case SetSchema():

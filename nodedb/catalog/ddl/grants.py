@@ -10,28 +10,32 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from nodedb.catalog import acl
-from nodedb.catalog.ddl.enums import find_enum
+from nodedb.catalog.ddl.languages import TRUSTED_LANGUAGES
+from nodedb.catalog.ddl.lookup import ROUTINE_KINDS, TYPE_KINDS, find_object, find_sql_type
 from nodedb.catalog.ddl.objects import (
     find_any,
     kind_of,
     refuse_system,
+    require_changeable,
     role_id,
     undefined,
 )
+from nodedb.catalog.ddl.routine_names import is_of_kind
 from nodedb.catalog.derived import relations
+from sql.ast.drops import DropDetail
 from sql.ast.query import QualifiedName
+from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import (
     AclItem,
-    Database,
+    AnyDescriptor,
     DefaultAcl,
-    Enum,
     Role,
-    Schema,
     Sequence,
     Table,
     View,
 )
+from sql.catalog.routines import Routine
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.errors import (
     DependentObjectsStillExist,
@@ -42,8 +46,6 @@ from sql.errors import (
     InvalidSchemaName,
     SqlSyntaxError,
     UndefinedColumn,
-    UndefinedFunction,
-    UndefinedObject,
     WrongObjectType,
 )
 
@@ -52,7 +54,6 @@ if TYPE_CHECKING:
     from sql.ast.ddl import AlterDefaultPrivileges, Grant, Privilege, RoleSpec
 
 _DEFAULT_KINDS: Final = {"table": "r", "sequence": "S", "function": "f", "type": "T", "schema": "n"}
-AclOwner = Table | View | Sequence | Schema | Database | Enum
 Items = tuple[AclItem, ...]
 
 
@@ -77,12 +78,13 @@ def _grantee(env: DdlEnvironment, spec: RoleSpec) -> int:
     return acl.PUBLIC if spec.kind == "public" else role_id(env, spec)
 
 
-def _targets(env: DdlEnvironment, statement: Grant) -> list[AclOwner]:
+def _targets(env: DdlEnvironment, statement: Grant) -> list[AnyDescriptor]:
     snapshot = env.overlay.snapshot
     if statement.all_in_schema:
         return _all_in_schemas(env, statement)
-    result: list[AclOwner] = []
-    for name in statement.names:
+    result: list[AnyDescriptor] = []
+    details = statement.details or (DropDetail(),) * len(statement.names)
+    for name, detail in zip(statement.names, details, strict=True):
         match statement.kind:
             case "table" | "sequence":
                 found = find_any(env, name)
@@ -108,21 +110,47 @@ def _targets(env: DdlEnvironment, statement: Grant) -> list[AclOwner]:
                 if database is None:
                     raise InvalidCatalogName(f'database "{name.name}" does not exist')
                 result.append(database)
-            case "function":
-                raise UndefinedFunction(f"function {name.name} does not exist")
-            case "type" if (enum := find_enum(env, name)) is not None:
-                result.append(enum)
-            case "language" | "type" | "domain":
-                raise UndefinedObject(f'{statement.kind} "{name.name}" does not exist')
+            case _:
+                result.append(_program_or_type(env, statement.kind, name, detail))
     return result
 
 
-def _all_in_schemas(env: DdlEnvironment, statement: Grant) -> list[AclOwner]:
-    result: list[AclOwner] = []
+def _program_or_type(
+    env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail
+) -> AnyDescriptor:
+    if kind in TYPE_KINDS:
+        sql_type = find_sql_type(env, "type", name, detail)
+        if sql_type.is_array and sql_type.kind != "d":
+            raise InvalidGrantOperation(
+                "cannot set privileges of array types",
+                hint="Set the privileges of the element type instead.",
+            )
+        if kind == "domain" and sql_type.kind != "d":
+            raise WrongObjectType(f'"{name.name}" is not a domain')
+    found = find_object(env, kind, name, detail)
+    if found.id < FIRST_USER_ID:
+        require_changeable(env, found)
+    if kind == "language" and found.name not in TRUSTED_LANGUAGES:
+        raise WrongObjectType(
+            f'language "{found.name}" is not trusted',
+            detail="GRANT and REVOKE are not allowed on untrusted languages,"
+            " because only superusers can use untrusted languages.",
+        )
+    return found
+
+
+def _all_in_schemas(env: DdlEnvironment, statement: Grant) -> list[AnyDescriptor]:
+    result: list[AnyDescriptor] = []
     for name in statement.names:
         schema_id = env.catalog.explicit_schema_id(QualifiedName("", name.name))
         if schema_id is None:
             raise InvalidSchemaName(f'schema "{name.name}" does not exist')
+        if statement.kind in ROUTINE_KINDS:
+            routines = env.overlay.snapshot.all(Routine)
+            result += (
+                r for r in routines if r.schema_id == schema_id and is_of_kind(r, statement.kind)
+            )
+            continue
         for relation in relations(env.overlay.snapshot):
             is_sequence = isinstance(relation, Sequence)
             if relation.schema_id == schema_id and is_sequence == (statement.kind == "sequence"):
@@ -171,14 +199,16 @@ def _letters_of_sequence(env: DdlEnvironment, privileges: tuple[Privilege, ...],
     return _letters(tuple(p for p in privileges if p not in strange), "sequence", columns=False)
 
 
-def _apply(env: DdlEnvironment, statement: Grant, target: AclOwner, grantees: list[int]) -> None:
+def _apply(
+    env: DdlEnvironment, statement: Grant, target: AnyDescriptor, grantees: list[int]
+) -> None:
     kind = acl.kind_of(target)
     whole = tuple(p for p in statement.privileges if not p.columns)
     partial = tuple(p for p in statement.privileges if p.columns)
     if kind == "sequence" and statement.kind == "table":
         letters = _letters_of_sequence(env, whole, target.name)
     else:
-        letters = _letters(whole, kind, columns=False)
+        letters = _letters(whole, statement.kind, columns=False)
     if whole:
         items = _change(
             env,
@@ -198,7 +228,7 @@ def _apply(env: DdlEnvironment, statement: Grant, target: AclOwner, grantees: li
                 target = _revoke_columns(env, statement, target, letters, grantees)
     for privilege in partial:
         if not isinstance(target, (Table, View)):
-            if kind in ("schema", "database"):
+            if kind != "sequence":
                 raise InvalidGrantOperation("column privileges are only valid for relations")
             continue
         column_letters = _letters((privilege,), kind, columns=True)
@@ -240,7 +270,9 @@ def _revoke_columns(
     return table
 
 
-def _grantor(env: DdlEnvironment, items: Items, target: AclOwner, letters: str) -> tuple[int, str]:
+def _grantor(
+    env: DdlEnvironment, items: Items, target: AnyDescriptor, letters: str
+) -> tuple[int, str]:
     """Return in whose name the user grants, and which of the letters that one may grant."""
     user = env.catalog.user_id
     if env.catalog.owns(target):
@@ -260,7 +292,7 @@ def _change(
     env: DdlEnvironment,
     statement: Grant,
     items: Items,
-    target: AclOwner,
+    target: AnyDescriptor,
     letters: str,
     grantees: list[int],
     shown: str,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.descriptor import Enum, Table, View
+from sql.catalog.descriptor import Database, Enum, Role, Schema, Sequence, Table, View
 from sql.types import catalog as types
 
 if TYPE_CHECKING:
@@ -14,6 +14,9 @@ TYPES_VERSION: Final = 4
 """The cluster version that all of this came with."""
 STATISTICS_VERSION: Final = 6
 """The one that statistics objects came with: older nodes would lose them."""
+PROGRAMS_VERSION: Final = 8
+"""The one of routines, triggers, rules, and users' types other than enums."""
+_OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
 _NEW_TYPES: Final = (
     types.BIT,
     types.VARBIT,
@@ -44,4 +47,26 @@ def newer_feature(descriptor: AnyDescriptor | None) -> str:
         for column in descriptor.columns:
             if column.type_oid in _NAMES:
                 return f"type {_NAMES[column.type_oid]}"
+    return ""
+
+
+def program_feature(descriptor: AnyDescriptor | None) -> str:
+    """Name what in a definition needs ``PROGRAMS_VERSION``, "" if nothing does.
+
+    What uses a routine or a new kind of type is no matter: that cannot be there yet.
+    """
+    if descriptor is not None and not isinstance(descriptor, _OLDER_KINDS):
+        return f"{'an' if descriptor.NAMES[0] in 'aeiou' else 'a'} {descriptor.NAMES}"
+    if not isinstance(descriptor, Table | View):
+        return ""
+    if descriptor.triggers or descriptor.rules:
+        return "a trigger" if descriptor.triggers else "a rule"
+    if isinstance(descriptor, Table) and descriptor.disabled_keys:
+        return "a disabled foreign key"
+    for need in descriptor.needs():
+        found = types.type_by_oid(need.on) if need.column is None else None
+        if found is not None and (found.element or found).kind == "c":
+            return "a row type"
+        if found is not None and (found.element or found) is types.REFCURSOR:
+            return "type refcursor"
     return ""

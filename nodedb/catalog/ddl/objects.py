@@ -31,6 +31,7 @@ from sql.catalog.descriptor import (
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
+    DependentObjectsStillExist,
     DuplicateTable,
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -45,6 +46,7 @@ from sql.functions.reg import RegResolver
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import RoleSpec
+    from sql.catalog.triggers import RewriteRule, Trigger
     from sql.span import Span
 
 AnyRelation = BindableRelation | IndexPlace
@@ -149,6 +151,24 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"
+
+
+def programs_of(relation: object, kind: str) -> tuple[Trigger | RewriteRule, ...]:
+    """Return a relation's triggers, or its rules."""
+    if not isinstance(relation, Table | View):
+        return ()
+    return relation.triggers if kind == "trigger" else relation.rules
+
+
+def required_by(shown: str, owner: str = "") -> DependentObjectsStillExist:
+    """Return the error for dropping what is a part of another object, or else built in."""
+    if not owner:
+        return DependentObjectsStillExist(
+            f"cannot drop {shown} because it is required by the database system"
+        )
+    return DependentObjectsStillExist(
+        f"cannot drop {shown} because {owner} requires it", hint=f"You can drop {owner} instead."
+    )
 
 
 def find_any(env: DdlEnvironment, name: QualifiedName) -> AnyRelation | None:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from nodedb.catalog import acl
-from nodedb.catalog.ddl.enums import require_enum
 from nodedb.catalog.ddl.objects import (
     find_any,
     kind_of,
@@ -21,8 +20,10 @@ from nodedb.catalog.ddl.objects import (
     skip_missing,
     undefined,
 )
+from sql.catalog.base import SchemaObject
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.descriptor import AclItem, AnyDescriptor, Enum, Schema, Sequence, Table, View
+from sql.catalog.descriptor import AclItem, AnyDescriptor, Schema, Sequence, Table, View
+from sql.catalog.routines import EventTrigger
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     FeatureNotSupported,
@@ -65,8 +66,6 @@ async def alter_owner(env: DdlEnvironment, statement: AlterOwner) -> str:
             ):
                 raise not_a(statement.kind, relation, name.name)
             found = relation
-        case "type":
-            found = require_enum(env, name)
         case _:
             raise UndefinedObject(f'{statement.kind} "{name.name}" does not exist')
     await change_owner(env, found, statement.role)
@@ -110,7 +109,7 @@ def require_create_schema(env: DdlEnvironment) -> None:
 def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:
     if isinstance(descriptor, Schema):
         require_create_schema(env)
-    if not isinstance(descriptor, (Table, View, Sequence, Enum)):
+    if not isinstance(descriptor, SchemaObject):
         return
     schema = env.overlay.snapshot.get(descriptor.schema_id)
     if isinstance(schema, Schema) and "C" not in acl.held(
@@ -120,7 +119,14 @@ def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: i
 
 
 def give(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:
-    """Replace the owner in an object, its privileges and its owned sequences, without checks."""
+    """Replace the owner in an object, its privileges and its owned sequences, whoever asks."""
+    if isinstance(descriptor, EventTrigger) and not acl.is_superuser(
+        env.overlay.snapshot, new_owner
+    ):
+        raise InsufficientPrivilege(
+            f'permission denied to change owner of event trigger "{descriptor.name}"',
+            hint="The owner of an event trigger must be a superuser.",
+        )
     old_owner = descriptor.owner
 
     def handed(items: tuple[AclItem, ...] | None) -> tuple[AclItem, ...] | None:

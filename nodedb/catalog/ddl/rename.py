@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from nodedb.catalog.ddl.alter import constraint_id
-from nodedb.catalog.ddl.enums import refuse_type_name, require_enum, require_free_type
+from nodedb.catalog.ddl.enums import refuse_type_name
 from nodedb.catalog.ddl.objects import (
     find_any,
     find_in,
@@ -71,10 +71,6 @@ async def rename(env: DdlEnvironment, statement: Rename) -> str:
             _rename_role(env, statement)
         case "table" | "view" | "materialized view" | "sequence" | "index":
             await _rename_relation(env, statement)
-        case "type":
-            enum = require_enum(env, statement.name)
-            require_free_type(env, enum.schema_id, statement.new_name)
-            env.overlay.put(msgspec.structs.replace(enum, name=statement.new_name))
         case "column" | "constraint":
             await _rename_part(env, statement)
             return f"ALTER {statement.relation_kind.upper()}"

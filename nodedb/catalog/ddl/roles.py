@@ -12,22 +12,21 @@ import msgspec
 
 from nodedb.catalog import acl
 from nodedb.catalog.ddl.address import ObjectAddress
-from nodedb.catalog.ddl.dependency import DropPlan
+from nodedb.catalog.ddl.dependency import drop_objects
 from nodedb.catalog.ddl.objects import describe, named_role, role_id, skip_missing
 from nodedb.catalog.ddl.owner import give, require_create_schema
-from nodedb.catalog.derived import schema_objects
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     AclItem,
     AnyDescriptor,
     Database,
-    Enum,
     Role,
     Schema,
     Sequence,
     Table,
     View,
 )
+from sql.catalog.user_types import Multirange
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateObject,
@@ -263,22 +262,7 @@ async def drop_role(env: DdlEnvironment, statement: DropRole) -> str:
 
 
 def _all_objects(env: DdlEnvironment) -> list[AnyDescriptor]:
-    snapshot = env.overlay.snapshot
-    result: list[AnyDescriptor] = []
-    result.extend(snapshot.all(Database))
-    result.extend(snapshot.all(Schema))
-    result.extend(schema_objects(snapshot))
-    return result
-
-
-def _database_of(env: DdlEnvironment, descriptor: AnyDescriptor) -> int:
-    snapshot = env.overlay.snapshot
-    if isinstance(descriptor, Schema):
-        return descriptor.database_id
-    if isinstance(descriptor, (Table, View, Sequence, Enum)):
-        schema = snapshot.get(descriptor.schema_id)
-        return schema.database_id if isinstance(schema, Schema) else 0
-    return 0
+    return [item for item in env.overlay.snapshot.everything() if not isinstance(item, Role)]
 
 
 def _acl_mentions(descriptor: AnyDescriptor, number: int) -> bool:
@@ -298,12 +282,12 @@ def _mentions(env: DdlEnvironment, number: int) -> list[str]:
         owned = item.owner == number
         if not owned and not _acl_mentions(item, number):
             continue
-        database = _database_of(env, item)
+        database = env.overlay.snapshot.database_of(item)
         if database not in (0, env.catalog.database_id):
             elsewhere[database] = elsewhere.get(database, 0) + 1
             continue
         here.append(f"{'owner of' if owned else 'privileges for'} {describe(env, item)}")
-    lines = sorted(here)
+    lines = here
     role = env.overlay.snapshot.role_by_id(number)
     for other in env.overlay.snapshot.all(Role):
         for entry in other.default_acls:
@@ -500,7 +484,10 @@ async def reassign_owned(env: DdlEnvironment, statement: ReassignOwned) -> str:
     ):
         raise InsufficientPrivilege(text)
     for item in _all_objects(env):
-        if item.owner in old_ids and _database_of(env, item) in (0, env.catalog.database_id):
+        if item.owner in old_ids and env.overlay.snapshot.database_of(item) in (
+            0,
+            env.catalog.database_id,
+        ):
             current = env.overlay.snapshot.get(item.id)
             assert current is not None
             if isinstance(current, Schema):
@@ -520,17 +507,14 @@ async def drop_owned(env: DdlEnvironment, statement: DropOwned) -> str:
         ObjectAddress("object", item.id)
         for item in _all_objects(env)
         if item.owner in ids
-        and not isinstance(item, Database)
-        and _database_of(env, item) == env.catalog.database_id
+        and not isinstance(item, Database | Multirange)
+        and env.overlay.snapshot.database_of(item) == env.catalog.database_id
         and not (isinstance(item, Sequence) and item.owned_by)
     ]
     if roots:
-        plan = DropPlan(env, roots)
-        await plan.lock()
-        plan.run_checks(cascade=statement.behavior == "cascade")
-        await plan.execute()
+        await drop_objects(env, roots, cascade=statement.behavior == "cascade")
     for item in _all_objects(env):
-        if _database_of(env, item) in (0, env.catalog.database_id) and any(
+        if env.overlay.snapshot.database_of(item) in (0, env.catalog.database_id) and any(
             _acl_mentions(item, number) for number in ids
         ):
             env.overlay.put(_without_grantees(item, ids))

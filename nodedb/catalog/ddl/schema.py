@@ -13,7 +13,6 @@ import msgspec
 from nodedb.catalog import acl
 from nodedb.catalog.bootstrap import public_schema
 from nodedb.catalog.ddl.database_options import DatabaseOptions
-from nodedb.catalog.ddl.enums import require_enum
 from nodedb.catalog.ddl.environment import DdlEnvironment
 from nodedb.catalog.ddl.objects import (
     find_any,
@@ -28,7 +27,7 @@ from nodedb.catalog.ddl.objects import (
     skip_missing,
     undefined,
 )
-from nodedb.catalog.derived import schema_objects
+from nodedb.catalog.derived import contents
 from sql.ast.ddl import (
     AlterDatabase,
     CreateDatabase,
@@ -153,9 +152,6 @@ async def set_schema(env: DdlEnvironment, statement: SetSchema) -> str:
     """ALTER TABLE, VIEW or SEQUENCE ... SET SCHEMA."""
     tag = f"ALTER {statement.kind.upper()}"
     name = statement.name
-    if statement.kind == "type":
-        _move_type(env, statement)
-        return tag
     found = find_any(env, name)
     if found is None:
         if not statement.if_exists:
@@ -192,21 +188,12 @@ async def set_schema(env: DdlEnvironment, statement: SetSchema) -> str:
             raise DuplicateTable(
                 f'relation "{item.name}" already exists in schema "{statement.schema}"'
             )
+        if not isinstance(item, Sequence) and env.overlay.snapshot.user_type(target, item.name):
+            raise DuplicateObject(
+                f'type "{item.name}" already exists in schema "{statement.schema}"'
+            )
         env.overlay.put(msgspec.structs.replace(item, schema_id=target))
     return tag
-
-
-def _move_type(env: DdlEnvironment, statement: SetSchema) -> None:
-    enum = require_enum(env, statement.name)
-    target = env.catalog.schema_id(statement.schema)
-    if target is None:
-        raise InvalidSchemaName(f'schema "{statement.schema}" does not exist')
-    if target == enum.schema_id:
-        return
-    require_create(env, target, enum.name)
-    if env.overlay.snapshot.enum(target, enum.name) is not None:
-        raise DuplicateObject(f'type "{enum.name}" already exists in schema "{statement.schema}"')
-    env.overlay.put(msgspec.structs.replace(enum, schema_id=target))
 
 
 def _require_no_block(env: DdlEnvironment, what: str) -> None:
@@ -244,9 +231,9 @@ async def create_database(env: DdlEnvironment, statement: CreateDatabase) -> str
     if snapshot.database(statement.name) is not None:
         raise DuplicateDatabase(f'database "{statement.name}" already exists')
     if any(
-        schema.database_id == source.id and schema.name != "public"
-        for schema in snapshot.all(Schema)
-    ) or _has_objects(env, source.id):
+        not isinstance(item, Schema) or item.name != "public"
+        for item in contents(snapshot, source.id)
+    ):
         raise FeatureNotSupported("copying a database that holds objects is not supported")
     database_id = env.overlay.allocate_id()
     env.overlay.put(
@@ -260,12 +247,6 @@ async def create_database(env: DdlEnvironment, statement: CreateDatabase) -> str
     )
     env.overlay.put(public_schema(env.overlay.allocate_id(), database_id))
     return "CREATE DATABASE"
-
-
-def _has_objects(env: DdlEnvironment, database_id: int) -> bool:
-    snapshot = env.overlay.snapshot
-    schemas = {schema.id for schema in snapshot.all(Schema) if schema.database_id == database_id}
-    return any(item.schema_id in schemas for item in schema_objects(snapshot))
 
 
 async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
@@ -291,16 +272,12 @@ async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
             f'database "{name}" is being accessed by other users',
             detail=f"There {plural} using the database.",
         )
-    schemas = {schema.id for schema in snapshot.all(Schema) if schema.database_id == database.id}
-    for item in schema_objects(snapshot):
-        if item.schema_id in schemas:
-            env.overlay.delete(item.id)
-            if isinstance(item, Table):
-                await env.clear_storage(item.storage_id)
-            elif isinstance(item, Sequence):
-                await env.clear_sequence(item.storage_id)
-    for schema_id in sorted(schemas):
-        env.overlay.delete(schema_id)
+    for item in contents(snapshot, database.id):
+        env.overlay.delete(item.id)
+        if isinstance(item, Table):
+            await env.clear_storage(item.storage_id)
+        elif isinstance(item, Sequence):
+            await env.clear_sequence(item.storage_id)
     for role in list(snapshot.all(Role)):
         kept = tuple(s for s in role.settings if s[0] != database.id)
         acls = tuple(d for d in role.default_acls if d.database_id != database.id)
