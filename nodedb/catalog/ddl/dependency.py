@@ -1,10 +1,10 @@
 """What depends on what, and DROP with RESTRICT and CASCADE.
 
-An object is an ``ObjectAddress``: a descriptor, or a part of one (column, default, constraint, index,
-trigger, rule); descriptors say what they and their parts need (``sql.catalog.base.Need``).
-Dependents come in two strengths: automatic ones go silently with what they belong to (an
-index with its table, a serial's sequence with its column), normal ones need CASCADE. The order of
-messages is PostgreSQL's: what was made first comes first.
+An object is an ``ObjectAddress``: a descriptor, or a part of one (column, default, constraint,
+index, trigger, rule); descriptors say what they and their parts need (``sql.catalog.base.Need``).
+Dependents come in two strengths: automatic ones go silently with what they belong to (an index with
+its table, a serial's sequence with its column), normal ones need CASCADE. The order of messages is
+PostgreSQL's: what was made first comes first.
 
 Source: PostgreSQL docs, "Dependency Tracking", "DROP TABLE".
 """
@@ -231,7 +231,7 @@ def describe_address(
         name = found.attributes[address.part].name
         return f"column {name} of composite {describe(env, found)}"
     assert isinstance(found, Table | View), address
-    if address.kind == "trigger" or address.kind == "rule":
+    if address.kind in ("trigger", "rule"):
         name = next(p.name for p in programs_of(found, address.kind) if p.id == address.part)
         return f"{address.kind} {name} on {describe(env, found)}"
     if isinstance(found, View):
@@ -253,7 +253,7 @@ def describe_address(
         case "statistics":
             name = next(s.name for s in found.statistics_objects if s.id == address.part)
             return f"statistics object {qualified(env, found.schema_id, name)}"
-        case "index":
+        case _:
             index = next(i for i in found.indexes if i.index_id == address.part)
             return f"index {qualified(env, found.schema_id, index.name)}"
 
