@@ -558,6 +558,7 @@ class FunctionRef(Node, frozen=True):
     rows_from: bool = False
     span: Span = NO_SPAN
     definitions: tuple[Alias | None, ...] = ()
+    widths: tuple[int, ...] = ()  # In stored trees: how many columns each call had then.
 
 
 class JoinRef(Node, frozen=True):
@@ -743,6 +744,7 @@ class Insert(Node, frozen=True):
     span: Span = NO_SPAN
     column_subscripts: tuple[tuple[Subscript, ...], ...] = ()
     relation_id: int = 0  # In stored trees.
+    ignores_rules: bool = False  # As COPY FROM does.
 
 
 class Update(Node, frozen=True):

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast.query import NullLiteral, StringLiteral
 from sql.binder.bound import AggregateCall, BoundExpr, CastExpr, Const, OutputColumn, SortItem
+from sql.binder.candidates import Candidate
 from sql.binder.clause_nouns import CLAUSE_NOUNS
 from sql.binder.coerce import coerce_to_boolean, resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.hypothetical import HYPOTHETICAL, check_count, unify
-from sql.binder.resolve import Candidate
 from sql.binder.routines import bind_arguments, prepare_arguments, resolve_call
 from sql.binder.row_shapes import note_shape
 from sql.binder.sorting import require_equality, require_ordering, sort_item
@@ -76,6 +76,8 @@ def _check_call(node: FunctionCall, aggregate: AggregateFunction) -> None:
     shown = ".".join(node.name)
     if node.star:
         return
+    if any(node.arg_names) and node.over is None:
+        raise FeatureNotSupported("aggregates cannot use named arguments", span=node.span)
     if aggregate.ordered_set and not node.within_group:
         raise WrongObjectType(
             f"WITHIN GROUP is required for ordered-set aggregate {shown}", span=node.span

@@ -836,6 +836,8 @@ class RulePlan:
     counted: int
     returned: int
     columns: tuple[OutputColumn, ...]
+    obstacle: str = ""
+    """The kind of rule that keeps the statement out of WITH and COPY."""
 
 
 LogicalPlan = Union[

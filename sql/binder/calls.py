@@ -15,29 +15,33 @@ from typing import TYPE_CHECKING
 from sql.ast.query import Expression, FunctionCall
 from sql.binder.aggregation import bind_aggregate_or_window, bind_grouping_call
 from sql.binder.bound import BoundExpr, CallExpr, ColumnVar
+from sql.binder.candidates import Candidate
 from sql.binder.clause_nouns import ROW_NOUNS
 from sql.binder.coerce import coerce
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.operators import polymorphic_signature
-from sql.binder.resolve import POLYMORPHIC, Candidate, Routine
+from sql.binder.polymorphism import POLYMORPHIC
 from sql.binder.routines import (
     bind_arguments,
     choose_routine,
     prepare_arguments,
     resolve_call,
     routine_is_variadic_any,
+    user_routines,
 )
 from sql.binder.row_shapes import note_shape, record_shape
 from sql.binder.select_context import SelectContext, SetCall
 from sql.binder.state import var_of
 from sql.binder.tree import expression_key, walk
+from sql.binder.user_calls import instantiate
 from sql.binder.windows import bind_window_function
+from sql.catalog.routines import Routine
 from sql.errors import DatatypeMismatch, FeatureNotSupported, WrongObjectType
 from sql.functions.json_records import RECORD_READERS, record_reader
-from sql.functions.registry import AggregateFunction, Function, Operator, WindowFunction
+from sql.functions.registry import AggregateFunction, Function, WindowFunction
 from sql.functions.variadic import spread
 from sql.types.base import SqlType
-from sql.types.catalog import RECORD
+from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -66,12 +70,17 @@ def forbid_sets(scope: Scope, construct: str) -> Iterator[None]:
 def _call(state: BindState, node: FunctionCall, scope: Scope) -> BoundExpr:
     if node.syntax == "grouping":
         return bind_grouping_call(state, node, scope)
-    name = node.name[-1]
-    if name in state.registry.aggregates or node.within_group:
+    if node.within_group or _may_aggregate(state, node):
         aggregate = bind_aggregate_or_window(state, node, scope)
         if aggregate is not None:
             return aggregate
     return _bind_plain_call(state, node, scope)
+
+
+def _may_aggregate(state: BindState, node: FunctionCall) -> bool:
+    if node.name[-1] in state.registry.aggregates:
+        return True
+    return any(routine.aggregate for _, routine in user_routines(state, node))
 
 
 def _bind_plain_call(state: BindState, node: FunctionCall, scope: Scope) -> BoundExpr:
@@ -84,7 +93,7 @@ def _bind_plain_call(state: BindState, node: FunctionCall, scope: Scope) -> Boun
     if isinstance(routine, WindowFunction):
         return bind_window_function(state, node, candidate, args, scope)
     assert isinstance(routine, Function)
-    _check_plain(node, routine)
+    check_plain(node)
     if routine.returns_set:
         return _register_set(state, candidate, args, node, scope)
     return build_call(state, candidate, args, node.span)
@@ -93,7 +102,8 @@ def _bind_plain_call(state: BindState, node: FunctionCall, scope: Scope) -> Boun
 HANDLERS[FunctionCall] = _call
 
 
-def _check_plain(node: FunctionCall, routine: Function) -> None:
+def check_plain(node: FunctionCall) -> None:
+    """Raise 42809 for what only calls of aggregates and window functions may have."""
     shown = ".".join(node.name)
     problem = ""
     if node.star:
@@ -110,7 +120,6 @@ def _check_plain(node: FunctionCall, routine: Function) -> None:
         problem = f"OVER specified, but {shown} is not a window function nor an aggregate function"
     if problem:
         raise WrongObjectType(problem, span=node.span)
-    assert routine is not None
 
 
 def _function_cast(state: BindState, operand: BoundExpr, target: SqlType, span: Span) -> BoundExpr:
@@ -124,7 +133,14 @@ def call_by_name(
 
     None when neither exists.
     """
-    found = choose_routine(state, name, tuple(a.type for a in args))
+    actual = tuple(a.type for a in args)
+    found = choose_routine(state, FunctionCall((name,), ()), actual)
+    if isinstance(found, Candidate) and isinstance(found.routine, Routine):
+        if found.routine.kind != "function":
+            return None
+        if state.recorder is not None:
+            state.recorder.notations[name, span] = found.routine.id
+        found = instantiate(state, found, actual)
     if isinstance(found, SqlType):
         return _function_cast(state, args[0], found, span)
     if not isinstance(found, Candidate) or not isinstance(found.routine, Function):
@@ -162,12 +178,13 @@ def _record_call(
     state: BindState, function: Function, args: tuple[BoundExpr, ...], span: Span
 ) -> CallExpr:
     """Give json_populate_record and its kin the columns of their first argument."""
-    if "_populate_" in function.name and args[0].type is not RECORD:
+    if "_populate_" in function.name and not is_row(args[0].type):
         raise DatatypeMismatch(f"first argument of {function.name} must be a row type")
-    shape = record_shape(state, args[0]) if args[0].type is RECORD else None
+    shape = record_shape(state, args[0]) if is_row(args[0].type) else None
     if shape is not None:
         function = record_reader(function, shape)
-    return CallExpr(function, args, RECORD, span=span)
+    result = args[0].type if is_row(args[0].type) else RECORD
+    return CallExpr(function, args, result, span=span)
 
 
 def _register_set(
@@ -214,22 +231,17 @@ def _add_set(state: BindState, select: SelectContext, call: CallExpr, name: str)
     return var_of(column, span=call.span)
 
 
-def bind_from_function(
-    state: BindState, node: Expression, scope: Scope
-) -> tuple[BoundExpr, Function | None]:
-    """Bind a call at the top level of FROM; returns it and the function when it is a plain call."""
+def bind_from_function(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
+    """Bind a call at the top level of FROM, where it may return a set."""
     if type(node) is not FunctionCall or node.syntax == "grouping":
-        return bind(state, node, scope), None
-    name = node.name[-1]
-    if name in state.registry.aggregates or node.star:
-        return bind(state, node, scope), None
+        return bind(state, node, scope)
+    if node.star:
+        return bind(state, node, scope)
     args = bind_arguments(state, node.args, scope)
     candidate = resolve_call(state, node, args)
     if isinstance(candidate, SqlType):
-        return _function_cast(state, args[0], candidate, node.span), None
+        return _function_cast(state, args[0], candidate, node.span)
     if isinstance(candidate.routine, AggregateFunction | WindowFunction):
-        return bind(state, node, scope), None
-    routine: Routine | Operator = candidate.routine
-    assert isinstance(routine, Function)
-    _check_plain(node, routine)
-    return build_call(state, candidate, args, node.span), routine
+        return bind(state, node, scope)
+    check_plain(node)
+    return build_call(state, candidate, args, node.span)

@@ -11,28 +11,20 @@ from __future__ import annotations
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any
 
-from msgspec.structs import replace
-
 from sql.ast.query import (
     Alias,
-    Expression,
     FromItem,
-    FunctionCall,
     FunctionRef,
     JoinRef,
-    SqlValueFunction,
     SubqueryRef,
     TableRef,
-    TypeCast,
 )
 from sql.binder.bound import (
     BoolExpr,
     BoundExpr,
-    CallExpr,
     CoalesceExpr,
     ColumnVar,
     CteScan,
-    FunctionScan,
     JoinPlan,
     LogicalPlan,
     OneRow,
@@ -44,43 +36,35 @@ from sql.binder.bound import (
     VirtualScan,
 )
 from sql.binder.bound_items import BoundItems
-from sql.binder.calls import bind_from_function
-from sql.binder.coerce import coerce_to_boolean, coerce_to_common, common_type_of, resolve_unknown
+from sql.binder.coerce import coerce_to_boolean, coerce_to_common, common_type_of
 from sql.binder.cte import forbid_recursion
 from sql.binder.dispatch import bind
+from sql.binder.from_functions import bind_functions
 from sql.binder.locking import handed_on
 from sql.binder.operators import EQUALS, make_operator
-from sql.binder.row_shapes import named_shape
 from sql.binder.sampling import bind_sample
-from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over
-from sql.binder.state import BindState, BoundQuery, RecordShape, note_bound, var_of
+from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over, renamed_by
+from sql.binder.state import BindState, BoundQuery, RecordShape, var_of
 from sql.catalog.catalog import BindableRelation, VirtualTable, relation_oid
 from sql.catalog.descriptor import Table, View
-from sql.catalog.type_names import resolve_type
 from sql.errors import (
     AmbiguousColumn,
-    DatatypeMismatch,
     DuplicateColumn,
     FeatureNotSupported,
-    InvalidColumnReference,
     InvalidObjectDefinition,
     InvalidRecursion,
     InvalidSchemaName,
-    SqlSyntaxError,
     UndefinedColumn,
     UndefinedTable,
     WrongObjectType,
 )
-from sql.functions.json_records import RECORD_READERS, record_reader
 from sql.functions.reg import is_index_name
 from sql.functions.system_acl import RELATION_READERS
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import BOOL, INT8, RECORD, UNKNOWN, VOID, type_by_oid
+from sql.types.catalog import BOOL, INT8, UNKNOWN, type_by_oid
 
 if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
-
-    from sql.functions.registry import Function
 
 
 def bind_from(state: BindState, items: tuple[FromItem, ...], scope: Scope) -> LogicalPlan:
@@ -122,7 +106,7 @@ def bind_from_item(
     elif isinstance(node, SubqueryRef):
         plan, item = _bind_subquery(state, node, scope)
     elif isinstance(node, FunctionRef):
-        plan, item = _bind_function(state, node, scope)
+        plan, item = bind_functions(state, node, scope)
     elif isinstance(node, BoundItems):
         scope.all_items += node.items
         return node.plan, list(node.items)
@@ -130,18 +114,6 @@ def bind_from_item(
         return _bind_join(state, node, scope)
     scope.all_items.append(item)
     return plan, [item]
-
-
-def _rename(names: list[str], alias: Alias | None, shown: str, *, what: str = "table") -> list[str]:
-    """Apply an alias's column list; 42P10 when it is too long."""
-    if alias is None or not alias.columns:
-        return names
-    if len(alias.columns) > len(names):
-        raise InvalidColumnReference(
-            f'{what} "{shown}" has {len(names)} columns available '
-            f"but {len(alias.columns)} columns specified"
-        )
-    return [*alias.columns, *names[len(alias.columns) :]]
 
 
 # --- tables, views, CTEs ---
@@ -221,7 +193,7 @@ def bind_table(state: BindState, node: TableRef, scope: Scope) -> tuple[LogicalP
         state.relations[relation.id] = None
         state.require(relation.id, "r")
         relation_id = relation.id
-    names = _rename([c.name for c in columns], node.alias, alias)
+    names = renamed_by([c.name for c in columns], node.alias, alias)
     item = item_over(
         alias, names, columns, relation_id=relation_id, has_user_alias=node.alias is not None
     )
@@ -262,7 +234,7 @@ def scan_table(
     renames = alias is not None and alias.columns
     item = Item(
         shown,
-        _rename(names, alias, shown) if renames else names,
+        renamed_by(names, alias, shown) if renames else names,
         expressions,
         relation_id=table_id,
         has_user_alias=alias is not None,
@@ -286,7 +258,7 @@ def _bind_transition_table(
     alias = name if node.alias is None else node.alias.name
     columns = tuple(state.new_column(*field) for field in shape)
     table = VirtualTable(0, 0, name, tuple(field[:2] for field in shape), rows)
-    names = _rename([c.name for c in columns], node.alias, alias)
+    names = renamed_by([c.name for c in columns], node.alias, alias)
     item = item_over(alias, names, columns, has_user_alias=node.alias is not None)
     return VirtualScan(table, columns, alias), item
 
@@ -327,7 +299,7 @@ def _bind_view(
     state.origins.update((c.id, (c.table_oid, c.column_number)) for c in columns)
     plan = ProjectPlan(bound.plan, tuple(var_of(c) for c in bound.columns), columns)
     known = columns[: node.width or None]
-    renamed = _rename(names[: len(known)], node.alias, alias)
+    renamed = renamed_by(names[: len(known)], node.alias, alias)
     item = item_over(
         alias, renamed, known, relation_id=view.id, has_user_alias=node.alias is not None
     )
@@ -368,12 +340,12 @@ def _bind_cte(state: BindState, node: TableRef, cte: CteEntry) -> tuple[LogicalP
             state.record_shapes[new.id] = shape
         columns.append(new)
     outputs = tuple(columns)
-    names = _rename(list(cte.names), node.alias, alias)
+    names = renamed_by(list(cte.names), node.alias, alias)
     plan = CteScan(cte.cte_id, cte.name, outputs, alias)
     return plan, item_over(alias, names, outputs, has_user_alias=node.alias is not None)
 
 
-# --- sub-queries and functions ---
+# --- sub-queries ---
 
 
 def _bind_subquery(state: BindState, node: SubqueryRef, scope: Scope) -> tuple[LogicalPlan, Item]:
@@ -387,171 +359,9 @@ def _bind_subquery(state: BindState, node: SubqueryRef, scope: Scope) -> tuple[L
         scope.lateral_active = active
         scope.clause = clause
     shown = "" if node.alias is None else node.alias.name
-    names = _rename([c.name for c in bound.columns], node.alias, shown)
+    names = renamed_by([c.name for c in bound.columns], node.alias, shown)
     item = item_over(shown, names, bound.columns, has_user_alias=node.alias is not None)
     return bound.plan, item
-
-
-def _function_name(node: object) -> str:
-    if isinstance(node, FunctionCall):
-        return node.name[-1]
-    if isinstance(node, SqlValueFunction):
-        return node.name
-    if isinstance(node, TypeCast):
-        return node.type_name.name
-    return type(node).__name__.lower()
-
-
-def _calls_of(node: FunctionRef) -> list[tuple[Expression, Alias | None]]:
-    """Return calls with their column definition lists; ``unnest(a, b)`` is several calls."""
-    result: list[tuple[Expression, Alias | None]] = []
-    definitions = node.definitions or (None,) * len(node.calls)
-    for call, definition in zip(node.calls, definitions, strict=True):
-        if (
-            isinstance(call, FunctionCall)
-            and call.name[-1] == "unnest"
-            and len(call.args) > 1
-            and not any(call.arg_names)
-            and definition is None
-        ):
-            result += [(FunctionCall(call.name, (a,), span=call.span), None) for a in call.args]
-        else:
-            result.append((call, definition))
-    alias = node.alias
-    if alias is None or not alias.column_types:
-        return result
-    _check_definitions(node, len(result), alias)
-    return [(result[0][0], alias)]
-
-
-def _bind_function(state: BindState, node: FunctionRef, scope: Scope) -> tuple[LogicalPlan, Item]:
-    written_calls = _calls_of(node)
-    active, scope.lateral_active = scope.lateral_active, True
-    clause, scope.clause = scope.clause, "from function"
-    try:
-        bound = [bind_from_function(state, call, scope) for call, _ in written_calls]
-    finally:
-        scope.lateral_active = active
-        scope.clause = clause
-    alias = node.alias
-    shown = _function_name(written_calls[0][0]) if alias is None else alias.name
-    columns: list[OutputColumn] = []
-    widths: list[int] = []
-    calls: list[BoundExpr] = []
-    scalar = False
-    for (written, definition), (expression, function) in zip(written_calls, bound, strict=True):
-        expression = resolve_unknown(state, expression)  # noqa: PLW2901 - the typed form
-        if state.recorder is not None:
-            note_bound(state.recorder, (written,), (expression,))
-        if isinstance(expression, CallExpr) and function is not None:
-            function = expression.function  # noqa: PLW2901 - perhaps made for its argument
-        made, scalar = _function_columns(
-            state,
-            definition,
-            expression,
-            function,
-            # A scalar result is named after the alias when there is one, else after the function.
-            alias.name if alias is not None and len(bound) == 1 else _function_name(written),
-        )
-        if (
-            isinstance(expression, CallExpr)
-            and expression.function.name in RECORD_READERS
-            and not expression.function.columns
-        ):
-            expression = _record_call(expression, made)  # noqa: PLW2901
-        calls.append(expression)
-        columns.extend(made)
-        widths.append(len(made))
-    if node.ordinality:
-        columns.append(state.new_column("ordinality", INT8))
-    names = _rename([c.name for c in columns], alias, shown)
-    if state.recorder is not None and (alias is None or not alias.column_types):
-        is_lateral = node.lateral or bool(scope.lateral_refs)
-        named = replace(node, alias=Alias(shown, tuple(names)), lateral=is_lateral)
-        state.recorder.functions[id(node)] = named
-    outputs = tuple(
-        OutputColumn(c.id, n, c.type, c.typmod) for c, n in zip(columns, names, strict=True)
-    )
-    plan = FunctionScan(tuple(calls), tuple(widths), node.ordinality, outputs, shown)
-    item = item_over(shown, names, outputs, has_user_alias=alias is not None)
-    item.whole_row_scalar = scalar and len(outputs) == 1
-    return plan, item
-
-
-def _check_definitions(node: FunctionRef, count: int, alias: Alias) -> None:
-    """Refuse a column definition list that is not for one function alone; 42601."""
-    if any(node.definitions):
-        raise SqlSyntaxError(
-            "multiple column definition lists are not allowed for the same function",
-            span=alias.types_span,
-        )
-    if count > 1 and node.rows_from:
-        raise SqlSyntaxError(
-            "ROWS FROM() with multiple functions cannot have a column definition list",
-            span=alias.types_span,
-            hint="Put a separate column definition list for each function inside ROWS FROM().",
-        )
-    if count > 1:
-        raise SqlSyntaxError(
-            "UNNEST() with multiple arguments cannot have a column definition list",
-            span=alias.types_span,
-            hint="Use separate UNNEST() calls inside ROWS FROM(), "
-            "and attach a column definition list to each one.",
-        )
-    if node.ordinality:
-        raise SqlSyntaxError(
-            "WITH ORDINALITY cannot be used with a column definition list",
-            span=alias.types_span,
-            hint="Put the column definition list inside ROWS FROM().",
-        )
-
-
-def _record_call(call: CallExpr, columns: list[OutputColumn]) -> CallExpr:
-    """Give json_to_record and its kin the columns of the definition list."""
-    shape = tuple((c.name, c.type, c.typmod) for c in columns)
-    return CallExpr(record_reader(call.function, shape), call.args, RECORD, span=call.span)
-
-
-def _function_columns(
-    state: BindState,
-    definition: Alias | None,
-    expression: BoundExpr,
-    function: Function | None,
-    scalar_name: str,
-) -> tuple[list[OutputColumn], bool]:
-    """Return the columns of one call, and whether its result is scalar."""
-    span = expression.span
-    if definition is not None:
-        if expression.type is not RECORD:
-            raise SqlSyntaxError(
-                'a column definition list is only allowed for functions returning "record"',
-                span=definition.types_span,
-            )
-        if named_shape(state, expression):
-            is_reader = function is None or function.name in RECORD_READERS or not function.columns
-            what = "returning a named composite type" if is_reader else "with OUT parameters"
-            raise SqlSyntaxError(
-                f"a column definition list is redundant for a function {what}",
-                span=definition.types_span,
-            )
-        types = [resolve_type(state.catalog, t) for t in definition.column_types]
-        return [
-            state.new_column(n, t, m) for n, (t, m) in zip(definition.columns, types, strict=True)
-        ], False
-    if expression.type is RECORD:
-        source = expression
-        if isinstance(expression, CallExpr) and expression.function.name in RECORD_READERS:
-            source = expression.args[0]  # Its modifiers count, too.
-        shape = named_shape(state, source)
-        if shape:
-            return [state.new_column(n, t, m) for n, t, m in shape], False
-        raise SqlSyntaxError(
-            'a column definition list is required for functions returning "record"', span=span
-        )
-    if expression.type is VOID and function is not None and function.returns_set:
-        raise DatatypeMismatch("function in FROM cannot return void", span=span)
-    name = getattr(function, "result_name", "") if function is not None else ""
-    return [state.new_column(name or scalar_name, expression.type, expression.typmod)], True
 
 
 # --- joins ---
@@ -705,7 +515,7 @@ def _join_items(
             names.append(name)
             expressions.append(expression)
     shown = "" if node.alias is None else node.alias.name
-    joined = Item(shown, _rename(names, node.alias, shown, what="join expression"), expressions)
+    joined = Item(shown, renamed_by(names, node.alias, shown, what="join expression"), expressions)
     joined.is_join = True
     joined.relation_visible = node.alias is not None
     if node.alias is not None:

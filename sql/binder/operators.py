@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final, Literal
 
 from sql.ast.query import OperatorName
 from sql.binder.bound import BoundExpr, CallExpr, Const
+from sql.binder.candidates import Candidate, without_hidden
 from sql.binder.coerce import coerce
-from sql.binder.resolve import COMPATIBLE_FAMILY, POLYMORPHIC, substitute
+from sql.binder.polymorphism import POLYMORPHIC
+from sql.binder.user_routines import FORMS_MAX, check_schema, function_for, on_path, type_of
+from sql.catalog.routines import UserOperator
 from sql.errors import (
     AmbiguousFunction,
-    DatatypeMismatch,
-    InvalidSchemaName,
+    FeatureNotSupported,
     SqlError,
     UndefinedFunction,
 )
 from sql.functions.long_calls import gives_up
 from sql.functions.registry import Function, Operator
-from sql.types.catalog import RECORD, TEXT, UNKNOWN
+from sql.types.catalog import RECORD, UNKNOWN
 
 if TYPE_CHECKING:
     from sql.binder.state import BindState
@@ -34,17 +37,20 @@ def find_operator(
     state: BindState, name: OperatorName, left: SqlType | None, right: SqlType, span: Span
 ) -> Operator:
     """Choose the operator or raise PostgreSQL's 42883 or 42725 at its place."""
-    found = None
-    if not name.schema or name.schema == "pg_catalog":
-        found = state.resolver.operator(name.name, left, right)
+    if name.schema and name.schema != "pg_catalog" and not name.operator_id:
+        check_schema(state.catalog, name.schema, span)
+    found = _choose(state, name, left, right)
     if isinstance(found, Operator):
         return found
-    if name.schema and state.catalog.schema_id(name.schema) is None:
-        raise InvalidSchemaName(f'schema "{name.schema}" does not exist', span=span)
+    if isinstance(found, UserOperator) and found.function_id:
+        state.note_pin(name, found.id)
+        return _user_operator(state, found, (right,) if left is None else (left, right), span)
     shown = f"{name.schema}.{name.name}" if name.schema else name.name
     signature = f"{shown} {right.display_name}"
     if left is not None:
         signature = f"{left.display_name} {signature}"
+    if isinstance(found, UserOperator):
+        raise UndefinedFunction(f"operator is only a shell: {signature}", span=span)
     if found == "ambiguous":
         raise AmbiguousFunction(
             f"operator is not unique: {signature}",
@@ -60,6 +66,49 @@ def find_operator(
         "You might need to add an explicit type cast."
     )
     raise UndefinedFunction(f"operator does not exist: {signature}", span=span, hint=hint)
+
+
+def _choose(
+    state: BindState, name: OperatorName, left: SqlType | None, right: SqlType
+) -> Operator | UserOperator | Literal["ambiguous"] | None:
+    catalog, resolver = state.catalog, state.resolver
+    if name.operator_id:
+        return catalog.snapshot.operator(name.operator_id)
+    sees_builtins = name.schema in ("", "pg_catalog")
+    builtin = resolver.operator(name.name, left, right) if sees_builtins else None
+    if (state.is_stored and builtin) or not (named := catalog.operators_named(name.name)):
+        return builtin
+    placed = [
+        (place, Candidate(each, _operand_types(each)))
+        for place, each in on_path(catalog, named, name.schema)
+    ]
+    if sees_builtins:
+        placed += [(0, each) for each in resolver.operator_candidates(name.name)]
+    best = resolver.choose_operator(without_hidden(placed), left, right)
+    if not isinstance(best, Candidate):
+        return best
+    assert isinstance(best.routine, Operator | UserOperator)
+    return best.routine
+
+
+def _operand_types(operator: UserOperator) -> tuple[SqlType, ...]:
+    return tuple(type_of(oid) for oid in operator.signature if oid)
+
+
+def _user_operator(
+    state: BindState, operator: UserOperator, actual: tuple[SqlType, ...], span: Span
+) -> Operator:
+    function = function_for(state.catalog, operator.function_id, actual)
+    if function.returns_set:
+        raise FeatureNotSupported("operators that return a set are not supported", span=span)
+    state.note_call(function)
+    return _operator_over(operator.id, operator.name, function)
+
+
+@lru_cache(FORMS_MAX)
+def _operator_over(oid: int, name: str, function: Function) -> Operator:
+    *left, right = function.arg_types
+    return Operator(oid, name, left[0] if left else None, right, function, is_builtin=False)
 
 
 def make_operator(
@@ -106,34 +155,8 @@ def polymorphic_signature(
 ) -> tuple[tuple[SqlType, ...], SqlType]:
     """Return declared argument types and result with the any... types made concrete."""
     actual = tuple(a.type for a in args)
-    types = state.resolver.polymorphic_types(declared, actual)
-    assert types is not None
-    # Where all arguments of the anycompatible family are unknown literals, they are text.
-    types = tuple(
-        (substitute(d, TEXT) or t) if t is UNKNOWN and d in COMPATIBLE_FAMILY else t
-        for t, d in zip(types, declared, strict=True)
-    )
-    unresolved = any(
-        t is UNKNOWN and d in POLYMORPHIC for t, d in zip(types, declared, strict=True)
-    )
-    if unresolved:
-        raise DatatypeMismatch(
-            "could not determine polymorphic type because input has type unknown"
-        )
-    if result not in POLYMORPHIC:
-        return types, result
-    return types, _polymorphic_result(state, declared, types, result)
-
-
-def _polymorphic_result(
-    state: BindState, declared: tuple[SqlType, ...], types: tuple[SqlType, ...], result: SqlType
-) -> SqlType:
-    resolver = state.resolver
-    element = resolver.family_element(declared, types, result)
-    found = substitute(result, element)
-    if found is None:
-        raise DatatypeMismatch(f"could not find array type for data type {element.display_name}")
-    return found
+    deduction = state.resolver.deduce(declared, actual)
+    return deduction.arguments(declared, actual), deduction.concrete(result)
 
 
 @gives_up()

@@ -10,19 +10,50 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Literal
 
 from sql.binder.bound import ArrayExpr, BoundExpr, CollateExpr, Const, ParameterRef
+from sql.binder.candidates import (
+    Callee,
+    CallForm,
+    Candidate,
+    lay_out,
+    parameters_of,
+    without_hidden,
+)
 from sql.binder.coerce import coerce, resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.operators import polymorphic_signature
-from sql.binder.resolve import POLYMORPHIC, Candidate, Routine
+from sql.binder.polymorphism import POLYMORPHIC
+from sql.binder.user_calls import instantiate
+from sql.binder.user_routines import check_schema, on_path, parameter_form
+from sql.catalog.routines import Routine
 from sql.catalog.types import find_user_type
-from sql.errors import AmbiguousFunction, InvalidSchemaName, SqlSyntaxError, UndefinedFunction
-from sql.functions.registry import Operator
-from sql.types.catalog import ANY, BOOL, FLOAT8, INT4, JSONB, RECORD, UNKNOWN, VOID, type_by_name
+from sql.catalog.user_types import Multirange, Range
+from sql.errors import (
+    AmbiguousFunction,
+    FeatureNotSupported,
+    SqlSyntaxError,
+    UndefinedFunction,
+    UndefinedObject,
+    WrongObjectType,
+)
+from sql.functions.user_ranges import constructors_of, range_constructors
+from sql.types.catalog import (
+    ANY,
+    BOOL,
+    FLOAT8,
+    INT4,
+    JSONB,
+    RECORD,
+    UNKNOWN,
+    VOID,
+    is_row,
+    type_by_name,
+)
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression, FunctionCall
     from sql.binder.scope import Scope
     from sql.binder.state import BindState
+    from sql.functions.registry import Function
     from sql.span import Span
     from sql.types.base import SqlType
 
@@ -46,36 +77,55 @@ _HAS_ABSENT_FORMS: Final = frozenset({"bit_count"})
 
 
 def resolve_call(
-    state: BindState, node: FunctionCall, args: tuple[BoundExpr, ...]
+    state: BindState, node: FunctionCall, args: tuple[BoundExpr, ...], *, is_procedure: bool = False
 ) -> Candidate | SqlType:
-    """Choose the routine of a call, or the target type of a function-notation cast; 42883.
+    """Choose the routine of a call, or the target type of a function-notation cast.
 
-    42725.
+    Raises 42883, 42725, and 42809 for a procedure outside of CALL or anything else in it.
     """
     if any(node.arg_names):
         _check_named(node)
-    schema = node.name[-2] if len(node.name) > 1 else ""
-    name = node.name[-1]
-    if schema and schema != "pg_catalog":
-        if state.catalog.schema_id(schema) is None:
-            raise InvalidSchemaName(f'schema "{schema}" does not exist', span=node.span)
-        name = f"{schema}.{name}"
-        if name not in state.registry.functions:
-            raise _no_function(node, args)
+    if len(node.name) > 1 and not node.routine_id:
+        _check_qualifier(state, node)
     actual = tuple(a.type for a in args)
-    found = choose_routine(
-        state, name, actual, node.arg_names, variadic=node.variadic, star=node.star
-    )
-    if found == "ambiguous" or (name in _HAS_ABSENT_FORMS and actual == (UNKNOWN,)):
+    noun = "procedure" if is_procedure else "function"
+    found = choose_routine(state, node, actual, is_procedure=is_procedure)
+    if found == "ambiguous" or (node.name[-1] in _HAS_ABSENT_FORMS and actual == (UNKNOWN,)):
         raise AmbiguousFunction(
-            f"function {_signature(node, args)} is not unique",
+            f"{noun} {call_signature(node, args)} is not unique",
             span=node.span,
-            hint="Could not choose a best candidate function. "
+            hint=f"Could not choose a best candidate {noun}. "
             "You might need to add explicit type casts.",
         )
     if found is None:
-        raise _no_function(node, args)
+        raise _no_routine(node, args, noun)
+    routine = found.routine if isinstance(found, Candidate) else None
+    if is_procedure != (isinstance(routine, Routine) and routine.kind == "procedure"):
+        raise WrongObjectType(
+            f"{call_signature(node, args)} is {'not ' if is_procedure else ''}a procedure",
+            span=node.span,
+            hint="To call a function, use SELECT."
+            if is_procedure
+            else "To call a procedure, use CALL.",
+        )
+    if isinstance(found, Candidate) and isinstance(routine, Routine):
+        state.note_pin(node.name, routine.id)
+        return instantiate(state, found, actual)
     return found
+
+
+def _check_qualifier(state: BindState, node: FunctionCall) -> None:
+    name = node.name
+    if len(name) > 3:
+        raise SqlSyntaxError(
+            f"improper qualified name (too many dotted names): {'.'.join(name)}", span=node.span
+        )
+    if len(name) == 3 and name[0] != state.catalog.database_name:
+        raise FeatureNotSupported(
+            f"cross-database references are not implemented: {'.'.join(name)}", span=node.span
+        )
+    if name[-2] != "pg_catalog":
+        check_schema(state.catalog, name[-2], node.span)
 
 
 def _check_named(node: FunctionCall) -> None:
@@ -89,57 +139,94 @@ def _check_named(node: FunctionCall) -> None:
             raise SqlSyntaxError("positional argument cannot follow named argument", span=arg.span)
 
 
+def user_routines(state: BindState, node: FunctionCall) -> list[tuple[int, Routine]]:
+    """Return the users' routines that a call's name reaches, with their places on the path."""
+    catalog = state.catalog
+    if node.routine_id:
+        pinned = catalog.snapshot.routine(node.routine_id)
+        return [] if pinned is None else [(0, pinned)]
+    named = catalog.routines_named(node.name[-1])
+    return on_path(catalog, named, _schema_of(node)) if named else []
+
+
+def _schema_of(node: FunctionCall) -> str:
+    return node.name[-2] if len(node.name) > 1 else ""
+
+
 def choose_routine(
-    state: BindState,
-    name: str,
-    actual: tuple[SqlType, ...],
-    names: tuple[str, ...] = (),
-    *,
-    variadic: bool = False,
-    star: bool = False,
+    state: BindState, node: FunctionCall, actual: tuple[SqlType, ...], *, is_procedure: bool = False
 ) -> Candidate | SqlType | Literal["ambiguous"] | None:
     """Choose by name and argument types alone (see ``resolve_call``)."""
-    resolver = state.resolver
-    candidates = resolver.function_candidates(name, len(actual), names, variadic=variadic)
-    exact = [
-        c
-        for c in candidates
-        if all(a is d for a, d in zip(actual, c.types, strict=True)) or (star and not actual)
-    ]
-    if exact:
-        return exact[0]
-    if len(actual) == 1 and not any(names) and not variadic:
-        target = type_by_name(name) or find_user_type(state.catalog, name)
-        if target is not None and _is_function_cast(state, actual[0], target):
-            return target
+    schema, name = _schema_of(node), node.name[-1]
+    names = node.arg_names + ("",) * len(node.within_group) if any(node.arg_names) else ()
+    form = CallForm(len(actual), names, node.variadic)
+    key = name if schema in ("", "pg_catalog") else f"{schema}.{name}"
+    candidates = [] if node.routine_id else state.resolver.function_candidates(key, form)
     if not candidates:
-        return None
-    return resolver.choose(candidates, actual)
+        made = _constructors(state, node)
+        candidates = without_hidden((0, lay_out(f, parameters_of(f), form)) for f in made)
+    routines = user_routines(state, node)
+    if not routines or state.is_stored:
+        found = _best(state, node, candidates, actual)
+        if found is not None or not routines:
+            return found
+    placed = [
+        (place, lay_out(r, parameter_form(r.arguments if is_procedure else r.inputs), form))
+        for place, r in routines
+    ]
+    return _best(state, node, without_hidden([*placed, *((0, c) for c in candidates)]), actual)
+
+
+def _constructors(state: BindState, node: FunctionCall) -> list[Function]:
+    """Return those of a user's range type; stored trees name them by the id of the type."""
+    if node.routine_id:
+        pinned = state.catalog.snapshot.get(node.routine_id)
+        return constructors_of(pinned) if isinstance(pinned, Range | Multirange) else []
+    found = range_constructors(state.catalog, node.name[-1], _schema_of(node))
+    if found:
+        state.note_pin(node.name, found[0].return_type.oid)
+    return found
+
+
+def _best(
+    state: BindState, node: FunctionCall, candidates: list[Candidate], actual: tuple[SqlType, ...]
+) -> Candidate | SqlType | Literal["ambiguous"] | None:
+    exact = next((c for c in candidates if c.types == actual), None)
+    if exact is None and len(actual) == 1 and not (any(node.arg_names) or node.routine_id):
+        schema, name = _schema_of(node), node.name[-1]
+        target = type_by_name(name) if schema in ("", "pg_catalog") else None
+        target = target or find_user_type(state.catalog, name, schema)
+        if target is not None and not node.variadic and _is_function_cast(state, actual[0], target):
+            return target
+    found = exact or state.resolver.choose(candidates, actual)
+    return "ambiguous" if isinstance(found, Candidate) and found.is_ambiguous else found
 
 
 def _is_function_cast(state: BindState, source: SqlType, target: SqlType) -> bool:
-    if target.kind == "p":
+    if target.kind in "pc":
         return False
     if source is UNKNOWN:
         return True
     method, _ = state.resolver.pathway(source, target, "explicit")
     if method == "text":
-        return not (source is RECORD and target.category == "S")
-    # Casts by a function are found as that function; without one of this name they serve as well.
-    return method in ("relabel", "function")
+        return not (is_row(source) and target.category == "S")
+    # Casts by a function are found as that function; built-in ones serve without one of this name.
+    is_builtin = not (source.base.descriptor_id or target.descriptor_id)
+    return method == "relabel" or (method == "function" and is_builtin)
 
 
-def _signature(node: FunctionCall, args: tuple[BoundExpr, ...]) -> str:
-    names = node.arg_names or ("",) * len(args)
+def call_signature(node: FunctionCall, args: tuple[BoundExpr, ...]) -> str:
+    """Return a call as errors show it."""
+    names = node.arg_names + ("",) * len(args)
     shown = ", ".join(
         f"{n} => {a.type.display_name}" if n else a.type.display_name
-        for n, a in zip(names, args, strict=True)
+        for n, a in zip(names, args, strict=False)
     )
     return f"{'.'.join(node.name)}({shown})"
 
 
-def _no_function(node: FunctionCall, args: tuple[BoundExpr, ...]) -> UndefinedFunction:
-    message = f"function {_signature(node, args)} does not exist"
+def _no_routine(node: FunctionCall, args: tuple[BoundExpr, ...], noun: str) -> UndefinedFunction:
+    message = f"{noun} {call_signature(node, args)} does not exist"
     if node.order_by and not node.within_group:
         hint = (
             "No aggregate function matches the given name and argument types. "
@@ -148,7 +235,7 @@ def _no_function(node: FunctionCall, args: tuple[BoundExpr, ...]) -> UndefinedFu
         )
     else:
         hint = (
-            "No function matches the given name and argument types. "
+            f"No {noun} matches the given name and argument types. "
             "You might need to add explicit type casts."
         )
     return UndefinedFunction(message, span=node.span, hint=hint)
@@ -162,7 +249,7 @@ def prepare_arguments(
     Returns them and the result type.
     """
     routine = candidate.routine
-    assert not isinstance(routine, Operator)
+    assert isinstance(routine, Callee)
     declared = candidate.types
     result = routine.return_type
     if not POLYMORPHIC.isdisjoint(declared):
@@ -175,6 +262,10 @@ def prepare_arguments(
             # What is shown of a literal is what it is before anything gives it a type.
             return args, result
     coerced = tuple([_argument(state, a, t) for a, t in zip(args, types, strict=True)])
+    if candidate.defaults:
+        rest = iter(candidate.defaults)
+        given = [next(rest) if at < 0 else coerced[at] for at in candidate.order] or coerced
+        return (*given, *rest), result
     if candidate.order:
         coerced = tuple(
             _gap(routine.arg_types[parameter]) if call < 0 else coerced[call]
@@ -189,7 +280,7 @@ _SHOWING: Final = frozenset(("pg_typeof", "pg_collation_for"))
 _LITERALS: Final = frozenset((Const, CollateExpr))
 
 
-def routine_is_variadic_any(routine: Routine) -> bool:
+def routine_is_variadic_any(routine: Callee) -> bool:
     """Tell whether a function takes any number of arguments of any types."""
     return getattr(routine, "variadic", False) and routine.arg_types[-1] is ANY
 
@@ -224,5 +315,8 @@ def _pack_variadic(args: tuple[BoundExpr, ...], count: int, span: Span) -> tuple
     fixed = len(args) - count
     rest = args[fixed:]
     element = rest[0].type
-    assert element.array is not None
+    if element.array is None:
+        raise UndefinedObject(
+            f"could not find array type for data type {element.display_name}", span=rest[0].span
+        )
     return (*args[:fixed], ArrayExpr(rest, element.array, span=span))

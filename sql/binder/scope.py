@@ -30,9 +30,10 @@ from sql.span import NO_SPAN, Span
 from sql.types.catalog import OID
 
 if TYPE_CHECKING:
-    from sql.ast.query import LockingClause
+    from sql.ast.query import Alias, LockingClause
     from sql.binder.bound import BoundExpr
     from sql.binder.select_context import SelectContext
+    from sql.types.base import SqlType
 
 AMBIGUOUS = -1
 SYSTEM_COLUMNS = frozenset(("ctid", "xmin", "xmax", "cmin", "cmax"))
@@ -59,6 +60,7 @@ class Item:
         "relation_id",
         "relation_visible",
         "row",
+        "row_type",
         "scan",
         "table_name",
         "whole_row_scalar",
@@ -88,6 +90,8 @@ class Item:
         self.is_join = False
         self.nullable = False
         self.whole_row_scalar = False
+        self.row_type: SqlType | None = None
+        """The composite type that a function returns."""
         self.row: tuple[list[str], list[BoundExpr]] | None = None
         """Names and values of the whole row where they are not those of the columns.
 
@@ -125,6 +129,20 @@ def item_over(
         ColumnVar(c.id, c.type, c.typmod, n, alias) for c, n in zip(columns, names, strict=True)
     ]
     return Item(alias, names, expressions, relation_id=relation_id, has_user_alias=has_user_alias)
+
+
+def renamed_by(
+    names: list[str], alias: Alias | None, shown: str, *, what: str = "table"
+) -> list[str]:
+    """Apply an alias's column list; 42P10 when it is too long."""
+    if alias is None or not alias.columns:
+        return names
+    if len(alias.columns) > len(names):
+        raise InvalidColumnReference(
+            f'{what} "{shown}" has {len(names)} columns available '
+            f"but {len(alias.columns)} columns specified"
+        )
+    return [*alias.columns, *names[len(alias.columns) :]]
 
 
 @dataclass(slots=True)

@@ -9,7 +9,7 @@ from sql.binder.tree import location
 from sql.errors import UndefinedFunction
 from sql.functions.registry import Operator
 from sql.span import NO_SPAN, Span
-from sql.types.catalog import ACLITEM, CID, RECORD, UNKNOWN, XID
+from sql.types.catalog import ACLITEM, CID, UNKNOWN, XID, is_row
 
 if TYPE_CHECKING:
     from sql.binder.state import BindState
@@ -20,15 +20,15 @@ _HASHED_ONLY: Final = frozenset((XID, CID, ACLITEM))
 
 
 def _comparison(state: BindState, sql_type: SqlType, name: str) -> Operator | None:
-    if sql_type is RECORD or sql_type is UNKNOWN:
+    if is_row(sql_type) or sql_type is UNKNOWN:
         return None
-    found: Any = state.resolver.operator(name, sql_type, sql_type)
+    found: Any = state.resolver.operator(name, sql_type.base, sql_type.base)
     return found if isinstance(found, Operator) else None
 
 
 def is_orderable(state: BindState, sql_type: SqlType) -> bool:
     """Tell whether the type has a default ordering."""
-    if sql_type is RECORD or sql_type is UNKNOWN:
+    if is_row(sql_type) or sql_type is UNKNOWN:
         return True
     if sql_type.element is not None:
         return is_orderable(state, sql_type.element)
@@ -38,11 +38,11 @@ def is_orderable(state: BindState, sql_type: SqlType) -> bool:
 
 def has_equality(state: BindState, sql_type: SqlType) -> bool:
     """Tell whether values of the type can be compared for equality (grouping, DISTINCT)."""
-    if sql_type is RECORD or sql_type is UNKNOWN:
+    if is_row(sql_type) or sql_type is UNKNOWN:
         return True
     if sql_type.element is not None:
         return has_equality(state, sql_type.element)
-    if sql_type in _HASHED_ONLY:
+    if sql_type.base in _HASHED_ONLY:
         return True
     found = _comparison(state, sql_type, "=")
     return found is not None and (found.comparison == "=" or is_orderable(state, sql_type))

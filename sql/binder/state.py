@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from sql.binder.bound import BoundExpr, ColumnVar, Const, LogicalPlan, OutputColumn, ParameterRef
 from sql.binder.scope import Item, note_lateral, qualifier_of
+from sql.catalog.base import FIRST_USER_ID
 from sql.errors import AmbiguousParameter, IndeterminateDatatype, InvalidObjectDefinition
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import View
     from sql.errors import SqlError
+    from sql.functions.registry import Function
 
 RecordShape = tuple[tuple[str, SqlType, int], ...]
 """Fields of a record-typed expression: (name, type, typmod)."""
@@ -66,6 +68,12 @@ class Recorder:
     """Functions in FROM with the names of all their columns: the functions may change."""
     bound: dict[int, BoundExpr] = field(default_factory=dict)
     """What conditions, and select lists that nothing is compared with, were bound to."""
+    pins: dict[int, tuple[object, int]] = field(default_factory=dict)
+    """Users' routines and operators: (name, id) by the identity of the name, which copies share."""
+    notations: dict[tuple[str, Span], int] = field(default_factory=dict)
+    """Users' functions that are called as ``row.name``."""
+    result_tables: dict[int, tuple[int, ...]] = field(default_factory=dict)
+    """Tables whose rows functions in FROM return, with the positions of their columns."""
 
 
 def note_bound(recorder: Recorder, nodes: Sequence[Expression], bound: Sequence[BoundExpr]) -> None:
@@ -102,6 +110,7 @@ class BindState:
         "forbidden_column",
         "forbidden_subquery",
         "insert_columns",
+        "is_stored",
         "late_error",
         "next_id",
         "open_rules",
@@ -171,16 +180,40 @@ class BindState:
         self.variables: VariableResolver | None = None
         self.transition_tables: Mapping[str, RecordShape] | None = None
         self.routines: dict[int, None] = {}
+        self.is_stored = False
+        """A stored tree is being bound: what users have made since does not hide a built-in."""
+
+    def note_call(self, function: Function) -> None:
+        """Note that the statement calls a function."""
+        if function.volatility == "volatile":
+            self.volatile = True
+        if function.oid >= FIRST_USER_ID:
+            self.routines[function.oid] = None
+
+    def absorb(self, inner: BindState) -> None:
+        """Take over what a function's body needs, which was bound apart and is inlined."""
+        self.next_id = inner.next_id
+        self.relations |= inner.relations
+        self.privileges |= inner.privileges
+        self.view_privileges |= inner.view_privileges
+        self.routines |= inner.routines
+        self.volatile |= inner.volatile
+        self.collated |= inner.collated
+
+    def note_pin(self, name: object, oid: int) -> None:
+        """Note for a tree that will be stored which routine or operator a name means."""
+        if self.recorder is not None:
+            self.recorder.pins[id(name)] = name, oid
 
     @contextmanager
     def with_variables(self, variables: VariableResolver | None) -> Iterator[None]:
         """Bind a stored tree or a routine's body, which the names of its user do not reach."""
-        outer = self.variables, self.transition_tables
-        self.variables, self.transition_tables = variables, None
+        outer = self.variables, self.transition_tables, self.is_stored
+        self.variables, self.transition_tables, self.is_stored = variables, None, variables is None
         try:
             yield
         finally:
-            self.variables, self.transition_tables = outer
+            self.variables, self.transition_tables, self.is_stored = outer
 
     def new_column(
         self,

@@ -6,20 +6,24 @@ where ``purpose`` says what they may contain.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
 # Imported for their handlers of expression classes.
 from sql.binder import calls, comparison, current_row, expression, subquery, subscripts
-from sql.binder.bound import BoundExpr, BoundStatement, CallExpr, CastExpr, OutputColumn
+from sql.binder.bound import BoundExpr, BoundStatement, OutputColumn
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
 from sql.binder.collation import assign_collations, assign_to_expression
 from sql.binder.dispatch import HANDLERS, bind
+from sql.binder.inlining import Inliner
 from sql.binder.query import bind_query
 from sql.binder.resolve import Resolver
 from sql.binder.scope import Scope, item_over
-from sql.binder.state import BindState, RecordShape
-from sql.binder.tree import location, walk
+from sql.binder.state import BindState, BoundQuery, Recorder, RecordShape
+from sql.binder.tree import location
+from sql.binder.user_routines import check_execute, user_cast
 from sql.binder.view_target import NotWritable
+from sql.binder.volatility import is_immutable
 from sql.errors import (
     DatatypeMismatch,
     InvalidObjectDefinition,
@@ -77,9 +81,6 @@ _IMMUTABLE: Final = {
     "predicate": "functions in index predicate must be marked IMMUTABLE",
     "generated": "generation expression is not immutable",
 }
-_TEXT_CONCATENATIONS: Final = frozenset(("textanycat", "anytextcat"))
-"""``text || anything``: stable, but taken for the cast to text that it stands for."""
-_SESSION_TYPES: Final = frozenset(("date", "timestamp", "timestamptz", "interval", "money"))
 _HANDLER_MODULES: Final = (calls, comparison, current_row, expression, subquery, subscripts)
 
 
@@ -96,7 +97,10 @@ def new_state(
 ) -> BindState:
     """Make the state of one binding run."""
     assert HANDLERS
-    return BindState(catalog, resolver_for(registry), parameter_types, bind_query)
+    resolver = resolver_for(registry)
+    if catalog.user_casts():
+        resolver = Resolver(registry, partial(user_cast, catalog))
+    return BindState(catalog, resolver, parameter_types, bind_query)
 
 
 def bind_statement(
@@ -125,14 +129,28 @@ def bind_statement(
     state = start()
     try:
         bound = bind_query(state, statement, None)
-        plan = assign_collations(bound.plan) if state.collated else bound.plan
+        kind = _KINDS.get(type(statement).__name__, "select")
+        return finish_statement(
+            state, bound, kind, has_returning=bool(getattr(statement, "returning", ()))
+        )
     except RecursionError:
         raise too_deep() from None
     except NotWritable as refusal:
         _check_but_for_target(start(), statement, refusal.error)
         raise refusal.error from None
-    name = type(statement).__name__
-    kind = _KINDS.get(name, "select")
+
+
+def finish_statement(
+    state: BindState, bound: BoundQuery, kind: Kind = "select", *, has_returning: bool = False
+) -> BoundStatement:
+    """Inline functions, work collations in, and gather what the statement needs."""
+    plan, runs_routines = bound.plan, False
+    if state.routines:
+        inliner = Inliner(state)
+        plan = inliner.rewrite(plan)
+        runs_routines = inliner.leaves_calls
+    if state.collated:
+        plan = assign_collations(plan)
     return BoundStatement(
         kind,
         plan,
@@ -140,14 +158,14 @@ def bind_statement(
         state.final_parameters(),
         tuple(state.relations),
         tuple(state.privileges),
-        has_returning=bool(getattr(statement, "returning", ())),
+        has_returning=has_returning,
         volatile=state.volatile,
         view_privileges=tuple(state.view_privileges),
         insert_columns=tuple(state.insert_columns.items()),
         view_columns=tuple(state.view_columns.items()),
         row_keys=state.row_keys,
         routines=tuple(state.routines),
-        runs_routines=bool(state.routines),
+        runs_routines=runs_routines,
     )
 
 
@@ -182,15 +200,18 @@ def bind_expression(
     column: str = "",
     collations: Sequence[str] = (),
     registry: Registry = REGISTRY,
+    recorder: Recorder | None = None,
 ) -> BoundExpr:
     """Bind one expression over a row of ``columns``, whose collations are in ``collations``.
 
     With ``target_type`` the result is coerced as for assignment to column ``column``; checks,
     predicates and COPY's WHERE are boolean. ``purpose`` chooses PostgreSQL's refusals (0A000,
-    42803, 42P20, 42P17); ``relation`` qualifies columns.
+    42803, 42P20, 42P17); ``relation`` qualifies columns. ``recorder`` is for
+    ``sql.binder.pinning``.
     """
     state = new_state(catalog, registry, ())
     state.fixed_parameters = True
+    state.recorder = recorder
     state.forbidden_subquery = _SUBQUERY.get(purpose, "")
     if purpose == "default":
         state.forbidden_column = "cannot use column reference in DEFAULT expression"
@@ -210,8 +231,9 @@ def bind_expression(
     if state.collated or any(collations):
         bound = assign_to_expression(bound, columns, collations)
     message = _IMMUTABLE.get(purpose)
-    if message is not None and not is_immutable(bound):
+    if message is not None and not is_immutable(Inliner(state).rewrite(bound)):
         raise InvalidObjectDefinition(message)
+    check_execute(catalog, state.routines)
     return bound
 
 
@@ -255,41 +277,3 @@ def _to_target(
             f'column "{column}" is of type {target.display_name} but expression is of type {name}'
         )
     raise DatatypeMismatch(message, hint=hint)
-
-
-def is_immutable(bound: BoundExpr) -> bool:
-    """Tell whether an expression depends on nothing but its columns."""
-    for node in walk(bound):
-        if isinstance(node, CallExpr) and node.function.name in _TEXT_CONCATENATIONS:
-            if any(_is_session_type(argument.type) for argument in node.args):
-                return False
-        elif isinstance(node, CallExpr) and node.function.volatility != "immutable":
-            return False
-        if isinstance(node, CastExpr):
-            cast = node.cast
-            if cast is not None and cast.function is not None:
-                if cast.function.volatility != "immutable":
-                    return False
-            elif node.method == "text" and _text_cast_depends_on_session(node):
-                return False
-    return True
-
-
-def _text_cast_depends_on_session(node: CastExpr) -> bool:
-    """Tell whether a cast by text reads or writes what the session's settings shape."""
-    target = node.type.element or node.type
-    return (
-        _is_session_type(node.operand.type)
-        or _is_session_type(target)
-        or target.name in ("time", "timetz")
-    )
-
-
-def _is_session_type(sql_type: SqlType) -> bool:
-    """Tell whether the text of a type's values depends on settings or on the catalog."""
-    element = sql_type.element or sql_type
-    return (
-        element.name in _SESSION_TYPES
-        or element.name.startswith("reg")
-        or element.kind in ("c", "e", "p")
-    )

@@ -24,11 +24,13 @@ from sql.binder.bound import (
     ConflictPlan,
     Const,
     CteDefinition,
+    DistinctExpr,
     FieldExpr,
     LogicalPlan,
     MergeClause,
     MinMaxExpr,
     RowExpr,
+    ScalarArrayExpr,
     SortItem,
     SubqueryExpr,
     TargetTable,
@@ -36,6 +38,7 @@ from sql.binder.bound import (
 )
 
 if TYPE_CHECKING:
+    from sql.functions.registry import Function
     from sql.span import Span
 
 EXPRESSION_CLASSES: Final[tuple[type, ...]] = get_args(BoundExpr)
@@ -87,6 +90,21 @@ def walk(node: Any) -> Iterator[Any]:
         current = stack.pop()
         yield current
         stack.extend(children(current))
+
+
+def called_function(node: Any) -> Function | None:
+    """Return the function that a node itself calls."""
+    kind = type(node)
+    function: Function | None = None
+    if kind is CallExpr:
+        function = node.function
+    elif kind is ScalarArrayExpr:
+        function = node.operator.function
+    elif kind is DistinctExpr:
+        function = node.equals.function
+    elif kind is CastExpr and node.cast is not None:
+        function = node.cast.function
+    return function
 
 
 def transform(node: Any, rewrite: Rewrite) -> Any:

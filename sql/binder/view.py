@@ -31,6 +31,7 @@ from sql.ast.query import (
 from sql.binder.bound import ColumnVar, OutputColumn, TableScan
 from sql.binder.collation import assign_collations, column_collations
 from sql.binder.naming import UNNAMED, output_name
+from sql.binder.pinning import pinned_node
 from sql.binder.state import BoundQuery, Recorder
 from sql.binder.statement import new_state
 from sql.binder.tree import walk
@@ -123,6 +124,8 @@ def dependencies_of(bound: BoundQuery, recorder: Recorder) -> Dependencies:
     for column_id in sorted(used):
         if column_id in places:
             result[places[column_id]] = None
+    for table_id, positions in recorder.result_tables.items():
+        result.update({(table_id, position): None for position in positions})
     result.update({(table_id, PRIMARY_KEY_PLACE): None for table_id in sorted(recorder.keys)})
     return tuple(result)
 
@@ -144,6 +147,7 @@ class Qualifier:
         bound = self._recorder.bound.pop(id(node), None)
         if bound is not None and self._analyze is not None:
             return self.node(self._analyze(node, bound))  # type: ignore[arg-type]
+        node = pinned_node(node, self._recorder)
         if isinstance(node, TableRef):
             return self._qualified(node)
         if isinstance(node, TypeName):

@@ -46,8 +46,8 @@ from sql.types.catalog import (
 
 if TYPE_CHECKING:
     from sql.ast.query import FrameBound, FunctionCall, WindowDefinition, WindowFrame
+    from sql.binder.candidates import Candidate
     from sql.binder.grouping import Grouping
-    from sql.binder.resolve import Candidate
     from sql.binder.scope import Scope
     from sql.binder.state import BindState, Tracker
     from sql.types.base import SqlType

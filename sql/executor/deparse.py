@@ -102,7 +102,7 @@ class Deparser:
             container, step = expression.args
             return f"{self.write(container)}[{self.write(step)}]"
         if expression.operator is None:
-            return f"{expression.function.name}({self.list(expression.args)})"
+            return f"{expression.function.short_name}({self.list(expression.args)})"
         name = expression.operator.name
         if len(expression.args) == 1:
             return f"({name} {self.write(expression.args[0])})"

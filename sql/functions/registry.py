@@ -52,7 +52,15 @@ class Function:
     result_name: str = ""
     """Name of the one OUT column, if the result is a scalar (json_array_elements: ``value``)."""
     call: RoutineCall | None = None
-    """Set for a user's routine. Its ``name`` has the schema's, so that it is never a built-in's."""
+    """Set for a user's routine, whose ``name`` has its schema's: it is never a built-in's."""
+    cost: float = 0.0
+    rows: float = 0.0
+    """COST and ROWS of a user's routine."""
+
+    @property
+    def short_name(self) -> str:
+        """The name without a schema."""
+        return self.name.removeprefix(f"{self.schema}.")
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -90,6 +98,10 @@ class AggregateFunction:
     needs_context: bool = False
     """``create`` gets the ExecutionContext first: json_agg writes in the session's time zone."""
     grows: bool = False
+    moving: AggregateFunction | None = None
+    """The form for window frames whose start moves."""
+    retreat: Callable[..., Any] | None = None
+    """Of that form: ``retreat(state, *args)`` undoes a step, or returns None if it cannot."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -120,6 +132,8 @@ class Operator:
     commutator: str = ""
     negator: str = ""
     comparison: str = ""
+    is_builtin: bool = True
+    """A user's operator may mean anything, whatever its name."""
 
     @property
     def result(self) -> SqlType:

@@ -121,7 +121,7 @@ class ExpressionParser(FunctionParser):
                     raise too_deep()
                 continue
             self.pos = at + 1
-            name = operator_name(self.values[at])
+            name = OperatorName(self.values[at])
             span = Span(self.starts[at], self.ends[at])
             if kinds[at + 1] in _QUANTIFIERS:
                 left = self._quantified(name, left, span)
@@ -157,7 +157,7 @@ class ExpressionParser(FunctionParser):
             if kind in OPERATOR_TOKENS:
                 self.pos += 1
                 right = self.parse_restricted_expression(power + 1)
-                left = BinaryOp(operator_name(self.values[at]), left, right, self.token_span(at))
+                left = BinaryOp(OperatorName(self.values[at]), left, right, self.token_span(at))
                 if power == COMPARISON:
                     self._forbid(COMPARISON)
             elif kind == "::":
@@ -247,7 +247,7 @@ class ExpressionParser(FunctionParser):
         if kind == "similar":
             self.expect("to")
         elif self.kinds[self.pos] in _QUANTIFIERS:
-            return self._quantified(operator_name(_LIKE_OPERATORS[kind, negated]), left, span)
+            return self._quantified(OperatorName(_LIKE_OPERATORS[kind, negated]), left, span)
         pattern = self.parse_expression(PATTERN + 1)
         escape = self.parse_expression(PATTERN + 1) if self.accept("escape") else None
         self._forbid(PATTERN)
@@ -364,7 +364,7 @@ class ExpressionParser(FunctionParser):
                 return IntegerLiteral(-operand.value, span.to(operand.span))
             if isinstance(operand, NumericLiteral):
                 return _negated(operand, span.to(operand.span))
-        return UnaryOp(operator_name(self.kinds[at]), operand, span)
+        return UnaryOp(OperatorName(self.kinds[at]), operand, span)
 
     def _prefix_operator(self) -> Expression:
         at = self.pos
@@ -374,7 +374,7 @@ class ExpressionParser(FunctionParser):
             name = self.parse_operator_call()
         else:
             self.pos += 1
-            name = operator_name(self.values[at])
+            name = OperatorName(self.values[at])
         return UnaryOp(name, self.parse_expression(OPERATOR + 1), self.token_span(at))
 
     def _integer(self) -> Expression:
@@ -737,11 +737,6 @@ _PREFIX: Final = ExpressionParser.PREFIX
 _HANDLERS: Final = ExpressionParser.HANDLERS
 
 
-def operator_name(name: str) -> OperatorName:
-    """Return the node of an unqualified operator; one object per common operator."""
-    return _OPERATOR_NAMES.get(name) or OperatorName(name)
-
-
 def _negated(literal: NumericLiteral, span: Span) -> Expression:
     text = literal.text[1:] if literal.text.startswith("-") else "-" + literal.text
     digits = text.removeprefix("-")
@@ -750,24 +745,6 @@ def _negated(literal: NumericLiteral, span: Span) -> Expression:
     return NumericLiteral(text, span)
 
 
-_COMMON_OPERATORS: Final = (
-    "=",
-    "<>",
-    "<",
-    ">",
-    "<=",
-    ">=",
-    "+",
-    "-",
-    "*",
-    "/",
-    "%",
-    "^",
-    "||",
-    "->",
-    "~",
-)
-_OPERATOR_NAMES: Final = {name: OperatorName(name) for name in _COMMON_OPERATORS}
 _INFIX: Final[dict[str, int]] = {
     "or": OR_POWER,
     "and": AND_POWER,

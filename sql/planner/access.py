@@ -166,7 +166,7 @@ def _is_value(expression: Any, own: set[int]) -> bool:
 def _sargable(condition: Any, own: set[int]) -> list[Sargable] | None:
     kind = type(condition)
     if kind is b.CallExpr and condition.operator is not None and len(condition.args) == 2:
-        return _sargable_call(condition, own)
+        return _sargable_call(condition, own) if condition.operator.is_builtin else None
     if kind is b.NullTestExpr and isinstance(condition.operand, b.ColumnVar):  # noqa: SIM102
         if condition.operand.id in own and not condition.row:
             word = "not null" if condition.negated else "null"

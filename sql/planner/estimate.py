@@ -243,7 +243,9 @@ def _is_evaluable(expression: Any) -> bool:
     return not (
         used_columns(expression)
         or has_subquery(expression)
-        or any(f.volatility == "volatile" or f.is_async for f in called_functions(expression))
+        or any(
+            f.volatility == "volatile" or f.is_async or f.call for f in called_functions(expression)
+        )
     )
 
 
@@ -491,6 +493,8 @@ def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
 def _comparison(condition: b.CallExpr, origins: ColumnOrigins) -> float:
     assert condition.operator is not None
     name, comparison = condition.operator.name, condition.operator.comparison
+    if not condition.operator.is_builtin:
+        return OTHER_DEFAULT
     if name in {"<<", "<<=", ">>", ">>="}:
         return INSIDE_DEFAULT
     left, right = map(unlabelled, condition.args)

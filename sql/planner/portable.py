@@ -24,7 +24,7 @@ from sql.executor.store import PushdownMessage
 from sql.functions.builtin import REGISTRY
 from sql.planner.codegen import Writer, positions, seal, value_function
 from sql.planner.loops import accumulate_function, key_rows_function, sums_of_averages
-from sql.planner.walk import has_subquery, is_volatile, used_columns
+from sql.planner.walk import called_functions, has_subquery, is_volatile, used_columns
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BOOL, type_by_oid
 from sql.types.compare import has_one_form, sort_key
@@ -109,13 +109,15 @@ class _Writer:
             return ["k", expression.type.oid, pack(expression.value)]
         if is_volatile(expression) or has_subquery(expression):
             raise NotPortable("its value is not one for all rows")
+        if any(function.call for function in called_functions(expression)):
+            raise NotPortable("a routine runs only if a row asks for it")
         self.values.append(expression)
         return ["v", len(self.values) - 1, expression.type.oid]
 
     def _call(self, expression: b.CallExpr) -> list[Any]:
         function, operator = expression.function, expression.operator
         _check(function)
-        oid = 0 if operator is None else operator.oid
+        oid = operator.oid if operator is not None and operator.is_builtin else 0
         return ["f", function.oid, oid, expression.type.oid, *map(self.write, expression.args)]
 
     def _null_test(self, expression: b.NullTestExpr) -> list[Any]:

@@ -41,14 +41,14 @@ from sql.planner.prefixes import WHOLES
 from sql.planner.spans import span_maker
 from sql.planner.tables import statistics_keys, table_access
 from sql.planner.walk import (
+    called_functions,
     free_columns,
     free_ctes,
     has_semi_join_form,
     has_subquery,
-    returns_set,
     used_columns,
 )
-from sql.types.catalog import RECORD
+from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -250,7 +250,7 @@ def _key_of_pattern(conditions: list[Any], by_id: dict[int, int]) -> VirtualKey 
         if type(condition) is not b.CallExpr or condition.operator is None:
             continue
         whole_of = WHOLES.get(condition.operator.name)
-        if whole_of is None or len(condition.args) != 2:
+        if whole_of is None or not condition.operator.is_builtin or len(condition.args) != 2:
             continue
         column, pattern = est.unlabelled(condition.args[0]), condition.args[1]
         position = by_id.get(column.id) if type(column) is b.ColumnVar else None
@@ -311,7 +311,7 @@ def function_call(
     return ScannedCall(
         compiled.call,
         is_async=compiled.is_async,
-        returns_set=returns_set(expression),
+        returns_set=isinstance(expression, b.CallExpr) and expression.function.returns_set,
         spread=composite,
         width=width,
         expected=expected,
@@ -327,9 +327,13 @@ def plan_function_scan(
     for expression, width in zip(plan.calls, plan.widths, strict=True):
         types = tuple(column.type for column in plan.columns[at : at + width])
         at += width
-        composite = width != 1 or expression.type is RECORD
+        composite = width != 1 or is_row(expression.type)
         expected: tuple[SqlType, ...] = types if expression.type is RECORD else ()
-        if isinstance(expression, b.CallExpr) and expression.function.columns:
+        if (
+            isinstance(expression, b.CallExpr)
+            and expression.function.columns
+            and not expression.function.call
+        ):
             composite = True
             is_reader = expression.function.name in RECORD_READERS
             if not is_reader or tuple(t for _, t in expression.function.columns) == types:
@@ -341,8 +345,10 @@ def plan_function_scan(
         [c.id for c in plan.columns], calls, plan.alias, ordinality=plan.ordinality
     )
     first = plan.calls[0]
-    node.function_name = first.function.name if isinstance(first, b.CallExpr) else plan.alias
-    node.rows = 1000.0 if returns_set(plan.calls) else 1.0
+    node.function_name = first.function.short_name if isinstance(first, b.CallExpr) else plan.alias
+    node.rows = max(
+        (f.rows or 1000.0 for f in called_functions(plan.calls) if f.returns_set), default=1.0
+    )
     node.total_cost = node.rows * est.CPU_TUPLE
     for column in plan.columns:
         self.names[column.id] = f"{plan.alias}.{column.name}"

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from sql.binder import bound as b
+from sql.binder.tree import called_function
 from sql.types.base import NO_TYPMOD
 
 if TYPE_CHECKING:
@@ -120,7 +121,7 @@ class Contents:
                     self.has_subquery = True
                 self._include(_inside(item))
             else:
-                function = _called(item)
+                function = called_function(item)
                 if function is not None:
                     self.functions[id(function)] = function
 
@@ -205,19 +206,9 @@ def called_functions(node: Any) -> Iterator[Function]:
         if type(item) in _CLOSED:
             yield from _inside(item).functions.values()
             continue
-        function = _called(item)
+        function = called_function(item)
         if function is not None:
             yield function
-
-
-def _called(node: Any) -> Function | None:
-    if isinstance(node, b.CallExpr):
-        return node.function
-    if isinstance(node, b.ScalarArrayExpr):
-        return node.operator.function
-    if isinstance(node, b.CastExpr) and node.cast is not None:
-        return node.cast.function
-    return None
 
 
 def is_volatile(node: Any) -> bool:

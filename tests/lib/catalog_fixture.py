@@ -25,6 +25,7 @@ from sql.catalog.descriptor import (
     View,
     ViewColumn,
 )
+from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import FeatureNotSupported, InvalidSchemaName
 from sql.types.catalog import INT8
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sql.ast.query import QualifiedName
+    from sql.catalog.base import TypeDescriptor
     from sql.types.base import SqlType
 
 DATABASE_ID = 5
@@ -118,6 +120,7 @@ class FixtureCatalog:
         self.database_id = DATABASE_ID
         self.database_name = "test"
         self.user_id = 10
+        self.is_replica = False
         self.virtual = {v.name: v for v in virtual}
         stored: list[Any] = [
             Database(id=DATABASE_ID, name="test"),
@@ -137,6 +140,18 @@ class FixtureCatalog:
 
     def find_enum(self, _name: str, _schema: str = "") -> None:
         """There are none."""
+
+    def find_type(self, name: str, _schema: str = "") -> TypeDescriptor | None:
+        return self.snapshot.user_type(PUBLIC_SCHEMA_ID, name)
+
+    def routines_named(self, name: str) -> tuple[Routine, ...]:
+        return tuple(each for each in self.snapshot.all(Routine) if each.name == name)
+
+    def operators_named(self, name: str) -> tuple[UserOperator, ...]:
+        return tuple(each for each in self.snapshot.all(UserOperator) if each.name == name)
+
+    def user_casts(self) -> tuple[UserCast, ...]:
+        return tuple(self.snapshot.all(UserCast))
 
     def find_relation(self, name: QualifiedName) -> BindableRelation | None:
         if name.catalog and name.catalog != self.database_name:

@@ -1,0 +1,73 @@
+"""Users' aggregates as plans call them.
+
+Source: PostgreSQL docs, "CREATE AGGREGATE".
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final
+
+from sql.binder.user_routines import FORMS_MAX, check_execute, function_for, routine_call, type_of
+from sql.functions.registry import AggregateFunction
+from sql.functions.user_aggregates import Accumulator, StateFunctions
+
+if TYPE_CHECKING:
+    from sql.binder.polymorphism import Deduction
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.routines import AggregateSteps, Routine
+    from sql.functions.programs import RoutineCall
+
+_COLLECTING: Final = frozenset(("array_append", "array_cat", "textcat", "byteacat", "jsonb_concat"))
+"""Transition functions whose state is known to keep all of its input."""
+
+
+def aggregate_of(catalog: Catalog, routine: Routine, deduction: Deduction) -> AggregateFunction:
+    """Return an aggregate for the types of one call; 42501 if its owner may not run its parts."""
+    definition = routine.aggregate
+    assert definition is not None
+    call = routine_call(routine, deduction)
+    arguments, direct = call.argument_types, definition.direct_count
+
+    def functions(steps: AggregateSteps) -> StateFunctions:
+        check_execute(
+            catalog, (steps.transition_id, steps.final_id, steps.inverse_id), routine.owner
+        )
+        state = deduction.concrete(type_of(steps.state_oid))
+        row = (state, *arguments[direct:])
+        return StateFunctions(
+            arguments,
+            direct,
+            state,
+            steps.initial,
+            function_for(catalog, steps.transition_id, row),
+            function_for(catalog, steps.final_id, (state, *arguments)) if steps.final_id else None,
+            function_for(catalog, steps.inverse_id, row) if steps.inverse_id else None,
+        )
+
+    moving = None if definition.moving is None else functions(definition.moving)
+    return _aggregate(routine, call, functions(definition.steps), moving)
+
+
+@lru_cache(FORMS_MAX)
+def _aggregate(
+    routine: Routine, call: RoutineCall, functions: StateFunctions, moving: StateFunctions | None
+) -> AggregateFunction:
+    assert routine.aggregate is not None
+    accumulator = Accumulator(functions)
+    return AggregateFunction(
+        routine.id,
+        routine.name,
+        call.argument_types,
+        call.result_type,
+        accumulator.create,
+        accumulator.step,
+        accumulator.finish,
+        strict=functions.transition.strict,
+        ordered_set=routine.aggregate.kind != "n",
+        direct_args=functions.direct_count,
+        needs_context=True,
+        grows=functions.transition.name in _COLLECTING,
+        moving=None if moving is None else _aggregate(routine, call, moving, None),
+        retreat=None if functions.inverse is None else accumulator.retreat,
+    )
