@@ -18,13 +18,19 @@ from sql.binder.clause_nouns import CLAUSE_NOUNS
 from sql.binder.coerce import coerce_to_boolean, resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.hypothetical import HYPOTHETICAL, check_count, unify
-from sql.binder.routines import bind_arguments, prepare_arguments, resolve_call
+from sql.binder.routines import bind_arguments, call_signature, prepare_arguments, resolve_call
 from sql.binder.row_shapes import note_shape
 from sql.binder.sorting import require_equality, require_ordering, sort_item
 from sql.binder.state import Tracker, note_bound, var_of
 from sql.binder.tree import expression_key, location
 from sql.binder.windows import bind_window_aggregate
-from sql.errors import FeatureNotSupported, GroupingError, InvalidColumnReference, WrongObjectType
+from sql.errors import (
+    FeatureNotSupported,
+    GroupingError,
+    InvalidColumnReference,
+    UndefinedFunction,
+    WrongObjectType,
+)
 from sql.functions.registry import AggregateFunction
 from sql.types.base import SqlType
 from sql.types.catalog import INT4, TEXT, VARCHAR
@@ -59,13 +65,16 @@ def bind_aggregate_or_window(
     everything = (*args, *sorted_args)
     candidate: Candidate | SqlType
     if node.within_group and node.name[-1] in HYPOTHETICAL:
-        check_count(node, everything)
         candidate = Candidate(HYPOTHETICAL[node.name[-1]], ())
     else:
         candidate = resolve_call(state, node, everything)
     if isinstance(candidate, SqlType) or not isinstance(candidate.routine, AggregateFunction):
         return None
     _check_call(node, candidate.routine)
+    if candidate.routine.hypothetical:
+        check_count(node, everything)
+    elif candidate.routine.ordered_set:
+        _check_direct(node, candidate.routine.direct_args, everything)
     if node.over is not None:
         _propagate(state, tracker)
         return bind_window_aggregate(state, node, candidate, args, tracker, scope)
@@ -95,6 +104,16 @@ def _check_call(node: FunctionCall, aggregate: AggregateFunction) -> None:
         raise WrongObjectType(
             f"{shown}(*) must be used to call a parameterless aggregate function",
             span=node.span,
+        )
+
+
+def _check_direct(node: FunctionCall, count: int, args: tuple[BoundExpr, ...]) -> None:
+    if count != len(node.args):
+        raise UndefinedFunction(
+            f"function {call_signature(node, args)} does not exist",
+            span=node.span,
+            hint=f"There is an ordered-set aggregate {'.'.join(node.name)}, but it requires "
+            f"{count} direct argument{'' if count == 1 else 's'}, not {len(node.args)}.",
         )
 
 

@@ -5,12 +5,20 @@ Source: PostgreSQL docs, "CREATE AGGREGATE".
 
 from __future__ import annotations
 
+import re
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from sql.binder.candidates import CallForm, Candidate, Types
+from sql.binder.hypothetical import HYPOTHETICAL
+from sql.binder.resolve import Resolver
 from sql.binder.user_routines import FORMS_MAX, check_execute, function_for, routine_call, type_of
+from sql.errors import FeatureNotSupported
+from sql.functions.builtin import REGISTRY
 from sql.functions.registry import AggregateFunction
+from sql.functions.tables import LISTED_FUNCTIONS
 from sql.functions.user_aggregates import Accumulator, StateFunctions
+from sql.types.catalog import INTERNAL
 
 if TYPE_CHECKING:
     from sql.binder.polymorphism import Deduction
@@ -20,6 +28,10 @@ if TYPE_CHECKING:
 
 _COLLECTING: Final = frozenset(("array_append", "array_cat", "textcat", "byteacat", "jsonb_concat"))
 """Transition functions whose state is known to keep all of its input."""
+_FINAL_NAME: Final = re.compile(
+    r"(?:bytea_|numeric_(?:poly_)?)?(.+?)(?:_array|_float8|_interval)?(?:_multi)?(?:_final(?:fn)?)?"
+)
+"""A built-in final function is named after its aggregate."""
 
 
 def aggregate_of(catalog: Catalog, routine: Routine, deduction: Deduction) -> AggregateFunction:
@@ -28,6 +40,8 @@ def aggregate_of(catalog: Catalog, routine: Routine, deduction: Deduction) -> Ag
     assert definition is not None
     call = routine_call(routine, deduction)
     arguments, direct = call.argument_types, definition.direct_count
+    if definition.steps.state_oid == INTERNAL.oid:
+        return _builtin_like(definition.steps, arguments)
 
     def functions(steps: AggregateSteps) -> StateFunctions:
         check_execute(
@@ -47,6 +61,21 @@ def aggregate_of(catalog: Catalog, routine: Routine, deduction: Deduction) -> Ag
 
     moving = None if definition.moving is None else functions(definition.moving)
     return _aggregate(routine, call, functions(definition.steps), moving)
+
+
+def _builtin_like(steps: AggregateSteps, arguments: Types) -> AggregateFunction:
+    """Return the built-in aggregate whose functions these are: no other knows their state."""
+    final = LISTED_FUNCTIONS.get(steps.final_id)
+    if final and (match := _FINAL_NAME.fullmatch(final.name)):
+        if match[1] in HYPOTHETICAL:
+            return HYPOTHETICAL[match[1]]
+        resolver = Resolver(REGISTRY)
+        found = resolver.choose(
+            resolver.function_candidates(match[1], CallForm(len(arguments))), arguments
+        )
+        if isinstance(found, Candidate) and isinstance(found.routine, AggregateFunction):
+            return found.routine
+    raise FeatureNotSupported("this aggregate with a state of type internal is not supported")
 
 
 @lru_cache(FORMS_MAX)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
@@ -21,6 +22,7 @@ from sql.executor.node import (
     Batches,
     Measure,
     PlanNode,
+    RowMeter,
     chunks,
     row_bytes,
 )
@@ -129,6 +131,7 @@ class ValuesNode(StagedNode):
     """Literal rows; each is a compiled value function."""
 
     name = "Values Scan"
+    batch_rows = BATCH_ROWS
 
     def __init__(
         self, layout: Sequence[int], rows: Sequence[tuple[Callable[..., Any], bool]], alias: str
@@ -143,9 +146,9 @@ class ValuesNode(StagedNode):
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows."""
-        for start in range(0, len(self._rows), BATCH_ROWS):
+        for start in range(0, len(self._rows), self.batch_rows):
             batch = []
-            for compute, is_async in self._rows[start : start + BATCH_ROWS]:
+            for compute, is_async in self._rows[start : start + self.batch_rows]:
                 row = compute(context)
                 batch.append(await row if is_async else row)
             batch = await self.staged(batch, context)
@@ -402,7 +405,7 @@ class ScannedCall:
     ``expected`` has the columns' types where the call does not tell what rows it makes.
     """
 
-    __slots__ = ("call", "expected", "is_async", "returns_set", "spread", "width")
+    __slots__ = ("call", "expected", "is_async", "keeps_result", "returns_set", "spread", "width")
 
     def __init__(
         self,
@@ -420,6 +423,19 @@ class ScannedCall:
         self.spread = spread
         self.width = width
         self.expected = expected
+        self.keeps_result = False
+        """It is called once in an execution, however often it is scanned."""
+
+    async def kept(self, context: ExecutionContext) -> Iterator[Row]:
+        """Return the results of the execution's first call."""
+        rows: list[Row] | None = context.cache.get(self)
+        if rows is None:
+            rows, results, meter = [], await self.start(context), RowMeter(context)
+            while batch := list(islice(results, BATCH_ROWS)):
+                meter.add(batch)
+                rows += batch
+            context.cache[self] = rows
+        return iter(rows)
 
     async def start(self, context: ExecutionContext, row: Row = ()) -> Any:
         """Return an iterator of the results, each a tuple of ``width`` columns."""
@@ -457,7 +473,7 @@ def _mismatch(found: tuple[SqlType, ...], expected: tuple[SqlType, ...]) -> str:
         noun = "attribute" if len(found) == 1 else "attributes"
         return f"Returned row contains {len(found)} {noun}, but query expects {len(expected)}."
     for number, (one, other) in enumerate(zip(found, expected, strict=True), 1):
-        if one is not other and not {one, other} <= {TEXT, VARCHAR}:
+        if one is not other and one.base is not other and not {one, other} <= {TEXT, VARCHAR}:
             return (
                 f"Returned type {one.display_name} at ordinal position {number}, "
                 f"but query expects {other.display_name}."
@@ -484,7 +500,9 @@ class FunctionScanNode(StagedNode):
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield rows until the longest function ends."""
-        iterators = [await call.start(context) for call in self.calls]
+        iterators = [
+            await (call.kept if call.keeps_result else call.start)(context) for call in self.calls
+        ]
         number = 0
         simple = len(iterators) == 1 and not self.ordinality
         while True:
@@ -529,6 +547,7 @@ class ProjectSetNode(StagedNode):
     """Set-returning functions in a select list: all in lock step per input row."""
 
     name = "ProjectSet"
+    batch_rows = BATCH_ROWS
 
     def __init__(
         self, layout: Sequence[int], child: PlanNode, calls: Sequence[ScannedCall]
@@ -547,7 +566,7 @@ class ProjectSetNode(StagedNode):
                     iterators = [await call.start(context, row) for call in self.calls]
                     while (more := lockstep(iterators, widths)) is not None:
                         out.append(row + more)
-                        if len(out) >= BATCH_ROWS:
+                        if len(out) >= self.batch_rows:
                             out = await self.staged(out, context)
                             if out:
                                 yield out
@@ -573,11 +592,13 @@ class StageNode(StagedNode):
     def __init__(self, layout: Sequence[int], child: PlanNode) -> None:
         super().__init__(layout, (child,))
         self.widens = False
+        self.is_row_by_row = False
+        """See ``sql.planner.effects``."""
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield what the stage makes of the input."""
         operator = self.children[0].open(context)
-        step = _FIRST_WIDE_ROWS if self.widens else BATCH_ROWS
+        step = 1 if self.is_row_by_row else _FIRST_WIDE_ROWS if self.widens else BATCH_ROWS
         try:
             while rows := await operator.next_batch():
                 at = 0
@@ -588,7 +609,7 @@ class StageNode(StagedNode):
                     if not batch:
                         continue
                     yield batch
-                    if self.widens:
+                    if self.widens and not self.is_row_by_row:
                         step = max(1, min(BATCH_ROWS, WIDE_BATCH_BYTES // row_bytes(batch)))
                 await context.checkpoint()
         finally:
@@ -596,7 +617,7 @@ class StageNode(StagedNode):
 
     def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
         """Return what the stage makes of few rows."""
-        if self.stage_is_async:
+        if self.stage_is_async or self.is_row_by_row:
             return None
         rows = self.children[0].few_rows(context, None if self.filters else wanted)
         return self.staged_now(rows, context)

@@ -340,6 +340,12 @@ class Partition:
             if plain and (start, end) == covered:
                 out.append(out[-1])
                 continue
+            if aggregate.retreat is not None and plain and covered[0] < start < covered[1]:
+                for at in range(covered[0], start):
+                    if usable[at] and state is not None:
+                        state = aggregate.retreat(state, *args[at])
+                if state is not None:
+                    covered = (start, covered[1])
             if not plain or start != covered[0] or end < covered[1] or covered[1] < 0:
                 state = create()
                 parts = self.frame_rows(number)

@@ -39,6 +39,7 @@ from sql.planner.codegen import (
     row_function,
     value_function,
 )
+from sql.planner.effects import CallRules
 from sql.planner.loops import key_rows_function
 from sql.planner.portable import ScanPushdown
 from sql.planner.subplan import SubPlan
@@ -46,7 +47,6 @@ from sql.planner.walk import (
     free_columns,
     free_ctes,
     has_correlated_subquery,
-    has_subquery,
     is_volatile,
     used_columns,
 )
@@ -127,6 +127,7 @@ class Planner:
         self.sub_plans: dict[int, SubPlan] = {}
         self.sort_items: dict[int, Sequence[b.SortItem]] = {}
         self.keep: list[Any] = []
+        self.calls = CallRules()
         self._last_column = _OWN_COLUMNS
 
     # Entry points.
@@ -204,6 +205,23 @@ class Planner:
 
     def filter(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Add a filter stage."""
+        conditions = self.calls.cheapest_first(conditions)
+        noticed = [c for c in conditions if self.calls.goes_row_by_row((c,))]
+        if not noticed:
+            return self._filter(node, conditions)
+        first = conditions.index(noticed[0])
+        if first:
+            node = self._filter(node, conditions[:first])
+        return self._filter(self._row_by_row(node), conditions[first:])
+
+    def _row_by_row(self, node: PlanNode) -> PlanNode:
+        if type(node) is OneRowNode:
+            return node
+        result = self._stage_node(node)
+        result.is_row_by_row = True
+        return result
+
+    def _filter(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         rows = node.rows * est.combined(conditions, self.origins)
         cost = node.rows * est.CPU_OPERATOR * len(conditions)
         stage = self.stages.get(id(node))
@@ -214,8 +232,7 @@ class Planner:
             stage = None
         if stage is None:
             stage = self._new_stage(node)
-        # Sub-queries last: they cost the most.
-        stage.conditions += sorted(conditions, key=has_subquery)
+        stage.conditions += conditions
         node.rows = max(1.0, rows)
         node.total_cost += cost
         node.details = [d for d in node.details if d[0] != "Filter"]
@@ -246,6 +263,8 @@ class Planner:
 
     def project(self, node: PlanNode, columns: Sequence[int], expressions: list[Any]) -> PlanNode:
         """Compute expressions; the result's layout is ``columns``."""
+        if self.calls.goes_row_by_row(expressions):
+            node = self._row_by_row(node)
         widens = not isinstance(node, OneRowNode) and _widens(expressions)
         if (
             not isinstance(node, StagedNode)

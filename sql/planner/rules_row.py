@@ -62,6 +62,8 @@ def plan_project_set(
         for _, expression in plan.sets
     ]
     node = ProjectSetNode((*child.layout, *(c.id for c, _ in plan.sets)), child, calls)
+    if self.calls.goes_row_by_row(plan.sets):
+        node.batch_rows = 1
     node.rows, node.total_cost = child.rows * 10, child.total_cost + child.rows * 10 * est.CPU_TUPLE
     return self.finish(node, [c for c in conditions if c not in pushed])
 
@@ -263,9 +265,11 @@ def plan_limit(
     first_rows = not isinstance(plan.limit, b.Const) or (
         plan.limit.value is not None and plan.limit.value < 10_000
     )
+    self.calls.open_limits += 1
     child = self.plan(
         plan.input, [], below, Want(want.order, plan.limit is not None and first_rows)
     )
+    self.calls.open_limits -= 1
     ties = None
     if plan.ties:
         expressions = [item.expression for item in plan.ties]

@@ -285,6 +285,8 @@ def plan_values(
         rows.append((compiled.call, compiled.is_async))
         sub_plans += compiled.sub_plans
     node = ValuesNode([c.id for c in plan.columns], rows, plan.alias)
+    if self.calls.goes_row_by_row(plan.rows):
+        node.batch_rows = 1
     node.sub_plans += sub_plans
     node.rows = float(max(1, len(rows)))
     node.total_cost = node.rows * est.CPU_TUPLE
@@ -341,6 +343,7 @@ def plan_function_scan(
         calls.append(
             function_call(self, expression, (), width, composite=composite, expected=expected)
         )
+        calls[-1].keeps_result = self.calls.keeps_result(expression)
     node = FunctionScanNode(
         [c.id for c in plan.columns], calls, plan.alias, ordinality=plan.ordinality
     )

@@ -10,7 +10,7 @@ from sql.functions.builtin import REGISTRY
 from sql.functions.registry import AggregateFunction
 from sql.planner.codegen import condition_function, positions, row_function, value_function
 from sql.planner.loops import key_rows_function
-from sql.planner.walk import is_volatile, used_columns
+from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.catalog import DATE, FLOAT4, FLOAT8, INT2, INT4, INT8, TIME, TIMETZ
 from sql.types.compare import sort_key
 
@@ -40,7 +40,7 @@ def window_loop(planner: Planner, plan: b.WindowPlan, child: PlanNode) -> Window
             condition = _code(condition_function(call.filter, positions(layout, "row"), sub))
         calls.append(
             WindowCallSpec(
-                call.function,
+                _form_for(call, plan),
                 tuple(a.type for a in call.args),
                 _code(args),
                 condition,
@@ -53,6 +53,16 @@ def window_loop(planner: Planner, plan: b.WindowPlan, child: PlanNode) -> Window
     order = [item.expression for item in plan.order_by]
     peers = _code(key_rows_function(order, layout, sub, hashed=True))
     return WindowLoop(partition, peers, _frame(planner, plan, layout), tuple(calls))
+
+
+def _form_for(call: b.WindowCall, plan: b.WindowPlan) -> Any:
+    """Return a call's function; of an aggregate the moving form, where that saves work."""
+    function, frame = call.function, plan.frame
+    if not isinstance(function, AggregateFunction) or function.moving is None or frame is None:
+        return function
+    if frame.start.kind == "unbounded_preceding" or is_volatile(call) or has_subquery(call):
+        return function
+    return function.moving
 
 
 def _offset(planner: Planner, expression: Any | None) -> LoopCode | None:

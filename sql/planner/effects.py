@@ -1,0 +1,69 @@
+"""When and how often a plan calls functions whose calls can be noticed.
+
+Operators work on batches, which would call a function for rows beyond a limit, and before the
+statement has written the rows that came earlier. So where such a function is called, rows go on one
+by one. Statements without any are not even looked at.
+
+Source: PostgreSQL docs, "Function Volatility Categories".
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sql.binder import bound as b
+from sql.planner.walk import called_functions, free_columns, free_ctes, has_subquery, walk
+
+
+class CallRules:
+    """What the calls of one statement ask of its plan."""
+
+    def __init__(self, bound: b.BoundStatement | None = None) -> None:
+        self._runs_routines = bound is not None and bound.runs_routines
+        self._is_volatile = bound is not None and bound.volatile
+        self._plan = None if bound is None else bound.plan
+        self.open_limits = 0
+        """How many limits stand above what is being planned."""
+
+    def goes_row_by_row(self, expressions: Any) -> bool:
+        """Tell whether expressions must not be computed for a row before it is asked for.
+
+        Below a limit that holds for all routines, and for what draws numbers, locks or sleeps.
+        """
+        is_limited = self.open_limits > 0
+        if not (self._runs_routines or (is_limited and self._is_volatile)):
+            return False
+        return any(
+            (f.call is not None and (is_limited or f.volatility == "volatile"))
+            or (is_limited and f.is_async and f.volatility == "volatile")
+            for f in called_functions(tuple(expressions))
+        )
+
+    def cheapest_first(self, conditions: list[Any]) -> list[Any]:
+        """Order conditions: those with routines by their COST, sub-queries after their equals."""
+        if not self._runs_routines:
+            return sorted(conditions, key=has_subquery)
+        return sorted(
+            conditions, key=lambda c: (sum(f.cost for f in called_functions(c)), has_subquery(c))
+        )
+
+    def keeps_result(self, call: Any) -> bool:
+        """Tell whether a routine in FROM may be scanned again with the same arguments."""
+        if not self._runs_routines or type(call) is not b.CallExpr or call.function.call is None:
+            return False
+        if free_columns(call) or free_ctes(call):
+            return False
+        repeated = tuple(map(_repeated_part, walk(self._plan)))
+        return any(node is call for node in walk(repeated))
+
+
+def _repeated_part(node: Any) -> b.LogicalPlan | None:
+    match node:
+        case b.JoinPlan(lateral=True):
+            return node.right
+        case b.SubqueryExpr() if free_columns(node.plan):
+            return node.plan
+        case b.CteDefinition():
+            return node.step
+        case _:
+            return None
