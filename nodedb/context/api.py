@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, NamedTuple, Protocol
 
 from nodedb.waiter import Waiter
+from sql.errors import SqlError
 from sql.types.base import Datum, Row, SqlType
 
 
@@ -36,6 +37,8 @@ class Notice(NamedTuple):
     message: str
     detail: str = ""
     hint: str = ""
+    report: SqlError | None = None
+    """Of a program's notice: it has all the fields of an error."""
 
 
 class Notification(NamedTuple):

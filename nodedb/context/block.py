@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.variables.settings import Settings
     from nodedb.waiter import Interrupts, Waiter
     from sql.catalog.descriptor import ForeignKey, Index, Table
+    from sql.catalog.triggers import Trigger
 
 PLAIN_WRITES_MAX: Final = 256
 """A transaction of more writes is committed by a coroutine, which lets others in between."""
@@ -45,7 +46,7 @@ class _Savepoint(NamedTuple):
     overlay: OverlayMark | None
     settings: int
     cleared: int
-    deferred: DeferredChecks
+    deferred: object
     deferral: tuple[bool | None, dict[int, bool]]
     callbacks: CallbackMark
     portals: int
@@ -96,6 +97,7 @@ class TransactionBlock:
         "has_snapshot",
         "lasting_count",
         "on_commit",
+        "on_each_commit",
         "on_rollback",
         "outcomes",
         "overlay",
@@ -150,6 +152,8 @@ class TransactionBlock:
         self.before_commit: list[Callable[[], None]] = []
         """What adds to the transaction's writes at its end."""
         self.on_commit: list[Callable[[], None]] = []
+        self.on_each_commit: Callable[[Transaction], None] | None = None
+        """Adds to every transaction that ``commit`` ends: a schedule's run records itself."""
         self.on_rollback: list[Callable[[], None]] = []
         self.has_snapshot = False
         """A statement of the transaction has read or written: its characteristics are settled."""
@@ -367,6 +371,8 @@ class TransactionBlock:
             try:
                 for callback in self.before_commit:
                     callback()
+                if self.on_each_commit is not None:
+                    self.on_each_commit(transaction)
                 await self._manager.prepare_commit(transaction)
                 change = None
                 if overlay is not None and overlay.is_changed:
@@ -509,7 +515,7 @@ class TransactionBlock:
 
     # Deferred constraints
 
-    def _is_deferred(self, key: ForeignKey) -> bool:
+    def _is_deferred(self, key: ForeignKey | Trigger) -> bool:
         return self._defers(key.id, initially=key.initially_deferred)
 
     def _is_index_deferred(self, index: Index) -> bool:
@@ -526,14 +532,6 @@ class TransactionBlock:
         transaction = self.transaction
         return transaction is not None and bool(transaction.deferred or transaction.unchecked)
 
-    def _copied(self, checks: DeferredChecks) -> DeferredChecks:
-        """Return the same waiting checks a second time."""
-        copy = DeferredChecks(self._is_deferred)
-        for kind, constraint, source, keys in checks.take() if len(checks) else ():
-            checks.add(kind, constraint, source, keys)
-            copy.add(kind, constraint, source, keys)
-        return copy
-
     def set_constraints(self, ids: list[int] | None, *, deferred: bool) -> None:
         """SET CONSTRAINTS for the constraints of these OIDs; None means ALL."""
         if ids is None:
@@ -548,6 +546,10 @@ class TransactionBlock:
         """SAVEPOINT. Raises NoActiveSqlTransaction (25P01) outside a block."""
         if self.state != "open":
             raise NoActiveSqlTransaction("SAVEPOINT can only be used in transaction blocks")
+        self.begin_subtransaction(name)
+
+    def begin_subtransaction(self, name: str = "") -> int:
+        """Set a savepoint in any transaction, and return its position; a program's has no name."""
         assert self.transaction is not None
         self._savepoints.append(
             _Savepoint(
@@ -556,20 +558,27 @@ class TransactionBlock:
                 None if self.overlay is None else self.overlay.mark(),
                 self._settings.mark(),
                 len(self.transaction.cleared),
-                self._copied(self.deferred),
+                self.deferred.mark(),
                 (self._all_deferred, self._deferred_by_id.copy()),
                 self.mark_callbacks(),
                 self._portals.made_count,
             )
         )
+        return len(self._savepoints) - 1
+
+    def end_subtransaction(self, position: int, *, keep: bool) -> None:
+        """Remove a savepoint and those behind it, with or without what was done since."""
+        if keep:
+            self._settings.release(self._savepoints[position].settings)
+        else:
+            self._restore(self._savepoints[position])
+        del self._savepoints[position:]
 
     def release(self, name: str) -> None:
         """RELEASE SAVEPOINT. Raises InvalidSavepointSpecification (3B001)."""
         if self.state not in ("open", "failed"):
             raise NoActiveSqlTransaction("RELEASE SAVEPOINT can only be used in transaction blocks")
-        position = self._find(name)
-        self._settings.release(self._savepoints[position].settings)
-        del self._savepoints[position:]
+        self.end_subtransaction(self._find(name), keep=True)
 
     def rollback_to(self, name: str) -> None:
         """ROLLBACK TO SAVEPOINT: the savepoint stays."""
@@ -588,7 +597,7 @@ class TransactionBlock:
         self.undo_callbacks(savepoint.callbacks)
         self._manager.rollback_to(self.transaction, savepoint.mark, release_locks=True)
         del self.transaction.cleared[savepoint.cleared :]
-        self.deferred = self._copied(savepoint.deferred)
+        self.deferred.restore(savepoint.deferred)
         self._all_deferred = savepoint.deferral[0]
         self._deferred_by_id = savepoint.deferral[1].copy()
         if self.overlay is not None:

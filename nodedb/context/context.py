@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from nodedb.context.client import ClientIdentity
     from nodedb.context.forwarding import Forwarding
     from nodedb.context.node_services import FrontEnd
-    from nodedb.context.prepared import OpenedPlan
+    from nodedb.context.prepared import NestedUtility, OpenedPlan
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.tracing import TraceSpan
@@ -73,11 +73,13 @@ class SessionContext:
         "is_running",
         "is_sleeping",
         "leadership",
+        "nested",
         "node",
         "notices",
         "notifications",
         "numbered_transaction",
         "on_end",
+        "on_request_end",
         "opened_plans",
         "point_context",
         "point_vshard",
@@ -88,6 +90,7 @@ class SessionContext:
         "query_text",
         "random",
         "reads_newest",
+        "restriction",
         "row_count",
         "seen_timestamp",
         "sequence_values",
@@ -126,6 +129,8 @@ class SessionContext:
         self.database_id = client.database_id
         self.session_user_id = client.user_id
         self.user_id = client.user_id
+        self.restriction = ""
+        """Within what it acts as another role, which it cannot leave (``roles.acting_as``)."""
         self.settings = settings = Settings(defaults, is_superuser=self._is_superuser)
         self.interrupts = Interrupts()
         self.portals = Portals()
@@ -176,6 +181,8 @@ class SessionContext:
         self.is_running = False
         self.work_start = 0.0
         """When the statement began, on the monotonic clock."""
+        self.on_request_end: list[Callable[[], None]] = []
+        """Called once, when the request is over in whatever way."""
         self.trace: TraceSpan | None = None
         """Of the client's request that is running, if it is traced."""
 
@@ -186,6 +193,8 @@ class SessionContext:
         """Whether this extended-query batch has run statements in the transaction before."""
         self.ends_batch = True
         """Whether nothing but Sync follows the statement: then it is a transaction of its own."""
+        self.nested: NestedUtility | None = None
+        """Set while it is DDL or a utility statement of a program."""
         self.row_count = 0
         self.point_vshard = -1
         """The vshard of the one row that it is about, -1 for none."""
@@ -216,6 +225,11 @@ class SessionContext:
         """The way to the node that serves the rows, None if this one always does."""
         return None if self.executor is not None else self.node.forwarding
 
+    @property
+    def is_in_block(self) -> bool:
+        """Tell whether the transaction goes on after the statement: in a block or a program."""
+        return self.block.state == "open" or self.nested is not None
+
     def _is_superuser(self) -> bool:
         """Tell whether the current role may set everything."""
         role = self.node.metadata.catalog.role_by_id(self.user_id)
@@ -232,8 +246,21 @@ class SessionContext:
         self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
     ) -> None:
         """Queue a notice unless client_min_messages hides it."""
-        if _NOTICE_RANK[severity] >= _NOTICE_RANK[self.settings.client_min_messages.upper()]:
+        if self.shows(severity):
             self.notices.append(Notice(severity, sqlstate, message, detail, hint))
+
+    def shows(self, severity: str) -> bool:
+        """Tell whether the client wants notices of a severity."""
+        return _NOTICE_RANK[severity] >= _NOTICE_RANK[self.settings.client_min_messages.upper()]
+
+    def forget_program_notices(self) -> None:
+        """Drop what programs have said in a statement that is run again."""
+        self.notices[:] = [notice for notice in self.notices if notice.report is None]
+
+    def finish_request(self) -> None:
+        """Call what waits for the end of the request."""
+        while self.on_request_end:
+            self.on_request_end.pop()()
 
     def notify_front_end(self) -> None:
         """Something is pending for the client, which may be idle."""
@@ -299,6 +326,7 @@ class SessionContext:
                 search_path=self.settings.search_path,
                 session_id=self.process_id,
                 virtual_tables=self.node.virtual_tables,
+                is_replica=self.settings.is_replica,
             )
             self._catalog_key = key
             self.point_context = None

@@ -13,7 +13,7 @@ from sql.types.io import FormatContext, binary_input, text_input
 
 if TYPE_CHECKING:
     from nodedb.context.api import ResultColumn
-    from nodedb.gateway.plan_cache import PreparedPlan
+    from nodedb.gateway.plan_cache import PreparedPlan, ProgramNames
     from sql.ast.utility import Statement
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext
@@ -37,6 +37,7 @@ class PreparedStatement:
         "from_sql",
         "is_unplanned",
         "name",
+        "names",
         "parameter_types",
         "plan",
         "plan_epoch",
@@ -65,6 +66,7 @@ class PreparedStatement:
         self.plan_epoch = -1
         self.columns: tuple[ResultColumn, ...] | None = None
         self.fixed_parameters = False
+        self.names: ProgramNames | None = None
         self.from_sql = False
         self.is_unplanned = False
         """It came from another node, and has not been used here yet."""
@@ -72,6 +74,13 @@ class PreparedStatement:
         self._decoders: (
             tuple[Sequence[int], FormatContext, Callable[..., tuple[Datum, ...]]] | None
         ) = None
+
+    def carrying(self, query: Statement) -> PreparedStatement:
+        """Return the query inside this utility statement, with its parameters and variables."""
+        carried = PreparedStatement("", "", query, self.parameter_types)
+        carried.names = self.names
+        carried.fixed_parameters = self.fixed_parameters
+        return carried
 
     def decode(
         self, values: Sequence[bytes | None], formats: Sequence[int], context: FormatContext
@@ -236,6 +245,7 @@ class Portal:
         "is_cursor",
         "is_failed",
         "is_held",
+        "is_pinned",
         "is_scrollable",
         "keeps_all",
         "kept_bytes",
@@ -284,6 +294,8 @@ class Portal:
         self.is_cursor = False
         """It is read in parts (``nodedb.execution.portal_rows``)."""
         self.is_held = False
+        self.is_pinned = False
+        """A program's loop reads it."""
         self.is_binary = False
         self.is_scrollable = False
         self.keeps_all = False
@@ -300,6 +312,14 @@ class Portal:
         """Its command tag, where it is known before the rows are given; the count may change."""
         self.query_text = prepared.text
         self.created_at = 0
+
+
+class NestedUtility(NamedTuple):
+    """DDL or a utility statement that a program runs."""
+
+    portal: Portal
+    used_relations: frozenset[int]
+    """By the statements that it is nested in."""
 
 
 class ParsedSimple:

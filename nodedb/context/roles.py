@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from sql.errors import InsufficientPrivilege, InvalidParameterValue
@@ -15,12 +15,17 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Role
     from sql.catalog.snapshot import CatalogSnapshot
 
+DEFINER: Final = "security-definer function"
+MAINTENANCE: Final = "security-restricted operation"
+"""An owner's code runs on somebody else's command, and may leave nothing in that one's session."""
+
 
 def set_role(session: SessionContext, name: str | None, *, local: bool = False) -> None:
     """SET ROLE: "none" is the session user, None the role that the session started with.
 
     Errors: 22023, 42501.
     """
+    _check_unrestricted(session, "role")
     if name is not None:
         check_role(session, name)
     session.settings.set("role", name, local=local, internal=True)
@@ -39,6 +44,7 @@ def set_session_authorization(
 
     Errors: 22023, 42501.
     """
+    _check_unrestricted(session, "session_authorization")
     settings = session.settings
     if name is not None:
         name = check_session_authorization(session, name).name
@@ -62,6 +68,11 @@ def check_role(session: SessionContext, name: str) -> None:
     snapshot = session.catalog().snapshot
     if not _may_act_as(session, snapshot, _existing(snapshot, name)):
         raise InsufficientPrivilege(f'permission denied to set role "{name}"')
+
+
+def _check_unrestricted(session: SessionContext, name: str) -> None:
+    if session.restriction:
+        raise InsufficientPrivilege(f'cannot set parameter "{name}" within {session.restriction}')
 
 
 def _existing(snapshot: CatalogSnapshot, name: str) -> Role:
@@ -102,10 +113,18 @@ def follow_variables(session: SessionContext) -> None:
 
 
 @contextmanager
-def acting_as(session: SessionContext, role_id: int) -> Iterator[None]:
+def acting_as(
+    session: SessionContext, role_id: int, restriction: str = MAINTENANCE
+) -> Iterator[None]:
     """Have statements run with another role's privileges, as its ``current_user``."""
-    before, session.user_id = session.user_id, role_id
+    before, mark = (session.user_id, session.restriction), session.settings.mark()
+    session.user_id = role_id
+    if session.restriction != MAINTENANCE:
+        session.restriction = restriction
     try:
         yield
     finally:
-        session.user_id = before
+        session.user_id, session.restriction = before
+        session.point_context = None
+        if restriction == MAINTENANCE:
+            session.settings.rollback_to(mark)

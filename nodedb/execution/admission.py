@@ -8,12 +8,13 @@ from nodedb.errors import LeaderChanged
 from nodedb.gateway.placement import Placement
 from nodedb.gateway.retry import HERE, budget_seconds
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
-from sql.errors import ObjectNotInPrerequisiteState, SerializationFailure
+from sql.errors import ObjectInUse, ObjectNotInPrerequisiteState, SerializationFailure
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum
 
@@ -56,7 +57,27 @@ async def new_context(
     store = session.node.transactions.statement_store(transaction)
     if session.trace is not None:
         session.trace_transaction()
-    return session.make_context(parameters, store.newest() if session.reads_newest else store)
+    context = session.make_context(parameters, store.newest() if session.reads_newest else store)
+    if plan is not None:
+        context.relations = plan.lock_relations
+    return context
+
+
+def check_not_in_use(session: SessionContext, table: Table, command: str) -> None:
+    """Refuse a command on a table that an open cursor or a calling statement uses (55006)."""
+    is_used = session.nested is not None and table.id in session.nested.used_relations
+    # ON COMMIT does its work before the transaction's cursors are closed.
+    if not is_used and not table.on_commit:
+        is_used = any(
+            table.id in portal.prepared.plan.lock_relations
+            for portal in session.portals.values()
+            if portal.pace is not None and portal.prepared.plan and not portal.was_committed
+        )
+    if is_used:
+        raise ObjectInUse(
+            f'cannot {command} "{table.name}" because it is being used by active queries'
+            " in this session"
+        )
 
 
 async def wait_until_served(session: SessionContext) -> None:

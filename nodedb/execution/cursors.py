@@ -54,7 +54,7 @@ async def declare(
     query = statement.query
     if isinstance(query, q.Select):
         query = replace(query, keeps_keys=True)
-    prepared = PreparedStatement("", "", query, source.prepared.parameter_types)
+    prepared = source.prepared.carrying(query)
     preparing.plan(session, prepared)
     _check_updatable(statement)
     if not statement.hold and session.block.state != "open" and not in_multi_statement:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.context.prepared import PreparedStatement
+from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.execution.result_shape import changed_result_type, has_same_shape
 from nodedb.gateway.plan_cache import as_dml, is_dml
 from nodedb.schema_change import index_visibility
@@ -50,6 +50,16 @@ def plan_key(session: SessionContext) -> tuple[object, ...] | None:
     )
 
 
+def defining_query(session: SessionContext, query: u.Statement) -> Portal:
+    """Plan the query of CREATE TABLE AS or a materialized view; a program's sees its variables."""
+    portal = Portal("", PreparedStatement("", "", query, ()), (), ())
+    outer = None if session.nested is None else session.nested.portal
+    if outer is not None and getattr(outer.prepared.statement, "query", None) is query:
+        portal = Portal("", outer.prepared.carrying(query), outer.parameters, ())
+    plan(session, portal.prepared)
+    return portal
+
+
 def _readable_catalog(session: SessionContext) -> SessionCatalog:
     """Return the catalog to plan with: for an old snapshot, without indexes it cannot read."""
     catalog, transaction = session.catalog(), session.block.transaction
@@ -77,6 +87,7 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
         fixed_parameters=prepared.fixed_parameters,
         rules=settings.rules,
         avoided=settings.avoided_methods,
+        names=prepared.names,
     )
     columns = session.result_columns(made)
     if prepared.columns is not None and columns is not None and known is not None:

@@ -58,6 +58,7 @@ async def run_alone(
                 raise
             reset()
             session.block.restart()
+            session.forget_program_notices()
             # The commit it lost to may still be on its way, and not in a snapshot taken now.
             await session.time_slice.give_way()
             session.node.restart_count += 1

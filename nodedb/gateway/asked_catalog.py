@@ -42,7 +42,8 @@ class AskedCatalog:
         def ask(*arguments: Any) -> Any:
             answer = method(*arguments)
             self._answers.append((name, arguments, answer))
-            self._is_lasting &= not isinstance(answer, Descriptor)
+            found = answer if isinstance(answer, tuple) else (answer,)
+            self._is_lasting &= not any(isinstance(each, Descriptor) for each in found)
             return answer
 
         return ask

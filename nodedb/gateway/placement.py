@@ -113,6 +113,8 @@ _LEADER_VIEWS: Final = frozenset(
         "pg_stat_all_tables",
         "pg_stat_progress_create_index",
         "pg_stat_user_tables",
+        "schedule_history",
+        "schedules",
     )
 )
 _WRITES: Final = (InsertPlan, UpdatePlan, DeletePlan, LockPlan)
@@ -166,9 +168,11 @@ _SAVEPOINTS: Final = (u.Savepoint, u.ReleaseSavepoint, u.RollbackToSavepoint)
 
 def place_bound(bound: BoundStatement) -> Placement:
     """Return where a bound query or DML statement may run."""
-    if bound.kind != "select":
+    # Whatever a routine is declared to be, it may call one that writes.
+    if bound.kind != "select" or bound.runs_routines:
         return Placement.EFFECTS
-    placement = Placement.HERE
+    # An inlined one has to be the newest definition.
+    placement = Placement.ROWS if bound.routines else Placement.HERE
     for node in walk(bound.plan):
         found = _place_node(node)
         if found > placement:
@@ -180,7 +184,7 @@ def place_bound(bound: BoundStatement) -> Placement:
 
 def needs_leader_beside_rows(bound: BoundStatement) -> bool:
     """Tell whether a statement that writes rows needs anything else that only the leader has."""
-    return any(
+    return bound.runs_routines or any(
         not isinstance(node, _WRITES) and _place_node(node) > Placement.ROWS
         for node in walk(bound.plan)
     )
@@ -222,6 +226,8 @@ def place_statement(
     ``place_query`` knows of queries and DML, ``place_prepared`` of what EXECUTE names; None is the
     empty statement.
     """
+    if isinstance(statement, u.ShowCluster) and statement.what.startswith("schedule"):
+        return Placement.LEADER
     if statement is None or isinstance(statement, _HERE):
         return Placement.HERE
     if isinstance(statement, _QUERIES):

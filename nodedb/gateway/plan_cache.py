@@ -10,7 +10,7 @@ uncommitted DDL bypass the cache.
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.catalog.ddl.options import WRITER_NODE
 from nodedb.gateway.asked_catalog import Answers, AskedCatalog
@@ -39,13 +39,15 @@ from sql.planner import PhysicalPlan, plan_statement
 from sql.planner.variants import Variants, plan_for_values
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.ast.utility import Statement
     from sql.binder.bound import BoundStatement
+    from sql.binder.names import VariableResolver
     from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
+    from sql.functions.programs import RowFields
     from sql.parser.rules import Rules
     from sql.planner.physical import PointPlan
     from sql.types.base import SqlType
@@ -64,6 +66,13 @@ _WRITE_LETTERS: Final = frozenset("awd")
 _CHECKS_ONLY: Final = {"no action", "restrict"}
 """Actions of a foreign key that write nothing."""
 DML_CLASSES: Final = (Select, Values, SetOperation, Insert, Update, Delete, Merge)
+
+
+class ProgramNames(NamedTuple):
+    """What a program's statement may name beside the catalog's objects."""
+
+    variables: VariableResolver | None
+    transition_tables: Mapping[str, RowFields]
 
 
 class PreparedPlan:
@@ -230,6 +239,8 @@ def _writes_alone(point: PointPlan) -> bool:
     table = point.table
     if point.needs_foreign_keys or table.temporary_session or point.make_row_async is not None:
         return False
+    if table.triggers:
+        return False
     if point.kind == "update":
         return not (point.key_columns or point.changes_key)
     return bool(table.primary_name) and not any(index.unique for index in table.indexes)
@@ -361,13 +372,14 @@ class PlanCache:
         fixed_parameters: bool = False,
         rules: Rules = STANDARD,
         avoided: frozenset[str] = frozenset(),
+        names: ProgramNames | None = None,
     ) -> PreparedPlan:
         """Return a plan, from the cache when ``text`` was planned under the same catalog.
 
         ``plan_key`` begins with the catalog's version. It says which rules are the session's, and
         which methods it avoids, too.
         """
-        is_kept = plan_key is not None and 0 < len(text) <= TEXT_BYTES_MAX
+        is_kept = plan_key is not None and names is None and 0 < len(text) <= TEXT_BYTES_MAX
         key = (text, tuple(parameter_types), plan_key, fixed_parameters)
         if is_kept:
             found = self._plans.find(key)
@@ -392,6 +404,7 @@ class PlanCache:
             fixed_parameters=fixed_parameters,
             rules=rules,
             avoided=avoided,
+            names=names,
         )
         if is_kept:
             self._plans.store(key, plan)
@@ -419,13 +432,19 @@ class PlanCache:
         fixed_parameters: bool,
         rules: Rules,
         avoided: frozenset[str],
+        names: ProgramNames | None,
     ) -> PreparedPlan:
         """Bind and plan; with ``fixed_parameters`` a further $n is UndefinedParameter.
 
         42P02, as in a simple query.
         """
         bound = bind_statement(
-            statement, cast("Catalog", asked), parameter_types, fixed_parameters=fixed_parameters
+            statement,
+            cast("Catalog", asked),
+            parameter_types,
+            fixed_parameters=fixed_parameters,
+            variables=None if names is None else names.variables,
+            transition_tables=None if names is None else names.transition_tables,
         )
         if rules is not STANDARD:
             bound = follow_rules(bound, rules)

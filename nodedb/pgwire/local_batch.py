@@ -77,6 +77,7 @@ class LocalBatch:
         self.was_refused = self.has_entered
         for name in names:
             session.prepared.pop(name, None)
+        session.forget_program_notices()
         await self._session.on_error(error)
         # A turn of the loop: who leads now is learned between them, and nobody else is kept out.
         turn: Waiter[None] = Waiter()

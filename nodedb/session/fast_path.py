@@ -28,6 +28,7 @@ from nodedb.session.specializing import OwnMethods
 from nodedb.transaction_control import transactions
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import codec_of
+from nodedb.txn.transaction import COMMAND_STEP
 from sql.ast.utility import Begin, CommitStatement, Rollback, TransactionModes
 from sql.errors import SerializationFailure, SqlError
 from sql.functions.long_calls import gives_up
@@ -202,6 +203,7 @@ class FastStatement(OwnMethods):
             or context.catalog.snapshot is not self._snapshot
         ):
             context = session.point_context = session.make_context(parameters, None)
+            context.may_wait = False
             return context
         context.parameters = parameters
         context.store = None
@@ -474,7 +476,7 @@ class _FastWrite(_FastPoint):
                 block.abandon()
                 return None
             return self._queue(transaction, parameters)
-        transaction.command += 1
+        transaction.command += COMMAND_STEP
         self.tag = self._tags[count]
         if is_alone:
             self._row_count = count
@@ -519,7 +521,7 @@ class _FastWrite(_FastPoint):
         count = 0 if is_gone else self._write(transaction, parameters, session.query_start)
         if count is None:
             return self._queue(transaction, parameters)
-        transaction.command += 1
+        transaction.command += COMMAND_STEP
         self.tag = self._tags[count]
         self._note(count)
         return True

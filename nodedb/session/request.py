@@ -78,6 +78,8 @@ class Request:
     def end(self) -> None:
         """Give the client the turn again."""
         session = self._session
+        if session.on_request_end:
+            session.finish_request()
         if not session.is_running:
             return
         session.is_running = False

@@ -433,6 +433,8 @@ class Session:
         if session.is_closed:
             return
         session.is_closed = True
+        if session.on_request_end:
+            session.finish_request()
         session.rollback()
         self._portals.clear()
         session.timeouts.stop()

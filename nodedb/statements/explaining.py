@@ -9,7 +9,6 @@ from cluster.follower_read import Strong
 from cluster.metadata.oracle import physical_ms
 from nodedb.clock import sql_timestamp
 from nodedb.context.api import Result
-from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.execution import admission, as_of, plan_log, preparing
 from nodedb.statements.arguments import evaluate_arguments, explain_columns
 from sql.ast import utility as u
@@ -23,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from nodedb.context.context import SessionContext
+    from nodedb.context.prepared import Portal
     from nodedb.txn.part import Traffic
     from sql.types.base import Datum
 
@@ -112,9 +112,9 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         prepared = preparing.find(session, target.name)
         parameters = await evaluate_arguments(session, prepared, target)
     elif isinstance(target, (CreateTableAs, u.DeclareCursor)):
-        prepared = PreparedStatement("", "", target.query, portal.prepared.parameter_types)
+        prepared = portal.prepared.carrying(target.query)
     else:
-        prepared = PreparedStatement("", "", target, portal.prepared.parameter_types)
+        prepared = portal.prepared.carrying(target)
     started = session.node.clock.monotonic()
     plan = preparing.plan(session, prepared)
     planning_us = int((session.node.clock.monotonic() - started) * 1_000_000)

@@ -226,7 +226,7 @@ def columns_of(
 
 def _set_variable(session: SessionContext, statement: u.SetVariable) -> Result:
     name = statement.name.lower()
-    if statement.local and session.block.state != "open":
+    if statement.local and not session.is_in_block:
         session.notice("WARNING", "25P01", "SET LOCAL can only be used in transaction blocks")
     value = None if statement.values is None else join_values(name, statement.values)
     assignment.assign(session, name, value, local=statement.local)

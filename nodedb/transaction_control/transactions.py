@@ -151,7 +151,7 @@ def set_transaction(session: SessionContext, statement: u.SetTransaction) -> Res
                 "default_transaction_deferrable", "on" if modes.deferrable else "off", local=False
             )
         return Result("SET")
-    if session.block.state != "open":
+    if not session.is_in_block:
         session.notice("WARNING", "25P01", "SET TRANSACTION can only be used in transaction blocks")
         return Result("SET")
     apply_modes(session, modes)

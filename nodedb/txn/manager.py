@@ -21,7 +21,7 @@ from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.store import StatementStore
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.txn.transaction import PAYLOAD, Mark, Transaction
+from nodedb.txn.transaction import COMMAND_STEP, PAYLOAD, Mark, Transaction
 from sql.errors import StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -142,7 +142,7 @@ class TransactionManager(RunningTransactions):
         if transaction.unchecked:
             defer_keys(transaction)
             self.check_keys(transaction, list(transaction.unchecked))
-        transaction.command += 1
+        transaction.command += COMMAND_STEP
 
     async def load_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
         """Ask the groups how many rows share each key, where ``check_keys`` cannot tell."""

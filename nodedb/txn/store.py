@@ -23,7 +23,7 @@ from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_locks import STRENGTHS
 from nodedb.txn.row_reads import RowReads
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, index_values
-from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, UniqueCheck
+from nodedb.txn.transaction import COMMAND, COMMAND_MAX, COMMAND_STEP, PAYLOAD, UniqueCheck
 from nodedb.txn.violations import entry_violation, primary_violation, reads_have_changed
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.errors import (
@@ -80,6 +80,16 @@ class StatementStore(RowReads):
         if not self._transaction.is_snapshot:
             return self.current()
         return self._view(self.timestamp, COMMAND_MAX)
+
+    def following(self) -> StatementStore:
+        """End the command, and return the rows as a next one sees them."""
+        transaction = self._transaction
+        transaction.command += COMMAND_STEP
+        timestamp = self.timestamp if transaction.is_snapshot else self._fresh_timestamp()
+        routed, command = self._routed, transaction.command
+        if routed is not None:
+            routed = RoutedKeys(routed.router, transaction, timestamp, command)
+        return StatementStore(self._manager, transaction, timestamp, command, self._reads, routed)
 
     def _fresh_timestamp(self) -> int:
         if self._routed is None:
@@ -409,8 +419,19 @@ class StatementStore(RowReads):
 
     def written_by_command(self, table: Table, row: Row) -> bool:
         """Tell whether this command has written the row with this clustering key."""
+        return self._writer_depth(table, row) == 0
+
+    def written_by_nested(self, table: Table, row: Row) -> bool:
+        """Tell whether the row was last written by a program that this command has called."""
+        return self._writer_depth(table, row) > 0
+
+    def _writer_depth(self, table: Table, row: Row) -> int:
+        """Return how far below this statement the row was written; -1: not since it began."""
+        command = self._transaction.command
         write = self._transaction.writes.get(codec_of(table).key_of(row))
-        return write is not None and write[COMMAND] == self._transaction.command
+        if write is None or write[COMMAND] < min(self.before_command, command):
+            return -1
+        return (write[COMMAND] - command) % COMMAND_STEP
 
     async def update(
         self, access: TableAccess, old_rows: Sequence[Row], new_rows: Sequence[Row]

@@ -35,6 +35,9 @@ COMMAND: Final = 0
 PAYLOAD: Final = 1
 VSHARD: Final = 2
 OLDER: Final = 3
+COMMAND_STEP: Final = 1 << 12
+"""From one command to the next. The remainder says how deeply its statement is nested: one that
+goes on after a program's statements has a higher number, and still knows its own writes."""
 COMMAND_MAX: Final = 1 << 62
 """Above all commands: what sees everything that the transaction has written."""
 BufferedWrite = tuple[int, bytes, int, Any]
@@ -221,6 +224,14 @@ class Transaction:
         self.byte_count += len(key) + len(payload)
         if self.byte_count > self._bytes_asked:
             self.check_size()
+
+    def enter_nested(self) -> None:
+        """Begin a command that sees what the running statement has written so far."""
+        self.command += COMMAND_STEP + 1
+
+    def leave_nested(self) -> None:
+        """Go on with the statement that ``enter_nested`` has interrupted."""
+        self.command += COMMAND_STEP - 1
 
     def note_move(self, undo: int, key: bytes, new_key: bytes | None) -> None:
         """Note that a row left its key; ``undo`` is the length of ``undo`` before that."""

@@ -225,6 +225,12 @@ class Store(Protocol):
     def written_by_command(self, table: Table, row: Row) -> bool:
         """Tell whether this command has written the row with this clustering key."""
 
+    def written_by_nested(self, table: Table, row: Row) -> bool:
+        """Tell whether the row was last written by a program that this command has called."""
+
+    def following(self) -> Store:
+        """End the command, and return the rows as a next one sees them."""
+
     async def update(
         self, access: TableAccess, old_rows: Sequence[Row], new_rows: Sequence[Row]
     ) -> None:

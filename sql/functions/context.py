@@ -250,10 +250,12 @@ class ExecutionContext(ByReference):
         "checkpoint",
         "clock",
         "format",
+        "may_wait",
         "memory",
         "parameters",
         "plain_calls",
         "random",
+        "relations",
         "session",
         "statement_timestamp",
         "store",
@@ -287,6 +289,10 @@ class ExecutionContext(ByReference):
         self.random = rng
         self.checkpoint = checkpoint
         self.cache: dict[object, Any] = {}
+        self.may_wait = True
+        """False for a point statement: what it has read must hold until it has written."""
+        self.relations: tuple[int, ...] = ()
+        """What the statement uses: a program that it calls may not alter or drop them."""
         self.plain_calls = 0
         """Repeated plans that were run since the last checkpoint (``sql.executor.node``)."""
 

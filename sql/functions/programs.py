@@ -2,22 +2,25 @@
 
 Plans are shared by sessions, so they only describe a call. The session's ``Programs``
 (``context.session.programs``) compile and run it. All calls are plain: a program that has to wait
-suspends its caller. Inside a function marked ``sql.functions.long_calls.gives_up`` nothing may
-wait, so a program raises ``TakesLong`` there before its first effect.
+suspends its caller. Where the caller's context says that nothing ``may_wait``, a program raises
+``TakesLong`` before its first effect.
 """
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+
+from sql.catalog.descriptor import Table, View
+from sql.functions.long_calls import TakesLong
+from sql.types.base import Datum, Row, SqlType
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Coroutine, Sequence
+    from contextlib import AbstractContextManager
 
-    from sql.catalog.descriptor import Table, View
-    from sql.types.base import Datum, Row, SqlType
-
-RowFields = tuple[tuple[str, "SqlType", int], ...]
+RowFields = tuple[tuple[str, SqlType, int], ...]
 """Name, type and modifier of each field of a row."""
 
 
@@ -76,6 +79,21 @@ class Programs(Protocol):
     ) -> Row | None:
         """Run a trigger's function; all rows, the result too, have ``trigger.fields``."""
 
+    def fire_without_effects(
+        self,
+        trigger: TriggerCall,
+        context: Any,
+        olds: Sequence[Row] | None,
+        news: Sequence[Row] | None,
+    ) -> list[Row | None]:
+        """Fire a row trigger for rows, up to the first for which it would fail or do anything."""
+
+    def referential_action(self, role_id: int) -> AbstractContextManager[None]:
+        """Have triggers fire one level deeper and as a role, as in a foreign key's action."""
+
+    def wait(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
+        """Run a coroutine to its end from a plain function of a statement that may wait."""
+
     def fire_event(self, routine_id: int, event: str, tag: str) -> None:
         """Run an event trigger's function."""
 
@@ -97,3 +115,32 @@ def routine_implementation(call: RoutineCall) -> Callable[..., Datum]:
         return context.session.programs.call(call, context, arguments)
 
     return implementation
+
+
+class RoutineCaller(Protocol):
+    """As much of ``Programs`` as an expression needs."""
+
+    def call(self, call: RoutineCall, context: Any, arguments: Sequence[Datum]) -> Datum:
+        """Run a function."""
+
+
+def _no_caller(_table: Table) -> RoutineCaller:
+    raise TakesLong
+
+
+INDEX_CALLER: Final[ContextVar[Callable[[Table], RoutineCaller]]] = ContextVar(
+    "index caller", default=_no_caller
+)
+"""Finds who runs the routines in a table's indexes; each stack that may wait has its own."""
+
+
+class IndexSession:
+    """The ``session`` of index expressions, which storage computes without a statement."""
+
+    def __init__(self, table: Table) -> None:
+        self._table = table
+
+    @property
+    def programs(self) -> RoutineCaller:
+        """Those of whoever is making the entry."""
+        return INDEX_CALLER.get()(self._table)

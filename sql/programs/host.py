@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
     from sql.ast.utility import Fetch, Statement
     from sql.binder.bound import BoundStatement
+    from sql.binder.names import VariableResolver
     from sql.errors import SqlError
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
@@ -118,7 +119,7 @@ class ProgramHost(Protocol):
         text: str,
         statement: Statement,
         parameter_types: Sequence[SqlType] = (),
-        variables: Any = None,
+        variables: VariableResolver | None = None,
         *,
         label: str = "SQL statement",
         is_dynamic: bool = False,
@@ -126,7 +127,8 @@ class ProgramHost(Protocol):
         """Bind a statement whose spans count in ``text``; ``variables`` is for the binder.
 
         Its errors get ``text`` as internal query if they have a position, else a line of context
-        ``label "text"``. A dynamic one (EXECUTE) may not end the transaction by CALL or DO.
+        ``label "text"``, none for an empty label. A dynamic one (EXECUTE) may not end the
+        transaction by CALL or DO.
         """
 
     def cursor(self, name: str) -> ProgramCursor | None:
