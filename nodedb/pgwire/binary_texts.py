@@ -26,6 +26,7 @@ _TEXTS: Final = frozenset(
         catalog.NAME,
         catalog.UNKNOWN,
         catalog.CSTRING,
+        catalog.REFCURSOR,
         catalog.PG_NODE_TREE,
         catalog.JSON,
     }
@@ -37,16 +38,22 @@ _uint32 = struct.Struct("!I")
 _LENGTH_BYTES: Final = 4
 _ARRAY_HEADER_BYTES: Final = 12
 _DIMENSION_BYTES: Final = 8
+_RANGE_FLAGS_BYTES: Final = 1
 _ELEMENT_OID_OFFSET: Final = 8
 
 
 def binary_converter(kind: SqlType, convert: Convert) -> Convert | None:
     """Return what converts all texts in values of a type, None for a type that has none."""
+    kind = kind.base
     if kind in _TEXTS or kind.kind == "e":
         return convert
     if kind in _VERSIONED:
         return lambda data: data[:1] + convert(data[1:])
-    if kind is catalog.RECORD:
+    part = kind.subtype or kind.member
+    if part is not None and (inner := binary_converter(part, convert)) is not None:
+        start = _LENGTH_BYTES if kind.subtype is None else _RANGE_FLAGS_BYTES
+        return functools.partial(_convert_parts, at=start, inner=inner)
+    if catalog.is_row(kind):
         return functools.partial(_convert_record, convert=convert)
     if kind is catalog.ANYARRAY or (
         kind.element is not None and binary_converter(kind.element, convert) is not None
@@ -63,6 +70,10 @@ def _convert_array(data: bytes, convert: Convert) -> bytes:
     if inner is None:
         return data
     at = _ARRAY_HEADER_BYTES + _DIMENSION_BYTES * max(_int32.unpack_from(data)[0], 0)
+    return _convert_parts(data, at, inner)
+
+
+def _convert_parts(data: bytes, at: int, inner: Convert) -> bytes:
     parts = [data[:at]]
     while at < len(data):
         at = _convert_field(data, at, inner, parts)

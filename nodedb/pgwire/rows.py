@@ -78,7 +78,7 @@ def row_encoder(
     outputs: list[Callable[[Datum], bytes]] = []
     context = _context(settings)
     for column, code in zip(columns, formats, strict=True):
-        kind = column.type
+        kind = column.type.base
         if code not in FORMAT_CODES:
             raise InvalidParameterValue(f"unsupported format code: {code}")
         if kind in _TEXTS and encoding is None:

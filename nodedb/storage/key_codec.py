@@ -17,6 +17,7 @@ name and no value of a user is part of that source.
 
 import struct
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from nodedb.storage.key_parts import (
@@ -31,9 +32,12 @@ from nodedb.storage.key_parts import (
     range_key,
     text_key,
 )
+from sql.errors import UndefinedFunction
 from sql.types import catalog
 from sql.types.base import Datum, SqlType
 from sql.types.network import INET_BYTES_MAX, inet_bytes
+from sql.types.record import RecordValue
+from sql.types.stored import stored_type
 
 KeyEncoder = Callable[[tuple[Datum, ...]], bytes]
 KeyDecoder = Callable[[bytes], tuple[Datum, ...]]
@@ -41,6 +45,9 @@ KeyDecoder = Callable[[bytes], tuple[Datum, ...]]
 _VALUE: Final = 2
 _NULL_FIRST: Final = 1
 _NULL_LAST: Final = 3
+_ONLY_NULLS: Final = b"\x04"
+"""Ends a row: above a NULL that a value follows."""
+_ROW_ENCODERS_MAX: Final = 256
 
 
 class KeyColumn(NamedTuple):
@@ -132,7 +139,7 @@ def is_key_type(sql_type: SqlType) -> bool:
         return is_key_type(sql_type.subtype)
     if sql_type.member is not None:
         return is_key_type(sql_type.member)
-    return sql_type in _FIXED or sql_type in _VARYING
+    return sql_type in _FIXED or sql_type in _VARYING or sql_type is catalog.RECORD
 
 
 def key_encoder(columns: Sequence[KeyColumn], prefix: bytes = b"") -> KeyEncoder:
@@ -254,9 +261,31 @@ def _varying_function(sql_type: SqlType) -> Callable[[Any], bytes]:
         encode_range = _varying_function(sql_type.member)
         # 02 before each range and 01 behind the last: the longer of two goes last.
         return lambda value: b"".join([b"\x02" + encode_range(each) for each in value]) + b"\x01"
-    function = _VARYING.get(sql_type)
+    function = _row_key if sql_type is catalog.RECORD else _VARYING.get(sql_type)
     assert function is not None, f"{sql_type} cannot stand in a key"
     return function
+
+
+def _row_key(row: RecordValue) -> bytes:
+    """Encode the fields as columns, NULLs last.
+
+    The NULLs at its end are left out, so that a key stays as it is when an attribute is added.
+    """
+    count = len(row)
+    while count and row[count - 1] is None:
+        count -= 1
+    return _fields_encoder(row.types[:count])(row[:count]) + _ONLY_NULLS
+
+
+@lru_cache(_ROW_ENCODERS_MAX)
+def _fields_encoder(types: tuple[SqlType, ...]) -> KeyEncoder:
+    stored = [catalog.TEXT if each is catalog.UNKNOWN else stored_type(each) for each in types]
+    for each in stored:
+        if not is_key_type(each):
+            raise UndefinedFunction(
+                f"could not identify a comparison function for type {each.display_name}"
+            )
+    return key_encoder([KeyColumn(each) for each in stored])
 
 
 # Decoding

@@ -8,6 +8,7 @@ numeric            its text, which keeps the scale
 timetz, interval   array of their integers
 ranges             ``[lower, upper, flags]``, bounds in stored form
 multiranges        array of ranges
+composites         array of all attributes there have been so far, dropped ones too
 arrays             ``[elements, dims, lower bounds]``, elements in stored form
 =================  ==============================================
 
@@ -24,9 +25,12 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from sql.errors import DatatypeMismatch
 from sql.types import catalog
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, Row, SqlType
+from sql.types.record import RecordValue
+from sql.types.stored import StoredRowType
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 # An untyped tuple keeps exactly what MessagePack says: int is int, float is float.
@@ -202,6 +206,8 @@ def _to_stored(conversion: _Conversion | None, datum: Datum) -> Any:
 
 
 def _conversion(sql_type: SqlType) -> _Conversion | None:
+    if isinstance(sql_type, StoredRowType):
+        return _composite_conversion(sql_type)
     if sql_type.element is not None:
         return _array_conversion(_conversion(sql_type.element))
     if sql_type.subtype is not None:
@@ -213,7 +219,32 @@ def _conversion(sql_type: SqlType) -> _Conversion | None:
         return _Conversion(
             lambda value: tuple(map(into, value)), lambda stored: tuple(map(out_of, stored))
         )
-    return _CONVERSIONS.get(sql_type)
+    return _CONVERSIONS.get(sql_type.base)
+
+
+def _composite_conversion(row: StoredRowType) -> _Conversion:
+    """Attributes that were added after a value was stored are NULL in it."""
+    fields = list(zip(row.places, map(_conversion, row.stored), strict=True))
+    length = max(row.places, default=-1) + 1
+
+    def to_stored(value: RecordValue) -> list[Any]:
+        if value.types != row.types:
+            raise DatatypeMismatch(f'value does not have the attributes that "{row.name}" has now')
+        stored = [None] * length
+        for (place, conversion), datum in zip(fields, value, strict=True):
+            stored[place] = _to_stored(conversion, datum)
+        return stored
+
+    def from_stored(stored: list[Any]) -> RecordValue:
+        values = []
+        for place, conversion in fields:
+            form = stored[place] if place < len(stored) else None
+            values.append(
+                form if form is None or conversion is None else conversion.from_stored(form)
+            )
+        return RecordValue(values, row.types, row.names)
+
+    return _Conversion(to_stored, from_stored)
 
 
 def _range_conversion(bound: _Conversion | None) -> _Conversion:

@@ -36,7 +36,7 @@ from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import BOOL, type_by_oid
 from sql.types.compare import has_one_form
-from sql.types.enums import stored_type
+from sql.types.stored import stored_type
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -279,7 +279,7 @@ class TableCodec:
             [KeyColumn(stored_type(column.type), nullable=False) for column in clustering],
         )
         self.clustering_of = _getter(table.clustering_key)
-        self.has_numbers = [column.type.name for column in clustering] in _NUMBERS
+        self.has_numbers = [column.type.base.name for column in clustering] in _NUMBERS
         """Rows are found by one whole number each."""
         key_codec = row_codec([column.type for column in clustering], [None] * len(clustering))
         self.encode_clustering = key_codec.encode

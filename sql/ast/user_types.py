@@ -1,7 +1,5 @@
 """DDL of domains, composite types and ranges. Syntax only."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from sql.ast.ddl import ColumnConstraint, TableConstraint

@@ -11,6 +11,7 @@ from sql.ast.query import (
     Assignment,
     DefaultMarker,
     Expression,
+    FieldSelect,
     RowConstructor,
     ScalarSubquery,
     Star,
@@ -38,7 +39,8 @@ def assigned_twice(destination: Destination, column: Column) -> SqlSyntaxError:
 def forbid_default_part(slot: Slot) -> None:
     """Raise 0A000 when DEFAULT is meant for a part of a column."""
     if slot.subscripts:
-        raise FeatureNotSupported("cannot set an array element to DEFAULT", span=slot.span)
+        part = "a subfield" if isinstance(slot.path[0], str) else "an array element"
+        raise FeatureNotSupported(f"cannot set {part} to DEFAULT", span=slot.span)
 
 
 def bind_assignments(
@@ -105,12 +107,10 @@ def _assigned_values(
 ) -> list[BoundExpr | None]:
     """Return the values of one assignment, None for DEFAULT."""
     value, columns = assignment.value, assignment.columns
-    if len(columns) == 1 and not isinstance(value, RowConstructor):
+    if len(columns) == 1 and not (assignment.column_spans and isinstance(value, RowConstructor)):
         return [value_or_default(state, value, scope)]
     if isinstance(value, RowConstructor):
-        if len(columns) == 1 and len(value.items) != 1:
-            return [value_or_default(state, value, scope)]
-        if any(isinstance(item, Star) for item in value.items):
+        if any(_is_spread(item) for item in value.items):
             spread: list[BoundExpr | None] = [*expand_row_items(state, value.items, scope)]
         else:
             spread = [value_or_default(state, item, scope) for item in value.items]
@@ -130,6 +130,10 @@ def _assigned_values(
         "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression",
         span=value.span,
     )
+
+
+def _is_spread(item: Expression) -> bool:
+    return isinstance(item, Star) or (isinstance(item, FieldSelect) and item.field == "*")
 
 
 def value_or_default(state: BindState, node: Expression, scope: Scope) -> BoundExpr | None:

@@ -25,10 +25,12 @@ from sql.binder.bound import (
     RowExpr,
 )
 from sql.binder.literal import read_literal
-from sql.binder.row_shapes import note_rows
 from sql.binder.tree import location
+from sql.catalog.row_types import fields_of
 from sql.errors import CannotCoerce, DatatypeMismatch, SqlError
 from sql.functions.collated import collatable
+from sql.functions.domains import domain_cast, has_domains, input_cast
+from sql.functions.rows import record_cast, wrong_field_count
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import (
@@ -51,15 +53,16 @@ from sql.types.catalog import (
     UNKNOWN,
     VARBIT,
     VARCHAR,
+    is_row,
     type_by_name,
 )
-from sql.types.record_literal import record_fields
+from sql.types.domains import DomainType, type_collation
 from sql.types.typmod import apply_typmod
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.binder.state import BindState, RecordShape
+    from sql.binder.state import BindState
     from sql.functions.registry import Cast, CastContext
 
 _WITH_TYPMOD = frozenset(
@@ -78,10 +81,13 @@ def coerce(
     source = expression.type
     if source is target or target is ANY:
         return expression
+    if source.descriptor_id or target.descriptor_id:
+        found = _coerce_user_type(state, expression, target, context, span)
+        if found is not None:
+            return found
     if source is UNKNOWN:
         if isinstance(expression, Const):
-            row = _literal_row(state, expression) if target is RECORD else None
-            return _read(state, expression, target) if row is None else row
+            return _read(state, expression, target)
         if isinstance(expression, ParameterRef):
             return state.fix_parameter(expression, target, span)
         if isinstance(expression, CollateExpr):
@@ -97,6 +103,78 @@ def coerce(
         method, cast = "text", None
     assert method != "none", (source, target, context)
     return _cast(expression, target, method, cast, context, span, state)
+
+
+def _coerce_user_type(
+    state: BindState, expression: BoundExpr, target: SqlType, context: CastContext, span: Span
+) -> BoundExpr | None:
+    """Coerce to or from a domain or a composite type; None where the usual rules apply."""
+    source = expression.type
+    if type_collation(source) or type_collation(target):
+        state.collated = True
+    if source is UNKNOWN and isinstance(expression, ParameterRef):
+        return checked_input(state, state.fix_parameter(expression, target, span))
+    if isinstance(target, DomainType):
+        return _to_domain(state, expression, target, context, span)
+    if source is UNKNOWN and isinstance(expression, Const):
+        return checked_input(state, _read(state, expression, target), expression.span)
+    if source is RECORD and target.kind == "c":
+        return _to_composite(state, expression, target, context, span)
+    if target is RECORD and is_row(source):
+        return expression
+    if target is RECORD.array and is_row(source.element or source):
+        return expression
+    return None
+
+
+def _to_domain(
+    state: BindState, expression: BoundExpr, domain: DomainType, context: CastContext, span: Span
+) -> BoundExpr:
+    value = coerce_with_typmod(state, expression, domain.base, domain.typmod, context, span)
+    assert value is not None, (expression.type, domain, context)
+    explicit = context == "explicit"
+    return CastExpr(value, domain, "function", domain_cast(domain), explicit=explicit, span=span)
+
+
+def as_base(expression: BoundExpr) -> BoundExpr:
+    """Return the value of a domain as one of its base type, any other as it is."""
+    if not isinstance(expression.type, DomainType):
+        return expression
+    return CastExpr(expression, expression.type.base, "relabel", explicit=False)
+
+
+def checked_input(state: BindState, value: BoundExpr, literal: Span | None = None) -> BoundExpr:
+    """Have the domains checked in a value that is read from text or sent by the client."""
+    if not has_domains(state.catalog, value.type):
+        return value
+    cast = input_cast(value.type, literal)
+    return CastExpr(value, value.type, "function", cast, explicit=False, span=value.span)
+
+
+def _to_composite(
+    state: BindState, row: BoundExpr, target: SqlType, context: CastContext, span: Span
+) -> BoundExpr:
+    """Make a record a value of a composite type, field by field; CannotCoerce (42846)."""
+    fields = fields_of(state.catalog, target) or ()
+    if not isinstance(row, RowExpr):
+        cast, explicit = record_cast(target, fields), context == "explicit"
+        return CastExpr(row, target, "function", cast, explicit=explicit, span=span)
+    items: list[BoundExpr] = []
+    for item, (_, sql_type, typmod) in zip(row.items, fields, strict=False):
+        coerced = coerce_with_typmod(state, item, sql_type, typmod, context)
+        if coerced is None:
+            raise CannotCoerce(
+                f"cannot cast type record to {target.display_name}",
+                detail=f"Cannot cast type {item.type.display_name} to {sql_type.display_name}"
+                f" in column {len(items) + 1}.",
+                span=span if span.start >= 0 else location(item),
+            )
+        items.append(coerced)
+    if len(row.items) != len(fields):
+        error = wrong_field_count(target, given=len(row.items), wanted=len(fields))
+        raise error.at(span if span.start >= 0 else location(row))
+    names = tuple(name for name, _, _ in fields)
+    return replace(row, items=tuple(items), names=names, type=target)
 
 
 def _read(state: BindState, literal: Const, target: SqlType, typmod: int = NO_TYPMOD) -> BoundExpr:
@@ -140,7 +218,8 @@ def _cast(
         # Relabelling keeps the typmod where the type has the same idea of it (varchar as text has
         # none).
         return CastExpr(expression, target, "relabel", cast, explicit=explicit, span=span)
-    return CastExpr(expression, target, "text", cast, explicit=explicit, span=span)
+    read = CastExpr(expression, target, "text", cast, explicit=explicit, span=span)
+    return checked_input(state, read)
 
 
 def _fold_cast(
@@ -149,6 +228,8 @@ def _fold_cast(
     if constant.type is NAME:
         return None  # A constant of another type would lose the collation of names, C.
     where = span if span.start >= 0 and span.start < constant.span.start else constant.span
+    if cast is not None and cast.function is not None and not cast.function.strict:
+        return None
     if constant.value is None or method == "relabel":
         return Const(constant.value, target, NO_TYPMOD, where)
     if method != "function" or cast is None or cast.function is None:
@@ -186,8 +267,8 @@ def coerce_with_typmod(
         assert isinstance(expression, Const)
         # The fields of INTERVAL '1' DAY decide how the literal reads.
         return _read(state, expression, target, typmod)
-    if target is BIT and expression.type in (INT4, INT8):
-        return _integer_to_bits(state, expression, typmod, span)
+    if target is BIT and expression.type.base in (INT4, INT8):
+        return _integer_to_bits(state, as_base(expression), typmod, span)
     result = coerce(state, expression, target, context, span)
     return with_typmod(result, typmod, explicit=context == "explicit", span=span)
 
@@ -239,8 +320,6 @@ def coerce_explicit(
     state: BindState, expression: BoundExpr, target: SqlType, typmod: int, span: Span
 ) -> BoundExpr:
     """CAST: raises CannotCoerce (42846) at the cast's place."""
-    if isinstance(expression, RowExpr) and target is not RECORD and target.category != "S":
-        raise _cannot_cast(expression, target, span)
     result = coerce_with_typmod(state, expression, target, typmod, "explicit", span)
     if result is None:
         raise _cannot_cast(expression, target, span)
@@ -288,8 +367,6 @@ def common_type_of(
     """
     found = state.resolver.common_type_or_conflict([e.type for e in expressions])
     if isinstance(found, SqlType):
-        if found is RECORD:
-            note_rows(state, expressions)
         return found
     best, other, index = found
     raise DatatypeMismatch(
@@ -375,44 +452,3 @@ __all__ = [
     "type_by_name",
     "with_typmod",
 ]
-
-
-def coerce_row(
-    state: BindState,
-    values: Sequence[BoundExpr],
-    shape: RecordShape,
-    span: Span,
-    presence: tuple[BoundExpr, ...] = (),
-) -> RowExpr:
-    """Make a row of ``shape``, each value cast explicitly to the type of its field."""
-    items = tuple(
-        coerce_explicit(state, value, sql_type, typmod, span)
-        for value, (_, sql_type, typmod) in zip(values, shape, strict=True)
-    )
-    names = tuple(name for name, _, _ in shape)
-    return RowExpr(items, names, RECORD, span=span, presence=presence)
-
-
-def null_row(state: BindState, shape: RecordShape, span: Span) -> RowExpr:
-    """Make the NULL of a row type: it still tells what fields a row has."""
-    nothing = Const(None, UNKNOWN, span=span)
-    return coerce_row(state, [nothing] * len(shape), shape, span, presence=(Const(None, RECORD),))
-
-
-def read_row(state: BindState, literal: Const, shape: RecordShape) -> RowExpr:
-    """Read an unknown literal as a row; 22P02 or what its fields raise, at its place."""
-    if literal.value is None:
-        return null_row(state, shape, literal.span)
-    assert isinstance(literal.value, str)
-    try:
-        fields = record_fields(literal.value, len(shape))
-    except SqlError as error:
-        raise error.of_literal(literal.span) from None
-    values = [Const(field, UNKNOWN, span=literal.span) for field in fields]
-    return coerce_row(state, values, shape, literal.span)
-
-
-def _literal_row(state: BindState, literal: Const) -> BoundExpr | None:
-    """Return a noted literal as the row that it is; None for all others."""
-    noted = state.row_literals.get(id(literal))
-    return None if noted is None else read_row(state, literal, noted[1])

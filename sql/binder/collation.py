@@ -37,6 +37,7 @@ from sql.functions.collated import DEFAULT as DEFAULT_COLLATION
 from sql.functions.registry import AggregateFunction
 from sql.span import NO_SPAN, Span
 from sql.types.catalog import TEXT, UNKNOWN
+from sql.types.domains import type_collation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -195,7 +196,7 @@ class _Pass:
         """Derive a cast; how elements are converted does not count."""
         operand, inputs = self.derive(node.operand)
         new = node if operand is node.operand else replace(node, operand=operand)
-        return new, _result(node, inputs)
+        return new, _result(node, NO_COLLATION if type_collation(node.type) else inputs)
 
     def call(self, node: b.CallExpr) -> tuple[Any, Derivation]:
         """Derive a call; ``pg_collation_for`` is answered here."""

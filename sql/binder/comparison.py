@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "Comparison Functions and Operators", "Row and Array Co
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeGuard
 
 from sql.ast.query import (
     Between,
@@ -41,7 +41,6 @@ from sql.binder.coerce import coerce, coerce_to_common
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.operators import EQUALS, NOT_EQUALS, call_operator, find_operator, make_operator
 from sql.binder.outputs import output_expression
-from sql.binder.row_shapes import note_rows
 from sql.binder.tree import location, walk
 from sql.errors import (
     DatatypeMismatch,
@@ -64,10 +63,15 @@ _ROW_OPERATORS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 _OPEN: Final = {"<": "<", "<=": "<", ">": ">", ">=": ">"}
 
 
+def _is_constructor(expression: BoundExpr) -> TypeGuard[RowExpr]:
+    """Tell ROW(...), which compares field by field, from the row of a table."""
+    return isinstance(expression, RowExpr) and expression.type is RECORD and not expression.presence
+
+
 def _compare(
     state: BindState, name: OperatorName, left: BoundExpr, right: BoundExpr, span: Span
 ) -> BoundExpr:
-    if isinstance(left, RowExpr) and isinstance(right, RowExpr):
+    if _is_constructor(left) and _is_constructor(right):
         return compare_rows(state, name, left.items, right.items, span)
     return make_operator(state, name, left, right, span)
 
@@ -119,8 +123,8 @@ def _is_distinct(state: BindState, node: IsDistinctFrom, scope: Scope) -> BoundE
     right = bind(state, node.right, scope)
     for side, other in ((left, right), (right, left)):
         if type(side) is Const and side.value is None and side.type is UNKNOWN:
-            return NullTestExpr(other, not node.negated, BOOL, other.type is RECORD, span=node.span)
-    if isinstance(left, RowExpr) and isinstance(right, RowExpr):
+            return NullTestExpr(other, not node.negated, BOOL, span=node.span)
+    if _is_constructor(left) and _is_constructor(right):
         _check_row_lengths(left.items, right.items, node.span)
         parts = tuple(
             _distinct(state, a, b, negated=node.negated, span=node.span)
@@ -176,9 +180,7 @@ def _in_list(state: BindState, node: InList, scope: Scope) -> BoundExpr:
     name = NOT_EQUALS if node.negated else EQUALS
     parts: list[BoundExpr] = []
     plain = [i for i in items if not _has_columns(i)]
-    if len(plain) > 1 and left.type is RECORD:
-        note_rows(state, [left, *plain])
-    if len(plain) > 1 and not isinstance(left, RowExpr):
+    if len(plain) > 1 and not _is_constructor(left):
         array = _list_array(state, left, plain)
         if array is not None:
             parts.append(

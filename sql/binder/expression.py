@@ -59,6 +59,7 @@ from sql.binder.bound import (
 )
 from sql.binder.calls import call_by_name, forbid_sets
 from sql.binder.coerce import (
+    checked_input,
     coerce,
     coerce_explicit,
     coerce_to_boolean,
@@ -68,7 +69,6 @@ from sql.binder.coerce import (
     with_typmod,
 )
 from sql.binder.comparison import bind_row_operator
-from sql.binder.composite import row_of_table
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.item_references import qualified_item, row_item, whole_row
 from sql.binder.literal import bit_const
@@ -99,11 +99,9 @@ from sql.types.base import NO_TYPMOD
 from sql.types.catalog import (
     BOOL,
     DATE,
-    INT2VECTOR,
     INT4,
     INT8,
     NUMERIC,
-    OIDVECTOR,
     RECORD,
     TEXT,
     TIME,
@@ -111,6 +109,7 @@ from sql.types.catalog import (
     TIMESTAMPTZ,
     TIMETZ,
     UNKNOWN,
+    is_row,
 )
 from sql.types.numeric import numeric_in
 from sql.types.typmod import typmod_in
@@ -178,7 +177,8 @@ def _parameter(state: BindState, node: Parameter, __: Scope) -> BoundExpr:
         return bind_numbered(state, node)
     if state.fixed_parameters or not 0 < node.number <= PARAMETERS_MAX:
         raise UndefinedParameter(f"there is no parameter ${node.number}", span=node.span)
-    return state.parameter(node.number, node.span)
+    reference = state.parameter(node.number, node.span)
+    return checked_input(state, reference) if reference.type.descriptor_id else reference
 
 
 # --- columns ---
@@ -274,7 +274,7 @@ def _field(state: BindState, node: FieldSelect, scope: Scope) -> BoundExpr:
 
 def select_field(state: BindState, operand: BoundExpr, name: str, span: Span) -> BoundExpr:
     """Take a field of a record, or call the function of that name (``(x).f`` is ``f(x)``)."""
-    shape = record_shape(state, operand) if operand.type is RECORD else None
+    shape = record_shape(state, operand) if is_row(operand.type) else None
     if shape is not None:
         for index, (field, sql_type, typmod) in enumerate(shape):
             if field == name:
@@ -288,6 +288,11 @@ def select_field(state: BindState, operand: BoundExpr, name: str, span: Span) ->
         raise UndefinedColumn(
             f'could not identify column "{name}" in record data type', span=location(operand)
         )
+    if shape is not None:
+        raise UndefinedColumn(
+            f'column "{name}" not found in data type {operand.type.display_name}',
+            span=location(operand),
+        )
     raise WrongObjectType(
         f"column notation .{name} applied to type {operand.type.display_name}, "
         "which is not a composite type",
@@ -300,13 +305,9 @@ def select_field(state: BindState, operand: BoundExpr, name: str, span: Span) ->
 
 def _cast(state: BindState, node: TypeCast, scope: Scope) -> BoundExpr:
     operand = node.operand
-    if isinstance(operand, NullLiteral | RowConstructor | StringLiteral):
-        row = row_of_table(state, node, scope)
-        if row is not None:
-            return row
     target, typmod = resolve_type(state.catalog, node.type_name)
     if type(operand) is ArrayConstructor and target.element is not None:
-        bound = bind_array(state, operand, scope, target)
+        bound = bind_array(state, operand, scope, target.base)
     else:
         bound = bind(state, operand, scope)
     if bound.type is target and typmod < 0:
@@ -385,8 +386,7 @@ def _is_null(state: BindState, node: IsNull, scope: Scope) -> BoundExpr:
     operand = bind(state, node.operand, scope)
     if operand.type is UNKNOWN and isinstance(operand, Const):
         operand = coerce(state, operand, TEXT)
-    is_row = operand.type is RECORD
-    return NullTestExpr(operand, node.negated, BOOL, is_row, span=node.span)
+    return NullTestExpr(operand, node.negated, BOOL, is_row(operand.type), span=node.span)
 
 
 def _boolean_test(state: BindState, node: BooleanTest, scope: Scope) -> BoundExpr:
@@ -470,7 +470,7 @@ def bind_array(
             elements.append(bind_array(state, element, scope, target))
         else:
             bound = bind(state, element, scope)
-            if bound.type.element is not None and bound.type not in (INT2VECTOR, OIDVECTOR):
+            if bound.type.element is not None and bound.type.element.array is bound.type:
                 nested = True
             elements.append(bound)
     if target is not None:

@@ -9,6 +9,7 @@ from sql.binder.bound import BoundExpr, RowExpr
 from sql.binder.scope import find_item, located, missing_table
 from sql.binder.state import note_column
 from sql.catalog.catalog import relation_oid
+from sql.catalog.row_types import RowRelation, row_type
 from sql.errors import (
     FeatureNotSupported,
     InvalidObjectDefinition,
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from sql.binder.scope import Item, Scope
     from sql.binder.state import BindState
     from sql.span import Span
+    from sql.types.base import SqlType
 
 
 def qualified_item(
@@ -71,7 +73,12 @@ def whole_row(state: BindState, level: Scope, item: Item, span: Span) -> BoundEx
     names, expressions = item.row or (item.names, item.expressions)
     items = tuple(located(e, span) for e in expressions)
     presence = tuple(located(e, span) for e in item.presence())
-    return RowExpr(items, tuple(names), RECORD, span=span, presence=presence)
+    return RowExpr(items, tuple(names), _type_of(state, item), span=span, presence=presence)
+
+
+def _type_of(state: BindState, item: Item) -> SqlType:
+    relation = state.catalog.relation_by_id(item.relation_id) if item.relation_id else None
+    return row_type(relation) if isinstance(relation, RowRelation) else RECORD
 
 
 def row_item(

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from sql.ast.query import QualifiedName
 from sql.binder.bound import BoundExpr, CastExpr, Const
 from sql.catalog.catalog import relation_oid
-from sql.catalog.descriptor import user_type_id
+from sql.catalog.row_types import types_within
 from sql.errors import InvalidName, SqlError
 from sql.functions.reg import RegResolver
 from sql.types.base import NO_TYPMOD, SqlType
@@ -95,6 +95,8 @@ def read_literal(
         if form.fullmatch(text) is None:
             _check_date(text, target)
             return _at_execution(literal, target, typmod)
+    elif target.descriptor_id:
+        return _read_user_type(catalog, literal, target)
     elif target is REGCLASS:
         return _read_regclass(catalog, literal)
     elif target in _BUILT_IN_NAMES:
@@ -107,16 +109,24 @@ def read_literal(
         and (target.element in _FIXED_FORMS or target.element in _SESSION_TYPES)
     ):
         return _at_execution(literal, target, typmod)
-    if user_type_id(target.oid):
-        read = text_input(target, FormatContext(reg_resolver=RegResolver(catalog)))
-    else:
-        read = text_input(target)
-    value = read(text, typmod)
+    value = text_input(target)(text, typmod)
     if target.element is not None and "null" in text.lower():
         return _at_execution(literal, target, typmod)  # As array_nulls says, but no more faults.
     if target is INTERVAL and "-" in text and text_input(target, _SQL_STYLE)(text, typmod) != value:
         return _at_execution(literal, target, typmod)
     return Const(value, target, typmod, literal.span)
+
+
+def _read_user_type(catalog: Catalog, literal: Const, target: SqlType) -> BoundExpr:
+    """Read a value now unless the session has a say in any part of it."""
+    parts = types_within(catalog, target)
+    if any(part in _FIXED_FORMS or part in _SESSION_TYPES or part is INTERVAL for part in parts):
+        return _at_execution(literal, target, NO_TYPMOD)
+    read = text_input(target, FormatContext(reg_resolver=RegResolver(catalog)))
+    value = read(literal.value, NO_TYPMOD)
+    if "null" in literal.value.lower() and any(part.is_array for part in parts):
+        return _at_execution(literal, target, NO_TYPMOD)
+    return Const(value, target, NO_TYPMOD, literal.span)
 
 
 def bit_const(digits: str, span: Span) -> Const:

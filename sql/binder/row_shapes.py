@@ -1,8 +1,6 @@
 """Which fields the rows of an expression have.
 
-All rows are of type record; what fields one has is known from its expression. Where PostgreSQL
-settles on a table's row type for several expressions (CASE, UNION, IN), an unknown literal among
-them is noted here, for ``coerce`` to read it as one.
+Those of a composite type are in the catalog; what fields a record has is known from its expression.
 
 Source: PostgreSQL docs, "Composite Types".
 """
@@ -18,7 +16,6 @@ from sql.binder.bound import (
     CaseExpr,
     CoalesceExpr,
     ColumnVar,
-    Const,
     MinMaxExpr,
     NullIfExpr,
     OutputColumn,
@@ -28,7 +25,8 @@ from sql.binder.bound import (
     SubscriptExpr,
 )
 from sql.binder.tree import children
-from sql.types.catalog import RECORD, UNKNOWN
+from sql.catalog.row_types import fields_of
+from sql.types.catalog import RECORD
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -49,6 +47,9 @@ def has_rows(sql_type: SqlType) -> bool:
 
 def record_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
     """Return the fields of a row, or of the rows of an array; None when they are not known."""
+    row_type = expression.type.element or expression.type
+    if row_type.category == "C":
+        return fields_of(state.catalog, row_type)
     if isinstance(expression, RowExpr):
         return tuple(
             (n, e.type, e.typmod) for n, e in zip(expression.names, expression.items, strict=True)
@@ -73,29 +74,9 @@ def record_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
     return None
 
 
-def named_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
-    """As ``record_shape``, but None for ROW(...), whose fields have no names: it has no type."""
-    shape = record_shape(state, expression)
-    if shape and all(name == f"f{n}" for n, (name, _, _) in enumerate(shape, 1)):
-        return None
-    return shape
-
-
 def note_shape(state: BindState, column: OutputColumn, sources: Sequence[BoundExpr]) -> None:
     """Remember what fields the rows of a computed column have: those of its first source."""
     if sources and has_rows(column.type):
         shape = record_shape(state, sources[0])
         if shape is not None:
             state.record_shapes[column.id] = shape
-
-
-def note_rows(state: BindState, expressions: Sequence[BoundExpr]) -> None:
-    """Remember of which row type the unknown literals are that stand beside rows of a table."""
-    literals = [e for e in expressions if isinstance(e, Const) and e.type is UNKNOWN]
-    if not literals:
-        return
-    for expression in expressions:
-        shape = named_shape(state, expression) if expression.type is RECORD else None
-        if shape:
-            state.row_literals.update({id(literal): (literal, shape) for literal in literals})
-            return

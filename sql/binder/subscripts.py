@@ -9,15 +9,18 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import Expression, Subscript
 from sql.binder.bound import BoundExpr, CallExpr, Const, SubscriptExpr
-from sql.binder.coerce import coerce
+from sql.binder.coerce import as_base, coerce
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.name_subscript import name_character
 from sql.binder.tree import location
 from sql.errors import DatatypeMismatch
 from sql.functions.subscripts import JSONB_GETTERS, check_subscript_count
 from sql.types.catalog import INT4, JSONB, NAME, TEXT, UNKNOWN
+from sql.types.domains import base_typmod
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sql.binder.scope import Scope
     from sql.binder.state import BindState
 
@@ -31,7 +34,14 @@ def _subscript(state: BindState, node: Subscript, scope: Scope) -> BoundExpr:
         if chain[-1].begins_anew:
             break
     chain.reverse()
-    operand = bind(state, base, scope)
+    return subscripted(state, bind(state, base, scope), chain, scope)
+
+
+def subscripted(
+    state: BindState, operand: BoundExpr, chain: Sequence[Subscript], scope: Scope
+) -> BoundExpr:
+    """Apply subscripts that stand in a row, one for each dimension; 42804."""
+    typmod, operand = base_typmod(operand.type, operand.typmod), as_base(operand)
     if operand.type is JSONB:
         return _jsonb_subscripts(state, operand, chain, scope)
     if operand.type is NAME and len(chain) == 1:
@@ -54,7 +64,7 @@ def _subscript(state: BindState, node: Subscript, scope: Scope) -> BoundExpr:
         else:
             subscripts.append((lower, upper, part.is_slice))
     result = operand.type if is_slice else operand.type.element
-    return SubscriptExpr(operand, tuple(subscripts), result, operand.typmod, location(operand))
+    return SubscriptExpr(operand, tuple(subscripts), result, typmod, location(operand))
 
 
 def bind_subscript_index(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
@@ -66,7 +76,7 @@ def bind_subscript_index(state: BindState, node: Expression, scope: Scope) -> Bo
 
 
 def _jsonb_subscripts(
-    state: BindState, operand: BoundExpr, chain: list[Subscript], scope: Scope
+    state: BindState, operand: BoundExpr, chain: Sequence[Subscript], scope: Scope
 ) -> BoundExpr:
     result = operand
     for part in chain:

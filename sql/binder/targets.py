@@ -35,6 +35,7 @@ from sql.binder.tree import expression_key, location
 from sql.binder.variables import variable_fields
 from sql.errors import AmbiguousColumn, InvalidColumnReference, SqlSyntaxError, WrongObjectType
 from sql.span import NO_SPAN, Span
+from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
     from sql.binder.scope import Item, Scope
@@ -131,7 +132,9 @@ def _expand_fields(state: BindState, node: FieldSelect, scope: Scope) -> list[Ta
     found = row_item(state, node.operand, operand, scope)
     if found is not None:
         return _item_entries(state, *found, node.span)
-    shape = record_shape(state, operand)
+    shape = record_shape(state, operand) if is_row(operand.type) else None
+    if shape is None and operand.type is RECORD:
+        raise WrongObjectType("record type has not been registered")
     if shape is None:
         raise WrongObjectType(
             f"type {operand.type.display_name} is not composite", span=node.operand.span

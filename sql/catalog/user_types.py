@@ -3,10 +3,9 @@
 A type has a higher id than those it is over, so they are introduced in the order of their ids.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 import msgspec
 
@@ -19,9 +18,6 @@ from sql.types.catalog import composite_type, known_type, name_type, remember_ty
 from sql.types.compare import sort_key
 from sql.types.domains import DomainType
 from sql.types.range import UserRangeType
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 class _UserType(TypeDescriptor, frozen=True, kw_only=True):
@@ -93,12 +89,12 @@ class Composite(_UserType, frozen=True, kw_only=True):
         """Make the type known to the process."""
         composite_type(self.id, self.name, quote_identifier(self.name))
 
-    def with_attribute(self, position: int, attribute: Attribute) -> Composite:
+    def with_attribute(self, position: int, attribute: Attribute) -> "Composite":
         """Return the type with another attribute in a place, or behind the last."""
         attributes = (*self.attributes[:position], attribute, *self.attributes[position + 1 :])
         return msgspec.structs.replace(self, attributes=attributes)
 
-    def without_attribute(self, position: int) -> Composite:
+    def without_attribute(self, position: int) -> "Composite":
         """Return the type with an attribute dropped."""
         name = f"........pg.dropped.{position + 1}........"
         return self.with_attribute(position, Attribute(name, 0, dropped=True))

@@ -20,6 +20,7 @@ from sql.functions.registry import AggregateFunction, Function, Operator
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import NAME
+from sql.types.domains import type_collation
 
 DEFAULT: Final = "default"
 C: Final = "C"
@@ -61,7 +62,8 @@ def collatable(sql_type: SqlType) -> bool:
 
 def collation_of_type(sql_type: SqlType) -> str:
     """Return the collation that a collatable type has by itself."""
-    return C if (sql_type.element or sql_type) is NAME else DEFAULT
+    is_name = (sql_type.element or sql_type).base is NAME
+    return type_collation(sql_type) or (C if is_name else DEFAULT)
 
 
 def _needed_for(function: Function) -> str:

@@ -11,11 +11,13 @@ Source: PostgreSQL docs, "Comparison Functions and Operators".
 
 import operator
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import FUNCTIONS, register
 from sql.functions.inline import inline_global
+from sql.functions.rows import compare_images, compare_records
 from sql.functions.tables import OPERATOR_ROWS, SIGNATURE_BY_OID, OperatorRow
 from sql.functions.zones import session_zone
 from sql.types.base import (
@@ -214,7 +216,10 @@ def _register_comparison(row: OperatorRow) -> None:
         register(key, test, inline=f"({{0}} {python_name} {{1}})")
     elif left in _KEYS:
         register(key, _with_key(_KEYS[left], test), inline=_KEY_TEMPLATES[left] % python_name)
-    elif left in ("anyarray", "anyrange", "anymultirange", "record"):
+    elif left == "record":
+        ordered = row.name not in ("=", "<>")
+        register(key, _with_compare(partial(compare_records, ordered=ordered), test))
+    elif left in ("anyarray", "anyrange", "anymultirange"):
         register(key, _polymorphic(test), types=True)
     elif left in ("jsonb", "oidvector"):
         sql_type = type_by_name(left)
@@ -229,6 +234,9 @@ def _register_all() -> None:
             continue
         if row.name in _PYTHON_OPERATORS and row.left:
             _register_comparison(row)
+        elif row.left == "record":
+            test = _PYTHON_OPERATORS[row.name.removeprefix("*")]
+            register(signature.key, _with_compare(compare_images, test))
 
 
 def _register_pattern_order() -> None:

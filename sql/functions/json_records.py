@@ -10,18 +10,21 @@ Source: PostgreSQL docs, "JSON Processing Functions".
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from sql.catalog.row_types import fields_of
 from sql.errors import (
     FeatureNotSupported,
     InvalidParameterValue,
     InvalidTextRepresentation,
 )
 from sql.functions.context import ExecutionContext
+from sql.functions.domains import check_value
 from sql.functions.implementation import register
 from sql.functions.json_functions import as_text, items, json_kind, members
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import JSON, JSONB, RECORD
+from sql.types.domains import DomainType
 from sql.types.io import text_input
 from sql.types.json import check_escapes, jsonb_in
 from sql.types.record import RecordValue
@@ -39,9 +42,20 @@ RECORD_READERS: Final = frozenset(
 
 
 def from_json(
-    context: ExecutionContext, text: str | None, sql_type: SqlType, typmod: int, key: str
+    context: ExecutionContext,
+    text: str | None,
+    sql_type: SqlType,
+    typmod: int,
+    key: str,
+    before: Datum = None,
 ) -> Datum:
-    """Read a JSON value as a type; 22P02 and the type's own errors. ``key`` is for hints."""
+    """Read a JSON value as a type; 22P02 and the type's own errors.
+
+    ``key`` is for hints. A row keeps from ``before`` the fields that the object lacks.
+    """
+    if isinstance(sql_type, DomainType):
+        datum = from_json(context, text, sql_type.base, sql_type.typmod, key, before)
+        return _in_domain(context, sql_type, datum)
     if text is None:
         return None
     text = text.strip(" \t\n\r")
@@ -53,10 +67,19 @@ def from_json(
         return jsonb_in(text)
     if sql_type.element is not None and text[0] != '"':
         return _array(context, text, sql_type.element, typmod, key)
+    if sql_type.kind == "c" and text[0] != '"':
+        _check_object(text)
+        return _row_reader(fields_of(context.catalog, sql_type) or ())(context, text, before)
     value = as_text(text)
     assert value is not None
-    datum = text_input(sql_type, context.format)(value, typmod)
+    datum = check_value(context, sql_type, text_input(sql_type, context.format)(value, typmod))
     return datum if typmod < 0 else apply_typmod(sql_type, datum, typmod, explicit=False)
+
+
+def _in_domain(context: ExecutionContext, sql_type: SqlType, value: Datum) -> Datum:
+    if isinstance(sql_type, DomainType):
+        context.catalog.domain_check(sql_type)(context, value)
+    return value
 
 
 def _array(
@@ -130,7 +153,9 @@ def _row_reader(
         found = dict(members(text))
         old = base or (None,) * len(columns)
         values = [
-            from_json(context, found[name], sql_type, typmod, name) if name in found else before
+            from_json(context, found.get(name), sql_type, typmod, name, before)
+            if name in found or base is None
+            else before
             for (name, sql_type, typmod), before in zip(columns, old, strict=True)
         ]
         return RecordValue(values, types, names)
@@ -138,33 +163,34 @@ def _row_reader(
     return read
 
 
-def record_reader(function: Function, columns: tuple[RecordColumn, ...]) -> Function:
+def record_reader(
+    function: Function, columns: tuple[RecordColumn, ...], result: SqlType = RECORD
+) -> Function:
     """Return ``function`` for the columns of one call. 22P02 and 22023 when it runs."""
     has_base = "populate" in function.name
     name = function.name
     read = _row_reader(columns)
-    empty = RecordValue((None,) * len(columns), tuple(t for _, t, _ in columns))
 
-    def one(context: ExecutionContext, *args: Datum) -> RecordValue:
+    def one(context: ExecutionContext, *args: Datum) -> Datum:
         base, text = args[:2] if has_base else (None, args[0])
         if text is None:
-            return empty if base is None else RecordValue(base, empty.types)
+            return base
         check_escapes(text)
         _check_object(text)
-        return read(context, text, base)
+        return _in_domain(context, result, read(context, text, base))
 
     def many(context: ExecutionContext, *args: Datum) -> Iterator[RecordValue]:
         base, text = args[:2] if has_base else (None, args[0])
         if text is not None:
             check_escapes(text)
             for item in _objects(text, name):
-                yield read(context, item, base)
+                yield _in_domain(context, result, read(context, item, base))
 
     return Function(
         function.oid,
         name,
         function.arg_types,
-        RECORD,
+        result,
         many if function.returns_set else one,
         strict=False,
         volatility="stable",

@@ -25,10 +25,10 @@ from sql.types.catalog import (
     JSON,
     JSONB,
     NUMERIC,
-    RECORD,
     TEXT,
     TIMESTAMP,
     TIMESTAMPTZ,
+    is_row,
 )
 from sql.types.datetime_output import date_text, timestamp_text, timestamptz_text
 from sql.types.io import TextInput, text_input, text_output
@@ -44,7 +44,7 @@ def json_writer(context: ExecutionContext, sql_type: SqlType) -> Writer:
     key = ("json_writer", sql_type.oid)
     found = context.cache.get(key)
     if found is None:
-        found = context.cache[key] = _make_writer(context, sql_type)
+        found = context.cache[key] = _make_writer(context, sql_type.base)
     writer: Writer = found
     return writer
 
@@ -69,7 +69,7 @@ def _iso_timestamp(text: str) -> str:
 def _make_writer(context: ExecutionContext, sql_type: SqlType) -> Writer:
     if sql_type.element is not None or sql_type is ANYARRAY:
         return lambda value: write_array(context, value, sql_type)
-    if sql_type is RECORD:
+    if is_row(sql_type):
         return lambda value: write_record(context, value)
     write = text_output(sql_type, context.format)
     if sql_type in (INT2, INT4, INT8, JSON, JSONB):
@@ -136,7 +136,7 @@ def write_record(context: ExecutionContext, value: tuple[Datum, ...], line_feed:
 
 def write_key(context: ExecutionContext, value: Datum, sql_type: SqlType) -> str:
     """Write an object key; 22023 for arrays, records and json."""
-    if sql_type.element is not None or sql_type in (RECORD, JSON, JSONB):
+    if is_container(sql_type) or sql_type.base in (JSON, JSONB):
         raise InvalidParameterValue("key value must be scalar, not array, composite, or json")
     text = json_writer(context, sql_type)(value)
     return text if text.startswith('"') else quote_json(text)
@@ -144,4 +144,4 @@ def write_key(context: ExecutionContext, value: Datum, sql_type: SqlType) -> str
 
 def is_container(sql_type: SqlType) -> bool:
     """Tell whether values nest: arrays and records."""
-    return sql_type.element is not None or sql_type is RECORD
+    return sql_type.element is not None or is_row(sql_type)

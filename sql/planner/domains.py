@@ -51,14 +51,14 @@ def compile_domain(
     def check(context: ExecutionContext, value: Datum) -> None:
         if value is None and not_null:
             raise NotNullViolation(
-                f"domain {shown} does not allow null values", schema=schema, datatype=name
+                f"domain {shown} does not allow null values", schema=schema, data_type=name
             )
         for constraint, test in tests:
             if test(value, context) is False:
                 raise CheckViolation(
                     f'value for domain {shown} violates check constraint "{constraint}"',
                     schema=schema,
-                    datatype=name,
+                    data_type=name,
                     constraint=constraint,
                 )
 

@@ -74,7 +74,7 @@ def span_maker(path: AccessPath) -> tuple[list[Any], MakeSpans]:
 
 def _prefix_maker(keys: list[AccessKey]) -> MakeSpans:
     """Return what makes the one span of keys that begin with some values."""
-    bounds = [INT_BOUNDS.get(key.type.name) for key in keys]
+    bounds = [INT_BOUNDS.get(key.type.base.name) for key in keys]
     limited = [(at, *each) for at, each in enumerate(bounds) if each is not None]
 
     def make(values: tuple[Datum, ...]) -> list[KeySpan]:
@@ -133,7 +133,7 @@ def _fixed_values(kind: str, values: tuple[Datum, ...], at: int, key: AccessKey)
 
 def _representable(value: Any, sql_type: SqlType) -> bool:
     """Tell whether a value fits the column: a wider integer that does not equals nothing in it."""
-    bounds = INT_BOUNDS.get(sql_type.name)
+    bounds = INT_BOUNDS.get(sql_type.base.name)
     return bounds is None or bounds[0] <= value <= bounds[1]
 
 
@@ -152,7 +152,7 @@ def _edges(
         low = _Edge((prefix,), is_inclusive=True) if prefix else None
         return low, None if after is None else _Edge((after,), is_inclusive=False)
     is_lower = part.comparison in {">", ">="}
-    bounds = INT_BOUNDS.get(keys[0].type.name)
+    bounds = INT_BOUNDS.get(keys[0].type.base.name)
     if bounds is not None and not bounds[0] <= value <= bounds[1]:
         if (value > bounds[1]) is is_lower:
             raise _NoRow

@@ -13,6 +13,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from sql.errors import (
+    DatatypeMismatch,
     DatetimeFieldOverflow,
     InternalError,
     InvalidBinaryRepresentation,
@@ -26,8 +27,10 @@ from sql.types.base import (
     TIMESTAMP_INFINITY,
     TIMESTAMP_MINUS_INFINITY,
     Datum,
+    SqlType,
 )
 from sql.types.calendar import USECS_PER_DAY, is_valid_date, is_valid_timestamp
+from sql.types.catalog import type_by_oid
 from sql.types.json import jsonb_in, validate_json
 from sql.types.numeric import DIGITS_BEFORE_POINT_MAX, INFINITY, MINUS_INFINITY, NAN, scale_of
 from sql.types.scalar_text import decode_utf8, name_in, to_float4, vector_in
@@ -41,6 +44,8 @@ _NUMERIC_SIGNS: Final = {0xC000: NAN, 0xD000: INFINITY, 0xF000: MINUS_INFINITY}
 _NUMERIC_NEGATIVE: Final = 0x4000
 _TIMETZ_ZONE_MAX: Final = 16 * 3600
 _JSONB_VERSION: Final = 1
+_FIXED_OIDS_END: Final = 10_000
+"""From here on a type may have another OID in the cluster that wrote the data."""
 
 
 def bad_format() -> InvalidBinaryRepresentation:
@@ -304,7 +309,7 @@ def array_recv(data: bytes, element_oid: int, element_recv: Callable[[bytes], Da
         raise too_many_dimensions(dimensions)
     if flags not in (0, 1):
         raise InvalidBinaryRepresentation("invalid array flags")
-    if oid != element_oid:
+    if _is_other_type(oid, element_oid):
         raise InvalidBinaryRepresentation(
             f"binary data has array element type {oid} ({oid}) instead of expected"
             f" {element_oid} ({element_oid})"
@@ -362,3 +367,30 @@ def record_send(fields: list[tuple[int, bytes | None]]) -> bytes:
         if data is not None:
             parts.append(data)
     return b"".join(parts)
+
+
+def record_recv(data: bytes, types: list[SqlType]) -> list[bytes | None]:
+    """Split ``record_send``'s form into fields of these types. Raises 42804, 22P03, 08P01."""
+    count = _read_int4(data[:4])
+    if count != len(types):
+        raise DatatypeMismatch(f"wrong number of columns: {count}, expected {len(types)}")
+    fields: list[bytes | None] = []
+    at = 4
+    for number, expected in enumerate(types, 1):
+        oid, _ = unpack_exactly(_FIELD_HEADER, data[at : at + _FIELD_HEADER.size])
+        if _is_other_type(oid, expected.oid):
+            given = type_by_oid(oid)
+            raise DatatypeMismatch(
+                f"binary data has type {oid} ({'???' if given is None else given.display_name})"
+                f" instead of expected {expected.oid} ({expected.display_name})"
+                f" in record column {number}"
+            )
+        field, at = _recv_elements(data, at + 4, 1, bytes)
+        fields += field
+    if at != len(data):
+        raise bad_format()
+    return fields
+
+
+def _is_other_type(oid: int, expected: int) -> bool:
+    return oid != expected and max(oid, expected) < _FIXED_OIDS_END

@@ -24,9 +24,9 @@ from sql.types.catalog import (
     TIMETZ,
 )
 from sql.types.interval import interval_span
-from sql.types.io import record_types
 from sql.types.json import jsonb_order
 from sql.types.range import IS_EMPTY, cuts
+from sql.types.record import record_types
 
 KeyFunction = Callable[[Datum], Any]
 USECS_PER_SECOND: Final = 1_000_000
@@ -100,6 +100,7 @@ _made: Final[dict[SqlType, KeyFunction]] = {}
 
 def sort_key(sql_type: SqlType) -> KeyFunction | None:
     """Return a function from datum to ordered key, or None when datums order themselves."""
+    sql_type = RECORD if sql_type.category == "C" else sql_type.base
     found = _KEYS.get(sql_type)
     if found is None and (
         sql_type.element is not None or sql_type.category == "R" or sql_type is RECORD
@@ -144,7 +145,7 @@ def _array_key(sql_type: SqlType) -> KeyFunction:
         return elements, len(value.dims), value.dims, value.lower_bounds
 
     # A NULL must stay above a NaN, whose key is HIGHEST as well.
-    if sql_type.element in (FLOAT4, FLOAT8, NUMERIC):
+    if sql_type.element.base in (FLOAT4, FLOAT8, NUMERIC):
         return _number_array_key
     return key
 
@@ -196,9 +197,21 @@ def _plain_compare(left: Datum, right: Datum) -> int:
 
 def compatible(left: SqlType, right: SqlType) -> bool:
     """Tell whether values of both types compare as the same Python objects."""
+    left, right = left.base, right.base
     if left is right:
         return True
     return any(left.name in family and right.name in family for family in _FAMILIES)
+
+
+_WITHOUT_EQUALITY: Final = frozenset(("json", "jsonpath", "refcursor"))
+_WITHOUT_ORDER: Final = _WITHOUT_EQUALITY | {"xid", "cid", "aclitem", "pg_node_tree"}
+
+
+def is_comparable(sql_type: SqlType, *, ordered: bool) -> bool:
+    """Tell whether a type has an order, or at least an equality; fields are not looked at."""
+    while sql_type.element is not None:
+        sql_type = sql_type.element
+    return sql_type.base.name not in (_WITHOUT_ORDER if ordered else _WITHOUT_EQUALITY)
 
 
 _ONE_FORM: Final = frozenset(
@@ -231,4 +244,4 @@ def has_one_form(sql_type: SqlType) -> bool:
 
     It does not matter then which of them is taken, and an index has them as they are.
     """
-    return sql_type.name in _ONE_FORM
+    return sql_type.base.name in _ONE_FORM

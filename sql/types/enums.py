@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.errors import InvalidTextRepresentation
 from sql.types.base import SqlType
-from sql.types.catalog import INT8, name_type, remember_type
+from sql.types.catalog import name_type, remember_type
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -63,13 +63,3 @@ def enum_type(oid: int, array_oid: int, name: str, labels: Iterable[tuple[int, s
 def name_enum(sql_type: EnumType, name: str) -> None:
     """Give a type, and the one of its arrays, the name that messages show."""
     name_type(sql_type, name, name)
-
-
-def stored_type(sql_type: SqlType) -> SqlType:
-    """Return the built-in type whose stored form a type's values have: int8 for an enum."""
-    if isinstance(sql_type, EnumType):
-        return INT8
-    if isinstance(sql_type.element, EnumType):
-        assert INT8.array is not None
-        return INT8.array
-    return sql_type

@@ -3,12 +3,12 @@
 ``text_input``, ``text_output``, ``binary_input``, ``binary_output`` and ``wire_text_output`` are
 cheap to call and their results may be kept as long as the context's settings stay the same.
 NULLs never reach the closures. Settings are read when a closure is made; ``now`` when it runs.
+A domain reads as its base type: its constraints are checked by ``sql.functions.domains``.
 
 Source: PostgreSQL docs, "Data Types", "Client Connection Defaults" (DateStyle, IntervalStyle, ...).
 """
 
 from collections.abc import Callable
-from decimal import Decimal
 from typing import Any, Final, Protocol
 
 from sql.errors import FeatureNotSupported, SqlError, UndefinedFunction, UndefinedObject
@@ -89,6 +89,7 @@ from sql.types.datetime_output import (
     timestamptz_text,
     timetz_text,
 )
+from sql.types.domains import DomainType
 from sql.types.enums import EnumType
 from sql.types.interval import FULL_RANGE, interval_text, read_interval
 from sql.types.json import jsonb_in, validate_json
@@ -102,7 +103,8 @@ from sql.types.multirange import (
 )
 from sql.types.numeric import numeric_in, numeric_out
 from sql.types.range import range_in, range_out, range_recv, range_send
-from sql.types.record import RecordValue, record_out
+from sql.types.record import Fields, RecordValue, record_out, record_types, row_maker
+from sql.types.record_literal import record_fields
 from sql.types.timezone import ABBREVIATION_SETS, session_zone
 from sql.types.typmod import apply_typmod
 
@@ -113,13 +115,16 @@ BinaryOutput = Callable[[Datum], bytes]
 
 
 class RegNames(Protocol):
-    """Names behind the reg types and the labels of enums; the catalog's part."""
+    """Names behind the reg types, labels of enums and fields of rows: the catalog's part."""
 
     def output(self, sql_type: SqlType, oid: int, /) -> str | None:
         """Return the name to show for an OID, or None to show the number."""
 
     def input(self, sql_type: SqlType, text: str, /) -> int:
         """Return the OID of a name. Raises the type's "does not exist" error."""
+
+    def fields(self, sql_type: SqlType, /) -> Fields | None:
+        """Return the fields of a composite type, None if it is gone."""
 
 
 class FormatContext:
@@ -144,7 +149,7 @@ class FormatContext:
         "time_zone",
     )
 
-    _cache: dict[tuple[str, int], Any]
+    _cache: dict[tuple[str, SqlType], Any]
     abbreviations: str
     array_nulls: bool
     bytea_output: str
@@ -259,7 +264,7 @@ def _cached(
     make: Callable[[SqlType, FormatContext], Any],
 ) -> Any:
     cache = context._cache  # noqa: SLF001 - the context is this module's own
-    key = (direction, sql_type.oid)
+    key = (direction, sql_type)
     found = cache.get(key)
     if found is None:
         found = cache[key] = make(sql_type, context)
@@ -512,6 +517,11 @@ _REG_KINDS: Final = {
 
 
 def _make_text_input(sql_type: SqlType, context: FormatContext) -> TextInput:
+    if isinstance(sql_type, DomainType):
+        read_base = text_input(sql_type.base, context)
+        return lambda text, _typmod: read_base(text, sql_type.typmod)
+    if sql_type.kind == "c":
+        return lambda text, _typmod: _read_row(text, _fields(sql_type, context), context)
     if sql_type.element is not None:
         return _make_array_input(sql_type.element, context)
     if sql_type.subtype is not None:
@@ -619,6 +629,8 @@ def _make_enum_output(sql_type: EnumType, context: FormatContext) -> TextOutput:
 
 
 def _make_text_output(sql_type: SqlType, context: FormatContext) -> TextOutput:
+    if sql_type.kind in "cd":
+        return text_output(RECORD if sql_type.kind == "c" else sql_type.base, context)
     element = sql_type.element
     if element is not None:
         write_element, delimiter = text_output(element, context), element.delimiter
@@ -658,25 +670,6 @@ def _make_text_output(sql_type: SqlType, context: FormatContext) -> TextOutput:
             return _refusing(f"cannot display a value of type {sql_type.display_name}")
 
 
-_GUESSED_TYPES: Final[dict[type, SqlType]] = {
-    bool: BOOL,
-    int: INT8,
-    float: FLOAT8,
-    str: TEXT,
-    bytes: BYTEA,
-    Decimal: NUMERIC,
-    RecordValue: RECORD,
-    tuple: RECORD,
-}
-
-
-def record_types(value: tuple[Datum, ...]) -> tuple[SqlType, ...]:
-    """Return the field types of a record; a plain tuple's are guessed from its values."""
-    if isinstance(value, RecordValue):
-        return value.types
-    return tuple(_GUESSED_TYPES.get(type(field), TEXT) for field in value)
-
-
 def _record_writers(value: tuple[Datum, ...], context: FormatContext) -> list[TextOutput]:
     return [text_output(sql_type, context) for sql_type in record_types(value)]
 
@@ -699,6 +692,10 @@ def _make_wire(sql_type: SqlType, context: FormatContext) -> BinaryOutput:
 
 
 def _make_binary_input(sql_type: SqlType, context: FormatContext) -> BinaryInput:
+    if isinstance(sql_type, DomainType):
+        return lambda data: _receive(data, sql_type.base, sql_type.typmod, context)
+    if sql_type.kind == "c":
+        return lambda data: _receive_row(data, _fields(sql_type, context), context)
     element = sql_type.element
     if isinstance(sql_type, EnumType):
         read = _make_enum_input(sql_type, context)
@@ -722,6 +719,8 @@ def _make_binary_input(sql_type: SqlType, context: FormatContext) -> BinaryInput
 
 
 def _make_binary_output(sql_type: SqlType, context: FormatContext) -> BinaryOutput:
+    if sql_type.kind in "cd":
+        return binary_output(RECORD if sql_type.kind == "c" else sql_type.base, context)
     element = sql_type.element
     if element is not None:
         write_element, oid = binary_output(element, context), element.oid
@@ -755,3 +754,33 @@ def _send_record(value: tuple[Datum, ...], context: FormatContext) -> bytes:
         for field, sql_type in zip(value, record_types(value), strict=True)
     ]
     return _binary.record_send(fields)
+
+
+def _fields(sql_type: SqlType, context: FormatContext) -> Fields:
+    """Ask for each value: a reader may outlive ALTER TYPE."""
+    fields = None if context.reg_resolver is None else context.reg_resolver.fields(sql_type)
+    if fields is None:
+        raise UndefinedObject(f"type {sql_type.display_name} does not exist")
+    return fields
+
+
+def _read_row(text: str, fields: Fields, context: FormatContext) -> RecordValue:
+    return row_maker(fields)(
+        None if part is None else text_input(sql_type, context)(part, typmod)
+        for (_, sql_type, typmod), part in zip(
+            fields, record_fields(text, len(fields)), strict=True
+        )
+    )
+
+
+def _receive_row(data: bytes, fields: Fields, context: FormatContext) -> RecordValue:
+    parts = _binary.record_recv(data, [sql_type for _, sql_type, _ in fields])
+    return row_maker(fields)(
+        None if part is None else _receive(part, sql_type, typmod, context)
+        for (_, sql_type, typmod), part in zip(fields, parts, strict=True)
+    )
+
+
+def _receive(data: bytes, sql_type: SqlType, typmod: int, context: FormatContext) -> Datum:
+    value = binary_input(sql_type, context)(data)
+    return value if typmod < 0 else apply_typmod(sql_type, value, typmod, explicit=False)

@@ -5,9 +5,11 @@ Source: PostgreSQL docs, "Composite Types", "Composite Type Input and Output Syn
 
 import re
 from collections.abc import Callable, Iterable
+from decimal import Decimal
 from typing import Any, Final
 
 from sql.types.base import Datum, SqlType
+from sql.types.catalog import BOOL, BYTEA, FLOAT8, INT8, NUMERIC, RECORD, TEXT
 
 Fields = tuple[tuple[str, SqlType, int], ...]
 """Of a row: name, type and typmod of each."""
@@ -33,6 +35,25 @@ class RecordValue(tuple[Datum, ...]):
     def __reduce__(self) -> tuple[type["RecordValue"], tuple[Any, ...]]:
         """Pickle as it is made."""
         return RecordValue, (tuple(self), self.types, self.names)
+
+
+_GUESSED_TYPES: Final[dict[type, SqlType]] = {
+    bool: BOOL,
+    int: INT8,
+    float: FLOAT8,
+    str: TEXT,
+    bytes: BYTEA,
+    Decimal: NUMERIC,
+    RecordValue: RECORD,
+    tuple: RECORD,
+}
+
+
+def record_types(value: tuple[Datum, ...]) -> tuple[SqlType, ...]:
+    """Return the field types of a record; a plain tuple's are guessed from its values."""
+    if isinstance(value, RecordValue):
+        return value.types
+    return tuple(_GUESSED_TYPES.get(type(field), TEXT) for field in value)
 
 
 def row_maker(fields: Fields) -> Callable[[Iterable[Datum]], RecordValue]:

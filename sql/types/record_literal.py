@@ -10,7 +10,7 @@ from typing import Final
 
 from sql.errors import InvalidTextRepresentation
 
-_FIELD: Final = re.compile(r'(?:[^"\\,()]|\\.|"(?:[^"\\]|\\.|"")*")*', re.DOTALL)
+_FIELD: Final = re.compile(r'(?:[^"\\,)]|\\.|"(?:[^"\\]|\\.|"")*+")*+', re.DOTALL)
 _PART: Final = re.compile(r'\\(.)|""|"|([^"\\]+)', re.DOTALL)
 
 

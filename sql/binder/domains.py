@@ -1,0 +1,30 @@
+"""What a domain gives a column or a variable that has no default of its own.
+
+Source: PostgreSQL docs, "CREATE DOMAIN".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.binder.bound import BoundExpr, Const
+from sql.binder.coerce import coerce
+from sql.binder.dispatch import bind
+from sql.binder.scope import Scope
+from sql.catalog.user_types import Domain
+
+if TYPE_CHECKING:
+    from sql.binder.state import BindState
+    from sql.types.base import SqlType
+
+
+def type_default(state: BindState, sql_type: SqlType, typmod: int) -> BoundExpr:
+    """Bind the default of a type: a domain's own, else NULL, which a domain may refuse."""
+    domain = state.catalog.snapshot.get(sql_type.oid) if sql_type.kind == "d" else None
+    if not isinstance(domain, Domain):
+        return Const(None, sql_type, typmod)
+    value: BoundExpr = Const(None, sql_type.base)
+    if domain.default is not None:
+        with state.with_variables(None):
+            value = bind(state, domain.default, Scope())
+    return coerce(state, value, sql_type, "assignment")
