@@ -6,17 +6,21 @@ error context does.
 
 from __future__ import annotations
 
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from nodedb.copy.copy_columns import FieldInput, column_input
 from nodedb.copy.copy_format import RowFault, shortened
 from sql.errors import SqlError
+from sql.functions.domains import check_value, has_domains
 from sql.types.io import FormatContext, binary_input, text_input
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.catalog.descriptor import Column
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
 
@@ -38,6 +42,15 @@ class FieldReader:
             column_input(None if binary else c, field)
             for c, field in zip(columns, self._fields, strict=True)
         ]
+        self._checks: dict[int, FieldInput] = {}
+
+    def check_domains(self, context: ExecutionContext) -> None:
+        """From now on hold fields, NULLs too, to the domains in their columns' types."""
+        self._checks = {
+            at: partial(check_value, context, column.type)
+            for at, column in enumerate(self._columns)
+            if has_domains(context.catalog, column.type)
+        }
 
     def read(
         self, rows: Sequence[Sequence[Any]], numbers: Sequence[int]
@@ -45,12 +58,11 @@ class FieldReader:
         """Return the rows up to the first with a field at fault, and what is wrong with it."""
         if not rows or not self._inputs:
             return [()] * len(rows), None
-        try:
-            columns = zip(*rows, strict=True)
-            made = [read(fields) for read, fields in zip(self._inputs, columns, strict=True)]
-            return list(zip(*made, strict=True)), None
-        except SqlError:
-            pass
+        if not self._checks:  # A check may call a routine, which must not run twice.
+            with suppress(SqlError):
+                columns = zip(*rows, strict=True)
+                made = [read(fields) for read, fields in zip(self._inputs, columns, strict=True)]
+                return list(zip(*made, strict=True)), None
         good: list[Row] = []
         for row, number in zip(rows, numbers, strict=True):
             datums, fault = self.read_one(row, number)
@@ -65,12 +77,18 @@ class FieldReader:
         for at, (read, field) in enumerate(zip(self._fields, row, strict=False)):
             try:
                 datums.append(None if field is None else read(field))
+                if at in self._checks:
+                    self._checks[at](datums[at])
             except SqlError as error:
-                shown = "" if self._binary else f': "{shortened(field)}"'
+                shown = "" if self._binary else _shown(field)
                 where = f"COPY {self._relation}, line {number}, column {self._columns[at].name}"
                 error.where = error.where or where + shown
-                return (), RowFault(error, number, "" if self._binary else field, at)
+                return (), RowFault(error, number, "" if self._binary else field or "", at)
         return tuple(datums), None
+
+
+def _shown(field: str | None) -> str:
+    return ": null input" if field is None else f': "{shortened(field)}"'
 
 
 def _field_input(column: Column, context: FormatContext) -> FieldInput:

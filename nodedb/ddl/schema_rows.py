@@ -123,8 +123,12 @@ async def rewrite_table(
         try:
             rows = await convert(batch, context)
         except NotNullViolation as error:
+            if error.table != new.name:  # A domain's, or of a function's own statement.
+                raise
             raise _contains_nulls(error, new) from error
         except CheckViolation as error:
+            if error.table != new.name:
+                raise
             raise _violated_by_some_row(error, new) from error
         try:
             await context.store.insert(access, rows)
@@ -248,6 +252,18 @@ async def validate_not_null(session: SessionContext, table: Table, column: Colum
                 column=column.name,
             )
         await session.checkpoint()
+
+
+async def any_row(
+    session: SessionContext, table: Table, test: Callable[[Row, ExecutionContext], bool]
+) -> bool:
+    """Tell whether a test holds for some row of a table, whoever may read it."""
+    cursor, context = await _scan(session, table)
+    while batch := await cursor.next_batch():
+        if any(test(row, context) for row in batch):
+            return True
+        await session.checkpoint()
+    return False
 
 
 def _refers(referenced: Column, own: str) -> q.Expression:

@@ -16,6 +16,7 @@ from sql.binder.coerce import coerce_assignment
 from sql.binder.composite import PathStep, coerce_part, resolve_path, with_part
 from sql.catalog.descriptor import Column
 from sql.span import NO_SPAN, Span
+from sql.types.base import SqlType
 
 if TYPE_CHECKING:
     from sql.binder.scope import Scope
@@ -28,6 +29,9 @@ class Slot:
 
     column: Column
     subscripts: tuple[Subscript, ...]
+    type: SqlType
+    """Of the value; that of a part is known once a value has been coerced."""
+    typmod: int
     span: Span
 
     @property
@@ -48,7 +52,9 @@ class Slot:
         column = self.column
         if not self.subscripts:
             return coerce_assignment(state, value, column.type, column.typmod, column.name, span)
-        return coerce_part(state, value, self.steps(state)[-1], self.span)
+        last = self.steps(state)[-1]
+        self.type, self.typmod = last.type, last.typmod
+        return coerce_part(state, value, last, self.span)
 
     def stored(
         self, state: BindState, value: BoundExpr, before: BoundExpr | None, scope: Scope
@@ -68,4 +74,4 @@ class Slot:
 
 def slot_of(column: Column, subscripts: tuple[Subscript, ...] = (), span: Span = NO_SPAN) -> Slot:
     """Make the slot of a target."""
-    return Slot(column, subscripts, span)
+    return Slot(column, subscripts, column.type, column.typmod, span)

@@ -3,21 +3,23 @@
 A type has a higher id than those it is over, so they are introduced in the order of their ids.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cached_property
+from operator import attrgetter
 from typing import ClassVar
 
 import msgspec
 
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import Expression
-from sql.catalog.base import Check, Need, TypeDescriptor
+from sql.catalog.base import Check, Descriptor, Need, TypeDescriptor
 from sql.catalog.trees import tree_needs
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import composite_type, known_type, name_type, remember_type
 from sql.types.compare import sort_key
 from sql.types.domains import DomainType
 from sql.types.range import UserRangeType
+from sql.types.stored import stored_type
 
 
 class _UserType(TypeDescriptor, frozen=True, kw_only=True):
@@ -107,6 +109,18 @@ class RowLayout(msgspec.Struct, frozen=True, array_like=True):
     attributes: tuple[Attribute, ...]
 
 
+def stored_by(sql_type: SqlType, layouts: tuple[RowLayout, ...]) -> SqlType:
+    """Return what the row codec takes a column of this type and these layouts for."""
+    places = {
+        layout.type_oid: [
+            None if each.dropped else (each.name, known_type(each.type_oid))
+            for each in layout.attributes
+        ]
+        for layout in layouts
+    }
+    return stored_type(sql_type, places)
+
+
 class Range(_UserType, frozen=True, kw_only=True):
     """A range type. ``constructor_ids`` are of the functions with two and three arguments."""
 
@@ -145,3 +159,10 @@ class Multirange(_UserType, frozen=True, kw_only=True):
         shown, member = quote_identifier(self.name), known_type(self.range_id)
         made = SqlType(self.id, self.name, -1, "R", display_name=shown, kind="m", member=member)
         member.multirange = remember_type(made, self.array_id, self.id)
+
+
+def make_known(committed: Iterable[Descriptor]) -> None:
+    """Have the process know the types of committed descriptors, each after those it is over."""
+    for descriptor in sorted(committed, key=attrgetter("id")):
+        descriptor.introduce()
+        descriptor.publish()

@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "CREATE DOMAIN".
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
@@ -12,22 +13,20 @@ from sql.binder.bound import OutputColumn
 from sql.binder.statement import bind_expression
 from sql.catalog.user_types import Domain
 from sql.errors import CheckViolation, FeatureNotSupported, NotNullViolation, UndefinedObject
+from sql.functions.context import ExecutionContext
 from sql.functions.reg import RegResolver
 from sql.planner.codegen import row_function
+from sql.types.base import Datum, SqlType
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from sql.ast.query import Expression
     from sql.catalog.catalog import Catalog
-    from sql.functions.context import ExecutionContext
-    from sql.types.base import Datum, SqlType
+
+ValueCheck = Callable[[ExecutionContext, Datum], None]
 
 
-def compile_domain(
-    catalog: Catalog, sql_type: SqlType
-) -> Callable[[ExecutionContext, Datum], None]:
+def compile_domain(catalog: Catalog, sql_type: SqlType) -> ValueCheck:
     """Return what raises 23502 or 23514 for a value that a domain does not allow.
 
     The constraints of the domains below it come first, each one's in the order of their names.
