@@ -6,7 +6,7 @@ A type has a higher id than those it is over, so they are introduced in the orde
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from operator import attrgetter
-from typing import ClassVar
+from typing import ClassVar, Final
 
 import msgspec
 
@@ -70,6 +70,10 @@ class Attribute(msgspec.Struct, frozen=True, array_like=True):
     collation: str = ""
     dropped: bool = False
     comment: str = ""
+
+
+TYPE_OF_FIELD: Final = attrgetter("type_oid", "typmod", "collation")
+"""Of an attribute or a column."""
 
 
 class Composite(_UserType, frozen=True, kw_only=True):

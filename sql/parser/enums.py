@@ -1,9 +1,11 @@
-"""CREATE and ALTER TYPE of enums; other types are refused as unsupported.
+"""CREATE and ALTER of types and domains; base and shell types are refused as unsupported.
 
-Source: PostgreSQL docs, "CREATE TYPE", "ALTER TYPE".
+Source: PostgreSQL docs, "CREATE TYPE", "ALTER TYPE", "CREATE DOMAIN", "ALTER DOMAIN".
 """
 
-from typing import Literal
+from typing import Final, Literal
+
+from msgspec.structs import replace
 
 from sql.ast.ddl import (
     AddEnumValue,
@@ -14,13 +16,22 @@ from sql.ast.ddl import (
     RenameEnumValue,
     SetSchema,
 )
-from sql.ast.query import QualifiedName
+from sql.ast.query import QualifiedName, TypeName
+from sql.ast.user_types import (
+    AlterComposite,
+    AlterDomain,
+    AttributeChange,
+    CreateComposite,
+    CreateDomain,
+    CreateRange,
+    RangeOption,
+)
 from sql.parser.cluster import ClusterParser
-from sql.parser.cursor import qualified
+from sql.parser.cursor import Productions, qualified
 
 
 class EnumParser(ClusterParser):
-    """Types; ``pos`` is behind the word TYPE."""
+    """Types; ``pos`` is behind the word TYPE or DOMAIN."""
 
     __slots__ = ()
 
@@ -31,9 +42,18 @@ class EnumParser(ClusterParser):
     def parse_create_type(self, start: int) -> DdlStatement:
         """CREATE TYPE."""
         name = self._type_name()
-        if not self.accept_all("as", "enum"):
+        if not self.accept("as"):
             return self.skip_statement("CREATE TYPE", start)
-        self.expect("(")
+        if self.accept("("):
+            attributes = () if self.kinds[self.pos] == ")" else self.parse_list(self._new_attribute)
+            self.expect(")")
+            return CreateComposite(name, attributes, self.span(start))
+        if self.accept("range"):
+            self.expect("(")
+            options = self.parse_list(self._range_option)
+            self.expect(")")
+            return CreateRange(name, options, self.span(start))
+        self.expect_all("enum", "(")
         labels: tuple[str, ...] = ()
         if self.kinds[self.pos] != ")":
             labels = self.parse_list(self.parse_string)
@@ -49,16 +69,29 @@ class EnumParser(ClusterParser):
             old = self.parse_string()
             self.expect("to")
             return RenameEnumValue(name, old, self.parse_string(), self.span(start))
-        if self.accept_all("rename", "to"):
+        if self.accept_all("rename", "attribute"):
+            old = self.parse_name()
+            self.expect("to")
             new = self.parse_name()
-            return Rename("type", name, new, relation_kind="type", span=self.span(start))
+            change = AttributeChange("rename", old, new_name=new, cascade=self._cascades())
+            return AlterComposite(name, (change,), self.span(start))
+        if common := self._alter_any_type(start, "type", name):
+            return common
+        if self.accept_all("set", "("):
+            return self.skip_statement("ALTER TYPE", start)
+        return AlterComposite(name, self.parse_list(self._attribute_change), self.span(start))
+
+    def _alter_any_type(
+        self, start: int, kind: Literal["type", "domain"], name: QualifiedName
+    ) -> DdlStatement | None:
+        if self.accept("rename"):
+            self.expect("to")
+            return Rename(kind, name, self.parse_name(), relation_kind=kind, span=self.span(start))
         if self.accept_all("owner", "to"):
-            return AlterOwner("type", name, self.parse_role_spec(), self.span(start))
+            return AlterOwner(kind, name, self.parse_role_spec(), self.span(start))
         if self.accept_all("set", "schema"):
-            return SetSchema("type", name, self.parse_name(), span=self.span(start))
-        if self.at_end():
-            raise self.unexpected()
-        return self.skip_statement("ALTER TYPE", start)
+            return SetSchema(kind, name, self.parse_name(), span=self.span(start))
+        return None
 
     def _add_value(self, start: int, name: QualifiedName) -> AddEnumValue:
         if_not_exists = self.accept_if_not_exists()
@@ -69,3 +102,82 @@ class EnumParser(ClusterParser):
             side = "before" if word == "before" else "after"
             neighbor = self.parse_string()
         return AddEnumValue(name, label, if_not_exists, side, neighbor, self.span(start))
+
+    def _cascades(self) -> bool:
+        return self.accept_any(("cascade", "restrict")) == "cascade"
+
+    def _attribute_collation(self) -> tuple[str, ...]:
+        return self.parse_any_name() if self.accept("collate") else ()
+
+    def _new_attribute(self) -> AttributeChange:
+        name = self.parse_name()
+        return AttributeChange("add", name, self.parse_type_name(), self._attribute_collation())
+
+    def _attribute_change(self) -> AttributeChange:
+        action = self.expect_any(("add", "drop", "alter"))
+        self.expect("attribute")
+        if action == "add":
+            change = self._new_attribute()
+        elif action == "drop":
+            if_exists = self.accept_if_exists()
+            change = AttributeChange("drop", self.parse_name(), if_exists=if_exists)
+        else:
+            name = self.parse_name()
+            self.accept_all("set", "data")
+            self.expect("type")
+            type_name = self.parse_type_name()
+            change = AttributeChange("alter", name, type_name, self._attribute_collation())
+        return replace(change, cascade=self._cascades())
+
+    def _range_option(self) -> RangeOption:
+        span = self.token_span(self.pos)
+        name = self.parse_label()
+        if not self.accept("="):
+            return RangeOption(name, None, span)
+        if self.kinds[self.pos] == "SCONST":
+            return RangeOption(name, TypeName(self.parse_string()), span)
+        return RangeOption(name, self.parse_type_name(), span)
+
+    def parse_create_domain(self, start: int) -> CreateDomain:
+        """CREATE DOMAIN."""
+        name = self._type_name()
+        self.accept("as")
+        type_name = self.parse_type_name()
+        rest = self.parse_column_qualifiers(start, name.name, type_name)
+        return CreateDomain(name, type_name, rest.collation, rest.constraints, self.span(start))
+
+    def parse_alter_domain(self, start: int) -> DdlStatement:
+        """ALTER DOMAIN."""
+        name = self._type_name()
+        if self.accept_all("rename", "constraint"):
+            old = self.parse_name()
+            self.expect("to")
+            found = AlterDomain(name, "rename", constraint_name=old, new_name=self.parse_name())
+        elif common := self._alter_any_type(start, "domain", name):
+            return common
+        else:
+            found = self._domain_change(name)
+        return replace(found, span=self.span(start))
+
+    def _domain_change(self, name: QualifiedName) -> AlterDomain:
+        word = self.expect_any(("add", "validate", "set", "drop"))
+        if word == "add":
+            return AlterDomain(name, "add", constraint=self.parse_table_constraint())
+        if word == "validate":
+            self.expect("constraint")
+            return AlterDomain(name, "validate", constraint_name=self.parse_name())
+        if word == "drop" and self.accept("constraint"):
+            if_exists = self.accept_if_exists()
+            constraint = self.parse_name()
+            self._cascades()  # Nothing depends on a check.
+            return AlterDomain(name, "drop", constraint_name=constraint, if_exists=if_exists)
+        if self.accept("default"):
+            return AlterDomain(name, "default", self.parse_expression() if word == "set" else None)
+        self.expect_all("not", "null")
+        return AlterDomain(name, "set not null" if word == "set" else "drop not null")
+
+
+PRODUCTIONS: Final[Productions] = {
+    "create domain": EnumParser.parse_create_domain,
+    "alter domain": EnumParser.parse_alter_domain,
+}

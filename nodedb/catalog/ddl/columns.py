@@ -64,9 +64,12 @@ class Definition:
 
 
 def analyze_definition(
-    env: DdlEnvironment, source: ColumnDefinition, table_name: str
+    env: DdlEnvironment,
+    source: ColumnDefinition,
+    table_name: str,
+    given: tuple[SqlType, int] | None = None,
 ) -> Definition:
-    """Take a column definition apart.
+    """Take a column definition apart; type and typmod are ``given`` in a typed table.
 
     SqlSyntaxError (42601) for constraints that contradict each other.
     """
@@ -75,7 +78,7 @@ def analyze_definition(
 
         raise DuplicateColumn(f'column name "{source.name}" conflicts with a system column name')
     serial = serial_type(source.type_name)
-    sql_type, typmod = (
+    sql_type, typmod = given or (
         (serial, -1) if serial is not None else resolve_type(env.catalog, source.type_name)
     )
     result = Definition(source, sql_type, typmod, serial is not None)
@@ -194,7 +197,8 @@ def bind_default(editor: TableEditor, column: Column, expression: Expression) ->
         editor.env, expression, (), relation=editor.table.name, purpose="default", target=column
     )
     stored = storable(editor.env, expression, bound)
-    return None if isinstance(stored, NullLiteral) else stored
+    # In a column of a domain, NULL takes the place of the domain's default.
+    return None if isinstance(stored, NullLiteral) and column.type.kind != "d" else stored
 
 
 async def add_serial(editor: TableEditor, column: Column) -> Column:

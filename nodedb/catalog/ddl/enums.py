@@ -16,9 +16,12 @@ from nodedb.catalog.ddl.rewrite import rename_label
 from nodedb.catalog.ddl.type_use import map_trees, type_uses
 from nodedb.catalog.derived import relations
 from sql.catalog.descriptor import Enum, EnumLabel, Table, View
+from sql.catalog.types import find_user_type
+from sql.catalog.user_types import Composite
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateObject,
+    DuplicateTable,
     InvalidName,
     InvalidParameterValue,
     InvalidSchemaName,
@@ -80,7 +83,7 @@ async def create_enum(env: DdlEnvironment, statement: CreateEnum) -> str:
 def require_free_type(env: DdlEnvironment, schema_id: int, name: str) -> None:
     """Raise DuplicateObject (42710) if a type or a table, which has a row type, has the name."""
     taken = isinstance(find_in(env, schema_id, name), Table | View)
-    if taken or env.overlay.snapshot.enum(schema_id, name) is not None:
+    if taken or env.overlay.snapshot.user_type(schema_id, name) is not None:
         raise DuplicateObject(f'type "{name}" already exists')
 
 
@@ -88,7 +91,9 @@ def refuse_type_name(
     env: DdlEnvironment, schema_id: int, name: str, *, is_new: bool = True
 ) -> None:
     """Raise DuplicateObject (42710) if a relation is to have the name of a type."""
-    if env.overlay.snapshot.enum(schema_id, name) is not None:
+    if isinstance(env.overlay.snapshot.user_type(schema_id, name), Composite):
+        raise DuplicateTable(f'relation "{name}" already exists')
+    if env.overlay.snapshot.user_type(schema_id, name) is not None:
         raise DuplicateObject(
             f'type "{name}" already exists',
             hint="A relation has an associated type of the same name, so you must use a name"
@@ -125,6 +130,8 @@ def find_enum(
 def require_enum(env: DdlEnvironment, name: QualifiedName) -> Enum:
     """Find an enum type that the role owns; UndefinedObject (42704), 42501."""
     found = find_enum(env, name)
+    if found is None and (other := find_user_type(env.catalog, name.name, name.schema)):
+        raise WrongObjectType(f"{other.display_name} is not an enum")
     if found is None:
         shown = f"{name.schema}.{name.name}" if name.schema else name.name
         raise UndefinedObject(f'type "{shown}" does not exist')

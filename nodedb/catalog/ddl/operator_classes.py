@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import DatatypeMismatch, InvalidSchemaName, UndefinedObject
+from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
@@ -96,6 +97,7 @@ def check_operator_class(env: DdlEnvironment, written: str, method: str, key_typ
         raise UndefinedObject(
             f'operator class "{written}" does not exist for access method "{method}"'
         )
+    shown, key_type = key_type.display_name, RECORD if is_row(key_type) else key_type.base
     if name == "array_ops":
         fits = key_type.is_array
     elif name == "range_ops":
@@ -105,9 +107,7 @@ def check_operator_class(env: DdlEnvironment, written: str, method: str, key_typ
     else:
         fits = key_type.name in _SPECIAL.get(name, (name.removesuffix("_ops"),))
     if not fits:
-        raise DatatypeMismatch(
-            f'operator class "{name}" does not accept data type {key_type.display_name}'
-        )
+        raise DatatypeMismatch(f'operator class "{name}" does not accept data type {shown}')
     return "" if name == _default_class(key_type) else name
 
 

@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 import msgspec
 
-from nodedb.catalog.ddl.rewrite import transformed
+from sql.ast.node import Node
 from sql.ast.query import TypeName
-from sql.ast.walk import walk
+from sql.ast.walk import transform, walk
+from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Sequence, Table, View, user_type_id
+from sql.catalog.row_types import attributes_in, row_type, types_within
+from sql.catalog.user_types import Domain, Multirange, Range
+from sql.errors import FeatureNotSupported
+from sql.types.catalog import known_type
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.catalog.ddl.address import PartKind
-    from nodedb.catalog.ddl.rewrite import NodeT
-    from sql.ast.node import Node
-    from sql.ast.query import Expression
-    from sql.catalog.descriptor import Relation
+    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptor import AnyDescriptor, Column, Relation
+    from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
+    from sql.types.base import SqlType
 
 
 class TypeUse(NamedTuple):
@@ -74,38 +79,83 @@ def _in_table(table: Table) -> Iterator[TypeUse]:
             yield TypeUse(type_id, "object", 0)
 
 
-def map_trees(relation: Relation, change: Callable[[Node], Node]) -> Relation:
-    """Return a relation with ``change`` applied to every node of its expressions and its query."""
+def type_users(snapshot: CatalogSnapshot, sql_type: SqlType) -> list[Descriptor]:
+    """Return what names a type or its arrays, in the order of the ids."""
+    assert sql_type.array is not None, sql_type
+    oids = sql_type.oid, sql_type.array.oid
+    found = {user.id: user for oid in oids for user in snapshot.users(oid, Descriptor)}
+    return [found[number] for number in sorted(found)]
 
-    def changed(tree: NodeT) -> NodeT:
-        return transformed(tree, change)
 
-    def maybe(tree: Expression | None) -> Expression | None:
-        return None if tree is None else changed(tree)
+def holders_of(snapshot: CatalogSnapshot, sql_type: SqlType) -> list[Descriptor]:
+    """Return the types and relations whose values hold values of a type, at any depth."""
+    found: dict[int, Descriptor] = {}
+    held = [sql_type]
+    for each in held:
+        for user in type_users(snapshot, each):
+            parts = (known_type(oid).descriptor_id for oid in _part_oids(user))
+            if user.id not in found and each.oid in parts:
+                found[user.id] = user
+                held.append(
+                    row_type(user) if isinstance(user, Table | View) else known_type(user.id)
+                )
+    return list(found.values())
 
-    replace = msgspec.structs.replace
-    match relation:
-        case Table():
-            stored = relation.stored_query
-            return replace(
-                relation,
-                stored_query=stored and replace(stored, query=changed(stored.query)),
-                columns=tuple(
-                    replace(c, default=maybe(c.default), generated=maybe(c.generated))
-                    for c in relation.columns
-                ),
-                checks=tuple(replace(c, expression=changed(c.expression)) for c in relation.checks),
-                indexes=tuple(
-                    replace(
-                        index,
-                        predicate=maybe(index.predicate),
-                        keys=tuple(replace(k, expression=maybe(k.expression)) for k in index.keys),
-                    )
-                    for index in relation.indexes
-                ),
-            )
-        case View():
-            columns = tuple(replace(c, default=maybe(c.default)) for c in relation.columns)
-            return replace(relation, query=changed(relation.query), columns=columns)
-        case Sequence():
-            return relation
+
+def _part_oids(descriptor: Descriptor) -> list[int]:
+    match descriptor:
+        case Domain():
+            return [descriptor.base_oid]
+        case Range():
+            return [descriptor.subtype_oid]
+        case Multirange():
+            return [descriptor.range_id]
+        case _:
+            return [each.type_oid for each in attributes_in(descriptor) or () if not each.dropped]
+
+
+def columns_holding(env: DdlEnvironment, sql_type: SqlType) -> list[tuple[Table, Column]]:
+    """Return the columns that store values of a type, at any depth."""
+    return [
+        (table, column)
+        for table in holders_of(env.overlay.snapshot, sql_type)
+        if isinstance(table, Table)
+        for column in table.visible_columns
+        if sql_type in types_within(env.catalog, column.type)
+    ]
+
+
+async def lock_type(env: DdlEnvironment, sql_type: SqlType) -> None:
+    """Keep others from giving a type new uses until the transaction ends, through holders too."""
+    await env.lock_object(sql_type.oid, to_drop=True)
+    for holder in holders_of(env.overlay.snapshot, sql_type):
+        await env.lock_object(holder.id, to_drop=True)
+
+
+def is_stored_in(sql_type: str, table: Table, column: Column) -> FeatureNotSupported:
+    """Return the error for a change that the values of a type in a column cannot follow."""
+    return FeatureNotSupported(
+        f'cannot alter type "{sql_type}" because column "{table.name}.{column.name}" uses it'
+    )
+
+
+def change_trees(env: DdlEnvironment, sql_type: SqlType, change: Callable[[Node], Node]) -> None:
+    """Apply ``change`` to the stored trees of all that names a type."""
+    for user in type_users(env.overlay.snapshot, sql_type):
+        changed = map_trees(user, change)
+        if changed != user:
+            env.overlay.put(cast("AnyDescriptor", changed))
+
+
+def map_trees(descriptor: DescriptorT, change: Callable[[Node], Node]) -> DescriptorT:
+    """Return a descriptor with ``change`` applied to every node of all its stored trees."""
+
+    def changed(value: Any) -> Any:
+        if isinstance(value, Node):
+            return transform(value, change)
+        if isinstance(value, msgspec.Struct):
+            fields = msgspec.structs.asdict(value)
+            return type(value)(**{name: changed(field) for name, field in fields.items()})
+        return tuple(map(changed, value)) if type(value) is tuple else value
+
+    return cast("DescriptorT", changed(descriptor))

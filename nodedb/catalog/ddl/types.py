@@ -7,15 +7,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.descriptor import user_type_id
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.types import find_user_type
 from sql.errors import (
+    DatatypeMismatch,
     FeatureNotSupported,
     InsufficientPrivilege,
+    InvalidSchemaName,
     InvalidTableDefinition,
     SqlError,
     UndefinedObject,
 )
+from sql.functions.collated import collatable
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import (
     INT2,
@@ -25,6 +28,8 @@ from sql.types.catalog import (
     array_of,
     type_by_name,
 )
+from sql.types.compare import is_comparable
+from sql.types.domains import type_collation
 from sql.types.typmod import typmod_in
 
 if TYPE_CHECKING:
@@ -40,7 +45,6 @@ SERIAL_TYPES: Final = {
     "smallserial": INT2,
     "serial2": INT2,
 }
-_UNORDERED: Final = frozenset(("json", "jsonpath", "xid", "cid", "aclitem", "pg_node_tree"))
 
 
 def serial_type(name: TypeName) -> SqlType | None:
@@ -59,6 +63,8 @@ def resolve_type(catalog: SessionCatalog | None, name: TypeName) -> tuple[SqlTyp
     """
     element = type_by_name(name.name) if name.schema in ("", "pg_catalog") else None
     if element is None and catalog is not None:
+        if name.schema and catalog.schema_id(name.schema) is None:
+            raise InvalidSchemaName(f'schema "{name.schema}" does not exist', span=name.span)
         element = find_user_type(catalog, name.name, name.schema)
         if element is not None:
             _require_usage(catalog, element)
@@ -75,35 +81,34 @@ def resolve_type(catalog: SessionCatalog | None, name: TypeName) -> tuple[SqlTyp
             raise error.at(name.span) from None
     if not name.array_dimensions:
         return element, typmod
-    array = element if element.is_array and element.name[0] == "_" else array_of(element)
+    array = element if element.is_array and element.array is None else array_of(element)
     if array is None:
         raise UndefinedObject(f'type "{element.display_name}[]" does not exist', span=name.span)
     return array, typmod
 
 
 def _require_usage(catalog: SessionCatalog, sql_type: SqlType) -> None:
-    enum = catalog.snapshot.get(user_type_id(sql_type.oid))
-    if enum is not None and "U" not in catalog.privileges_on(enum):
-        raise InsufficientPrivilege(f"permission denied for type {enum.name}")
+    found = catalog.snapshot.get(sql_type.descriptor_id)
+    if isinstance(found, TypeDescriptor) and "U" not in catalog.privileges_on(found):
+        raise InsufficientPrivilege(f"permission denied for type {found.name}")
 
 
 def check_column_type(column_name: str, sql_type: SqlType) -> None:
     """InvalidTableDefinition (42P16) for a type that cannot be stored."""
-    if sql_type.kind == "p" or sql_type is UNKNOWN:
+    if (sql_type.element or sql_type).kind == "p" or sql_type is UNKNOWN:
         raise InvalidTableDefinition(
             f'column "{column_name}" has pseudo-type {sql_type.display_name}'
         )
 
 
-def check_indexable(sql_type: SqlType, method: str = "btree") -> None:
+def check_indexable(sql_type: SqlType, method: str = "btree", *, noun: str = "index") -> None:
     """UndefinedObject (42704) for a type without an ordering."""
-    base = sql_type.element or sql_type
-    if base.name in _UNORDERED:
+    if not is_comparable(sql_type, ordered=True):
         raise UndefinedObject(
             f"data type {sql_type.display_name} has no default operator class"
             f' for access method "{method}"',
-            hint="You must specify an operator class for the index"
-            " or define a default operator class for the data type.",
+            hint=f"You must specify an operator class for the {noun} or define a default"
+            f" operator class for the {'data type' if noun == 'index' else 'subtype'}.",
         )
 
 
@@ -112,9 +117,7 @@ def check_collation(env: DdlEnvironment, collation: tuple[str, ...], sql_type: S
     if not collation:
         return ""
     name = collation[-1]
-    if sql_type.category != "S" and (sql_type.element is None or sql_type.element.category != "S"):
-        from sql.errors import DatatypeMismatch  # noqa: PLC0415 - only this branch
-
+    if not collatable(sql_type):
         raise DatatypeMismatch(f"collations are not supported by type {sql_type.display_name}")
     if name not in (
         "default",
@@ -130,4 +133,4 @@ def check_collation(env: DdlEnvironment, collation: tuple[str, ...], sql_type: S
             f'collation "{".".join(collation)}" for encoding "UTF8" does not exist'
         )
     assert env is not None
-    return name if name != "default" else ""
+    return name if name != "default" or type_collation(sql_type) else ""

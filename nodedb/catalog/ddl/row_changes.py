@@ -1,0 +1,114 @@
+"""What follows when a statement has changed the fields of a composite type or of a row type.
+
+Stored values stay as they are: the columns that hold them get the new layout, by which a new field
+is NULL and a dropped one is passed over. What that cannot express is refused, as in PostgreSQL.
+
+Source: PostgreSQL docs, "ALTER TYPE", "ALTER TABLE".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from nodedb.catalog.ddl.editor import TableEditor
+from nodedb.catalog.ddl.routine_names import shown_types
+from nodedb.catalog.ddl.type_use import (
+    columns_holding,
+    holders_of,
+    is_stored_in,
+    lock_type,
+)
+from nodedb.catalog.ddl.typed_tables import require_as_type
+from sql.catalog.descriptor import Table, View
+from sql.catalog.row_types import attributes_in, layouts_of, row_type, types_within
+from sql.catalog.user_types import TYPE_OF_FIELD, Composite
+from sql.errors import FeatureNotSupported, InvalidTableDefinition
+from sql.types.catalog import known_type
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from sql.catalog.base import Descriptor
+    from sql.catalog.user_types import Attribute
+    from sql.types.base import SqlType
+
+
+async def follow_row_changes(
+    env: DdlEnvironment, changed: Iterable[tuple[Descriptor | None, Descriptor | None]]
+) -> bool:
+    """Bring in line what uses the rows of changed objects; tell whether any has other fields."""
+    has_followed = False
+    for old, new in changed:
+        if old is None or not isinstance(new, Table | View | Composite):
+            continue
+        before, after = attributes_in(old) or (), attributes_in(new) or ()
+        if before == after:
+            continue
+        if isinstance(old, Table) and isinstance(new, Table):
+            require_as_type(env, old, new)
+        await _follow(env, new, before, after)
+        has_followed = True
+    return has_followed
+
+
+async def _follow(
+    env: DdlEnvironment,
+    owner: Table | View | Composite,
+    before: tuple[Attribute, ...],
+    after: tuple[Attribute, ...],
+) -> None:
+    sql_type = owner.type if isinstance(owner, Composite) else row_type(owner)
+    await lock_type(env, sql_type)
+    if any(holder.id == owner.id for holder in holders_of(env.overlay.snapshot, sql_type)):
+        raise InvalidTableDefinition(
+            f"composite type {shown_types(env, owner.id)} cannot be made a member of itself"
+        )
+    kept = list(zip(before, after, strict=False))
+    is_retyped = any(TYPE_OF_FIELD(a) != TYPE_OF_FIELD(b) for a, b in kept if not b.dropped)
+    columns = columns_holding(env, sql_type)
+    if columns and (is_retyped or _adds_values(owner, len(before))):
+        table, column = columns[0]
+        if isinstance(owner, Composite):
+            raise is_stored_in(owner.name, table, column)
+        raise FeatureNotSupported(
+            f'cannot alter table "{owner.name}"'
+            f' because column "{table.name}.{column.name}" uses its row type'
+        )
+    has_lost = any(b.dropped and not a.dropped for a, b in kept)
+    for table_id in dict.fromkeys(table.id for table, _ in columns):
+        await _lay_out(env, table_id, sql_type, has_lost=has_lost)
+
+
+def _adds_values(owner: Descriptor, count: int) -> bool:
+    """Tell whether columns behind the first ``count`` are more than NULL in the rows there are."""
+    return isinstance(owner, Table) and any(
+        column.default or column.generated or column.identity for column in owner.columns[count:]
+    )
+
+
+async def _lay_out(env: DdlEnvironment, table_id: int, changed: SqlType, *, has_lost: bool) -> None:
+    """Give a table's columns their new layouts; keys that had a field more are made anew."""
+    await env.lock_table(table_id, "access exclusive")
+    table = env.overlay.snapshot.table(table_id)
+    assert table is not None, table_id
+    columns = tuple(
+        column if column.dropped else replace(column, layouts=layouts_of(env.catalog, column.type))
+        for column in table.columns
+    )
+    table = replace(table, columns=columns)
+    env.overlay.put(table)
+    if has_lost and _is_indexed_by(env, table, changed):
+        editor = TableEditor(env, table, table)
+        editor.needs_rewrite = True
+        await editor.store()
+
+
+def _is_indexed_by(env: DdlEnvironment, table: Table, sql_type: SqlType) -> bool:
+    keys = [key for index in table.indexes for key in index.keys]
+    positions = [*table.clustering_key, *(key.position for key in keys if key.expression is None)]
+    oids = [table.columns[position].type_oid for position in positions]
+    oids += [key.type_oid for key in keys if key.expression is not None]
+    return any(sql_type in types_within(env.catalog, known_type(oid)) for oid in oids)
