@@ -211,8 +211,7 @@ def _cast(
     if method == "function":
         assert cast is not None
         assert cast.function is not None
-        if cast.function.volatility == "volatile":
-            state.volatile = True
+        state.note_call(cast.function)
         return CastExpr(expression, target, "function", cast, explicit=explicit, span=span)
     if method == "relabel":
         # Relabelling keeps the typmod where the type has the same idea of it (varchar as text has
