@@ -4,7 +4,7 @@ Everything but the load of RANGES is asked of the node's ``ClusterView`` in the 
 statement runs, so the figures are live and cost no message; a node by itself is a cluster of one.
 Requests are counted where they are served, so RANGES asks the other nodes
 (``nodedb.context.reports``). Columns stand in ``nodedb.catalog.virtual.cluster_views``. All need a
-superuser but ROUTING, SCHEMA VERSION and the settings. What is unknown is NULL, not zero.
+superuser but those of ``_FOR_EVERYBODY``. What is unknown is NULL, not zero.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from nodedb.admin.range_rows import range_rows
 from nodedb.admin.rebalancing import migration_rows
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS, PROPERTIES
 from nodedb.context.api import Result, ResultColumn
+from nodedb.views import object_rows
 from nodedb.views.routing_key import vshard_of_key
 from sql.ast.utility import INTERNAL_SCHEMA, SHOW_SOURCES
 from sql.errors import (
@@ -24,6 +25,7 @@ from sql.errors import (
     SqlSyntaxError,
     UndefinedObject,
 )
+from sql.types.catalog import TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -33,18 +35,28 @@ if TYPE_CHECKING:
     from sql.ast import utility as u
     from sql.types.base import Row
 
-_FOR_EVERYBODY: Final = ("routing", "schema_version", "settings")
+_FOR_EVERYBODY: Final = (
+    "routing",
+    "schema_version",
+    "settings",
+    "schedules",
+    "schedule_history",
+    "collections",
+)
 _COLUMNS: Final = {
     name: tuple(ResultColumn(*column) for column in columns)
     for name, columns in INTERNAL_VIEWS.items()
 }
 _PROPERTIES: Final = tuple(ResultColumn(*column) for column in PROPERTIES)
+_FIELDS: Final = tuple(ResultColumn(name, TEXT) for name in ("field", "type", "nullable"))
 
 
 def columns(statement: u.ShowCluster) -> tuple[ResultColumn, ...]:
     """Return the columns of a SHOW statement."""
     if statement.what in ("node", "raft group"):
         return _PROPERTIES
+    if statement.what == "fields":
+        return _FIELDS
     return _COLUMNS[SHOW_SOURCES[statement.what]]
 
 
@@ -59,6 +71,10 @@ async def show(session: SessionContext, statement: u.ShowCluster) -> Result:
         _require_superuser(session, what)
         number = _number(what, statement.args[0])
         rows = _node(session, number) if what == "node" else _raft_group(session, number)
+    elif what == "schedule history":
+        rows = await object_rows.history_rows(session, *map(str, statement.args))
+    elif what == "fields" and statement.table is not None:
+        rows = object_rows.field_rows(session, statement.table)
     elif statement.table is not None:
         vshard = vshard_of_key(session, statement.table, statement.args)
         rows = [_route(session.node.cluster, vshard)]
@@ -73,6 +89,10 @@ async def view_rows(session: SessionContext, view: str, what: str = "") -> list[
         _require_superuser(session, what or view.replace("_", " "))
     if view == "ranges":
         return await range_rows(session)
+    if view == "schedules":
+        return await object_rows.schedule_rows(session)
+    if view == "schedule_history":
+        return await object_rows.history_rows(session)
     return _ROWS[view](session)
 
 
@@ -343,6 +363,7 @@ def kill_connection(session: SessionContext, address: str) -> Result:
 
 
 _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
+    "collections": object_rows.collection_rows,
     "routing": _routing,
     "schema_version": _schema_version,
     "nodes": _nodes,

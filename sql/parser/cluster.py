@@ -9,6 +9,8 @@ from sql.ast.utility import (
     MoveNode,
     Rebalance,
     ResizeGroup,
+    ShowCluster,
+    Statement,
 )
 from sql.parser.roles import RoleParser
 
@@ -85,8 +87,8 @@ class ClusterParser(RoleParser):
             raise self.error_at(f"vshards are numbered from 0 to {VSHARD_COUNT - 1}", at)
         return first, last
 
-    def parse_operators_word(self) -> AlterVshards | KillConnection | Rebalance | None:
-        """CANCEL MIGRATION, KILL CONNECTION, REBALANCE; None for anything else.
+    def parse_operators_word(self) -> Statement | None:
+        """CANCEL MIGRATION, KILL CONNECTION, REBALANCE, DESCRIBE; None for anything else.
 
         Their first words are no keywords.
         """
@@ -94,6 +96,9 @@ class ClusterParser(RoleParser):
         if self.values[self.pos + 1] == "connection" and self.accept_word("kill"):
             self.pos += 1
             return KillConnection(self.parse_string(), self.span(start))
+        if self.accept_word("describe"):
+            table = self.parse_qualified_name()
+            return ShowCluster("fields", span=self.span(start), table=table)
         if self.accept_word("rebalance"):
             return Rebalance(is_explained=False, span=self.span(start))
         if self.values[self.pos + 1] != "migration" or not self.accept_word("cancel"):
@@ -102,6 +107,13 @@ class ClusterParser(RoleParser):
         is_all = self.accept("all")
         ranges = ((0, VSHARD_COUNT - 1),) if is_all else self.parse_list(self._vshard_range)
         return AlterVshards(ranges, 0, self.span(start))
+
+    def parse_show_objects(self, start: int) -> Statement:
+        """Finish SHOW SCHEDULES or SHOW COLLECTIONS, unless the word begins a variable's name."""
+        if self.at_end():
+            return ShowCluster(self.values[start + 1], span=self.span(start))
+        self.pos = start
+        return self.parse_show()
 
     def accept_word(self, word: str) -> bool:
         """Consume a word that is no keyword of PostgreSQL's."""

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from sql.ast.utility import INTERNAL_SCHEMA
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import INTERNAL_SCHEMA_ID
-from sql.types.catalog import BOOL, FLOAT8, INT8, TEXT
+from sql.types.catalog import BOOL, FLOAT8, INT4, INT8, INTERVAL, TEXT, TIMESTAMPTZ
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -102,6 +102,46 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
     "connections": (
         ("peer_address", TEXT),
         ("transaction_state", TEXT),
+    ),
+    "schedules": (
+        ("name", TEXT),
+        ("cron", TEXT),
+        ("scope", TEXT),
+        ("target", TEXT),
+        ("overlap", TEXT),
+        ("missed_policy", TEXT),
+        ("enabled", BOOL),
+        ("last_status", TEXT),
+        ("next_run", TIMESTAMPTZ),
+        ("owner", TEXT),
+        ("time_zone", TEXT),
+        ("timeout", INTERVAL),
+        ("history", INT8),
+        ("command", TEXT),
+        ("id", INT8),
+        ("job_name", TEXT),
+    ),
+    "schedule_history": (
+        ("name", TEXT),
+        ("run_id", INT8),
+        ("scheduled_at", TIMESTAMPTZ),
+        ("started_at", TIMESTAMPTZ),
+        ("ended_at", TIMESTAMPTZ),
+        ("status", TEXT),
+        ("message", TEXT),
+        ("attempts", INT8),
+        ("node_id", INT8),
+        ("pid", INT4),
+        ("database", TEXT),
+        ("username", TEXT),
+        ("command", TEXT),
+        ("schedule_id", INT8),
+    ),
+    "collections": (
+        ("name", TEXT),
+        ("owner", TEXT),
+        ("created_at", INT8),
+        ("schema", TEXT),
     ),
 }
 """By name; the order gives the OIDs, so new views come last."""

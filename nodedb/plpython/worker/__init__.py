@@ -1,0 +1,1 @@
+"""What runs in the Python process. It imports little of the node, for it starts often."""

@@ -1,0 +1,33 @@
+"""Extensions: those that there are, and one that a database has."""
+
+from __future__ import annotations
+
+from typing import ClassVar, Final, NamedTuple
+
+from sql.catalog.base import DatabaseObject, Need
+
+
+class AvailableExtension(NamedTuple):
+    """What pg_available_extensions tells."""
+
+    version: str
+    comment: str
+
+
+EXTENSIONS: Final = {
+    "pg_cron": AvailableExtension("1.6", "Job scheduler for PostgreSQL"),
+    "plpython3u": AvailableExtension("1.0", "PL/Python3U untrusted procedural language"),
+}
+"""Besides plpgsql, which every database has."""
+
+
+class Extension(DatabaseObject, frozen=True, kw_only=True):
+    """What CREATE EXTENSION has made. pg_dump leaves its members out."""
+
+    NAMES: ClassVar[str] = "extension"
+
+    member_ids: tuple[int, ...] = ()
+
+    def needs(self) -> list[Need]:
+        """Return its members, none of which may be dropped by itself."""
+        return [Need(member_id) for member_id in self.member_ids]
