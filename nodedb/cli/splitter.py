@@ -1,7 +1,7 @@
 """Cuts what is typed into statements: at semicolons outside quotes, comments and parentheses.
 
-The client needs no more of SQL's grammar than psql does. Source: PostgreSQL documentation,
-"Lexical Structure" and "psql".
+Nor inside ``BEGIN ... END`` of a routine or schedule. The client needs little more of SQL's grammar
+than psql does. Source: PostgreSQL documentation, "Lexical Structure" and "psql".
 """
 
 from __future__ import annotations
@@ -11,6 +11,13 @@ from typing import Final
 
 # What can hide a semicolon begins with one of these.
 _SPECIAL: Final = re.compile(r"""'|"|--|/\*|\$(?:[A-Za-z_\x80-\U0010ffff][\w]*)?\$|[();]""")
+_SPECIAL_OR_WORD: Final = re.compile(rf"{_SPECIAL.pattern}|\w[\w$]*|\S")
+_BODY_BEGINS: Final = {
+    "function": ("begin", "atomic"),
+    "procedure": ("begin", "atomic"),
+    "schedule": ("as", "begin"),
+}
+"""By what CREATE or ALTER is about."""
 _COMMENT_MARK: Final = re.compile(r"/\*|\*/")
 _ESCAPE_PREFIX: Final = re.compile(r"(?:^|[^\w$])[eE]$")
 
@@ -48,11 +55,13 @@ class Splitter:
 
 def find_end(text: str, start: int = 0) -> int | None:
     """Return where the semicolon is that ends the statement at ``start``; None: not ended yet."""
-    depth = 0
+    depth, body = 0, _BodyNesting()
     position = start
-    while (found := _SPECIAL.search(text, position)) is not None:
+    while found := (_SPECIAL_OR_WORD if body.is_possible else _SPECIAL).search(text, position):
         mark = found[0]
-        if mark == ";" and depth == 0:
+        if body.is_possible and depth == 0 and mark not in ("--", "/*"):
+            body.take(mark.lower())
+        if mark == ";" and depth == 0 and body.depth == 0:
             return found.start()
         following = _skip(text, found)
         if following is None:
@@ -60,6 +69,29 @@ def find_end(text: str, start: int = 0) -> int | None:
         depth = max(depth + {"(": 1, ")": -1}.get(mark, 0), 0)
         position = following
     return None
+
+
+class _BodyNesting:
+    """Follows a statement's words outside parentheses, for as long as it may have a body."""
+
+    def __init__(self) -> None:
+        self.is_possible = True
+        self.depth = 0
+        self._begins: tuple[str, str] | None = None
+        self._last = ""
+
+    def take(self, word: str) -> None:
+        last, self._last = self._last, word
+        if self._begins is None:
+            self._begins = _BODY_BEGINS.get(word)
+            self.is_possible = word in ("create", "alter", "or", "replace", *_BODY_BEGINS)
+        elif last == "end" and word in ("if", "loop"):
+            self.depth += 1  # Their beginnings are not counted.
+        elif self.depth == 0:
+            self.depth += (last, word) == self._begins
+        elif last not in (".", "as"):
+            opens = (word == "case" and last != "end") or word == self._begins[1] == "begin"
+            self.depth += opens - (word == "end")
 
 
 def _skip(text: str, found: re.Match[str]) -> int | None:
@@ -74,7 +106,7 @@ def _skip(text: str, found: re.Match[str]) -> int | None:
         return _after(text.find("\n", after), 1)
     if mark == "/*":
         return _comment_end(text, after)
-    if mark.startswith("$"):
+    if mark.startswith("$") and mark != "$":
         if start and (text[start - 1].isalnum() or text[start - 1] in "_$"):
             return start + 1  # a dollar within a name begins no quote
         return _after(text.find(mark, after), len(mark))

@@ -22,7 +22,7 @@ from nodedb.waiter import Interrupts, Waiter
 from sql.errors import ConfigurationLimitExceeded, ExternalRoutineException, ProgramLimitExceeded
 
 PROCESSES_MAX: Final = 100
-"""Of one node at a time. More are refused: one that waited could hold locks that the others need."""
+"""Of one node at a time. More are refused: one that waited could hold locks that others need."""
 _READ_BYTES: Final = 1 << 16
 _REAP_SECONDS: Final = 0.02
 _START: Final = (

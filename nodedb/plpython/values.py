@@ -19,6 +19,7 @@ from sql.types.base import NO_TYPMOD
 from sql.types.domains import base_typmod
 from sql.types.io import text_input, text_output
 from sql.types.record import row_maker
+from sql.types.record_literal import record_fields
 
 if TYPE_CHECKING:
     from nodedb.plpython.message import ValueShape
@@ -94,7 +95,16 @@ def _read(
         return text_input(base, context.format)(flat, typmod)
     fields = _fields(context, base, fields)
     if isinstance(flat, str):
-        return read_record(flat, fields, context)
+        return row_maker(fields)(
+            check_value(
+                context,
+                each,
+                None if text is None else text_input(each, context.format)(text, modifier),
+            )
+            for (_, each, modifier), text in zip(
+                fields, record_fields(flat, len(fields)), strict=True
+            )
+        )
     return row_maker(fields)(
         from_python(context, each, value, modifier)
         for (_, each, modifier), value in zip(fields, flat, strict=True)

@@ -374,6 +374,6 @@ _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "migrations": migration_rows,
     "connections": _connections,
 }
-assert {*_ROWS, "ranges"} == set(INTERNAL_VIEWS), "a view of nodedb_internal has no rows"
+assert {*_ROWS, "ranges", "schedules", "schedule_history"} == set(INTERNAL_VIEWS), "no rows"
 SYSTEM_ROWS: Final = tuple((f"{INTERNAL_SCHEMA}.{name}", name) for name in INTERNAL_VIEWS)
 """(name the view asks by, view)."""

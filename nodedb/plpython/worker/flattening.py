@@ -62,7 +62,7 @@ def _bytes(value: Any) -> bytes:
 
 
 def _array(value: Any, element: ValueShape) -> tuple[tuple[int, ...], list[object]]:
-    """Lists within are further dimensions; other sequences within are elements."""
+    """Take lists within for further dimensions, and other sequences for elements."""
     if not is_sequence(value):
         message = "return value of function with array return type is not a Python sequence"
         raise CallRefused("DatatypeMismatch", message)
