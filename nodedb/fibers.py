@@ -10,19 +10,46 @@ A few fibers serve all runners: one is only taken for as long as a step lasts.
 
 from __future__ import annotations
 
+import sys
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Final
+from inspect import CO_COROUTINE
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from greenlet import getcurrent, greenlet
 
 from nodedb.waiter import Runner, Waiter
+from sql.functions.long_calls import GIVING_UP, TakesLong
+from sql.functions.programs import INDEX_CALLER
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
     from types import FrameType
 
+    from sql.catalog.descriptor import Table
+    from sql.functions.programs import RoutineCaller
+
 _idle: Final[list[Fiber]] = []
 """Between two steps. One thread, one loop: they are the thread's."""
+
+
+class WaitingClient(Protocol):
+    """The connection whose statement a fiber runs."""
+
+    def send_notices(self) -> None:
+        """Send the session's notices now, amid the statement."""
+
+    async def give_way(self) -> None:
+        """Wait while the client does not read."""
+
+
+class BackgroundRoutines(Protocol):
+    """Runs users' functions for work without a session (``nodedb.programs.background``)."""
+
+    def for_table(self, table: Table) -> RoutineCaller:
+        """Return who calls those in a table's indexes and statistics."""
+
+    def close(self) -> None:
+        """Note that the work is over."""
 
 
 class Fiber(greenlet):
@@ -37,6 +64,7 @@ class Fiber(greenlet):
 
     def run(self) -> None:
         """Run steps for ever."""
+        INDEX_CALLER.set(self._index_caller)
         while True:
             assert self.runner is not None
             error: BaseException | None = None
@@ -72,12 +100,42 @@ class Fiber(greenlet):
         waiting = runner.on_pause()
         try:
             while True:
-                waiter: Waiter[Any] = waiting.send(None)
-                if not waiter.done:
-                    runner.suspend(self, waiter)
-                    self.caller.switch()
+                self.block(waiting.send(None))
         except StopIteration:
             return
+
+    def block(self, waiter: Waiter[Any]) -> None:
+        """Leave the function that calls this until a waiter is done."""
+        assert self.runner is not None
+        if not waiter.done:
+            self.runner.suspend(self, waiter)
+            self.caller.switch()
+
+    @property
+    def client(self) -> WaitingClient | None:
+        """Who waits for what runs here, if that is a connection."""
+        return None if self.runner is None else self.runner.client
+
+    def _index_caller(self, table: Table) -> RoutineCaller:
+        """Return who runs the functions of an index for the coroutine that makes its entry.
+
+        The fast path has none, and may be running on another session's fiber: it declines.
+        """
+        frame: FrameType | None = sys._getframe()  # noqa: SLF001  no other way is quick
+        while frame is not None and not frame.f_code.co_flags & CO_COROUTINE:
+            if frame.f_code in GIVING_UP:
+                raise TakesLong
+            frame = frame.f_back
+        if self.runner is None or self.runner.index_caller is None or not self.has_begun(frame):
+            raise TakesLong
+        return self.runner.index_caller(table)
+
+
+def own_fiber() -> Fiber | None:
+    """Return the fiber that the caller may suspend, None if no ``FiberRunner`` drives it."""
+    fiber = getcurrent()
+    frame = sys._getframe()  # noqa: SLF001  no other way is quick
+    return fiber if isinstance(fiber, Fiber) and fiber.has_begun(frame) else None
 
 
 class FiberRunner(Runner):
@@ -87,7 +145,7 @@ class FiberRunner(Runner):
     it.
     """
 
-    __slots__ = ("_fiber", "on_pause")
+    __slots__ = ("_fiber", "client", "index_caller", "on_pause")
 
     def __init__(
         self,
@@ -97,6 +155,8 @@ class FiberRunner(Runner):
         super().__init__(coroutine, on_finish)
         self._fiber: Fiber | None = None
         self.on_pause: Callable[[], Coroutine[Any, None, None]] | None = None
+        self.client: WaitingClient | None = None
+        self.index_caller: Callable[[Table], RoutineCaller] | None = None
 
     def step(self) -> None:
         """Run until the coroutine, or a function that it has called, waits or ends."""

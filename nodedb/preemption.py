@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 TICK_SECONDS: Final = 0.01
 _ROOT: Final = Path(__file__).parent.parent
-_OUTSIDE, _SQL, _VALUES, _SESSION, _NODE = range(5)
+_OUTSIDE, _SQL, _VALUES, _PROGRAMS, _SESSION, _NODE = range(6)
 _SESSION_FOLDERS: Final = (
     "session",
     "statements",
@@ -51,6 +51,7 @@ _FOLDERS: Final = (
     (str(_ROOT / "sql" / "functions") + "/", _VALUES),
     (str(_ROOT / "sql" / "types") + "/", _VALUES),
     (str(_ROOT / "sql") + "/", _SQL),
+    (str(_ROOT / "nodedb" / "programs") + "/", _PROGRAMS),
     *((str(_ROOT / "nodedb" / name) + "/", _SESSION) for name in _SESSION_FOLDERS),
     (str(_ROOT / "nodedb") + "/", _NODE),
     (str(_ROOT / "cluster") + "/", _NODE),
@@ -81,9 +82,13 @@ class _Watch:
                 kind = self._kinds[code.co_filename] = _kind_of(code.co_filename)
             if kind == _VALUES:
                 is_value = True
-            elif kind >= _SESSION:
+            elif kind == _PROGRAMS and not code.co_flags & _ASYNCHRONOUS:
+                # Its own work is not interrupted; what it has called may be if its caller may.
+                if not is_value:
+                    return
+            elif kind >= _PROGRAMS:
                 is_suspendable = code in SUSPENDABLE
-                may_wait = kind == _SESSION and code.co_flags & _ASYNCHRONOUS
+                may_wait = kind != _NODE and code.co_flags & _ASYNCHRONOUS
                 if is_value and (may_wait or is_suspendable):
                     fiber = getcurrent()
                     if isinstance(fiber, Fiber) and fiber.has_begun(frame):

@@ -12,7 +12,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, NamedTuple, Protocol
 
 from nodedb.waiter import Waiter
+from sql.catalog.descriptor import Table
 from sql.errors import SqlError
+from sql.functions.programs import RoutineCaller
 from sql.types.base import Datum, Row, SqlType
 
 
@@ -245,6 +247,9 @@ class FrontEndSession(Protocol):
 
     async def pause(self) -> None:
         """Let others run amid a value's computation; raises what interrupts the statement."""
+
+    def index_caller(self, table: Table, /) -> RoutineCaller:
+        """Return what runs the users' functions in a table's indexes."""
 
     def simple_statements(self, text: str) -> list[Any]:
         """Split and parse a simple query into opaque handles.

@@ -115,6 +115,7 @@ class SessionContext:
         outcomes: Outcomes,
         leadership: Leadership,
         executor: FrontEnd | None = None,
+        interrupts: Interrupts | None = None,
     ) -> None:
         """Begin with what the client has proved; ``executor`` for a client of another node.
 
@@ -132,7 +133,7 @@ class SessionContext:
         self.restriction = ""
         """Within what it acts as another role, which it cannot leave (``roles.acting_as``)."""
         self.settings = settings = Settings(defaults, is_superuser=self._is_superuser)
-        self.interrupts = Interrupts()
+        self.interrupts = interrupts or Interrupts()
         self.portals = Portals()
         self.block = TransactionBlock(
             node.transactions,

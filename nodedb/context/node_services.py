@@ -45,13 +45,14 @@ if TYPE_CHECKING:
     from nodedb.context.client import ClientIdentity
     from nodedb.context.cluster_view import ClusterView
     from nodedb.context.reports import Colleagues
+    from nodedb.fibers import BackgroundRoutines
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.signals import Signals
     from nodedb.schedule import Schedule
     from nodedb.temporary_files import TemporaryFiles
     from nodedb.tracing import Tracer
     from nodedb.txn.manager import TransactionManager
-    from nodedb.waiter import Waiter
+    from nodedb.waiter import Interrupts, Waiter
     from sql.catalog.descriptor import Table
     from sql.errors import (
         SqlError,
@@ -221,6 +222,7 @@ class NodeServices(Generic[SessionT]):
                 schedule,
                 self._access_of,
                 lambda: sql_timestamp(clock.wall_us()),
+                self.background_routines,
             ),
             self.take_process_id,
         )
@@ -253,6 +255,10 @@ class NodeServices(Generic[SessionT]):
     def _access_of(self, table: Table) -> TableAccess:
         """Compile a table's index expressions for work that no session does."""
         return table_access(self.catalog_for(table), table)
+
+    def background_routines(self, process_id: int, interrupts: Interrupts) -> BackgroundRoutines:
+        """Return what runs users' functions for such work; who makes sessions provides it."""
+        raise NotImplementedError
 
     def catalog_for(self, table: Table) -> SessionCatalog:
         """Return the catalog of a table's owner, for work that no session does."""

@@ -21,6 +21,7 @@ class Portals(dict[str, "Portal"]):
         super().__init__()
         self.made_count = 0
         """Portals made so far: a savepoint's rollback drops the younger ones."""
+        self._named_count = 0
 
     def keep(self, portal: Portal) -> None:
         """Give a portal to the running transaction."""
@@ -33,6 +34,26 @@ class Portals(dict[str, "Portal"]):
         found = self.pop(name, None)
         if found is not None and found.execution is not None:
             close_execution(found)
+
+    def has(self, portal: Portal) -> bool:
+        """Tell whether a portal is still open."""
+        return self.get(portal.name) is portal
+
+    def discard(self, portal: Portal) -> None:
+        """Close a portal, if it is still open."""
+        if self.has(portal):
+            self.close(portal.name)
+
+    def new_name(self) -> str:
+        """Return a name for a program's cursor that was given none."""
+        while True:
+            self._named_count += 1
+            if (name := f"<unnamed portal {self._named_count}>") not in self:
+                return name
+
+    def close_those_of_programs(self) -> None:
+        """Close what the functions of a statement have opened that is run again."""
+        self._close([p.name for p in self.values() if p.is_of_program and not p.was_committed])
 
     def end_transaction(self, *, committed: bool) -> None:
         """Close the portals of a transaction.
@@ -75,6 +96,6 @@ def close_execution(portal: Portal) -> None:
 def rewind(portal: Portal) -> None:
     """Make a portal as it was before it was run."""
     close_execution(portal)
-    portal.finished = portal.is_cursor = False
+    portal.finished = portal.is_cursor = portal.is_active = False
     portal.buffer = []
     portal.position = portal.dropped = portal.kept_bytes = 0

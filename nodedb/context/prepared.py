@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from nodedb.context.api import ResultColumn
     from nodedb.gateway.plan_cache import PreparedPlan, ProgramNames
     from sql.ast.utility import Statement
+    from sql.binder.procedure import BoundCall
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
@@ -26,11 +27,21 @@ _SAFE_DIGITS: Final = {INT2: 4, INT4: 9, INT8: 18}
 _UNROLLED_MAX: Final = 16
 
 
+class PlannedCall(NamedTuple):
+    """CALL under one catalog: the plan of its arguments' one row, and the columns of its answer."""
+
+    catalog: object
+    bound: BoundCall
+    arguments: PreparedPlan
+    columns: tuple[ResultColumn, ...] | None
+
+
 class PreparedStatement:
     """A parsed statement under a name; its plan is looked up again when the catalog has changed."""
 
     __slots__ = (
         "_decoders",
+        "call",
         "columns",
         "declared_types",
         "fixed_parameters",
@@ -61,6 +72,7 @@ class PreparedStatement:
         self.declared_types = declared_types
         self.parameter_types: tuple[SqlType, ...] = ()
         self.plan: PreparedPlan | None = None
+        self.call: PlannedCall | None = None
         self.plan_key: object = None
         self.plan_snapshot: object = None
         self.plan_epoch = -1
@@ -245,6 +257,7 @@ class Portal:
         "is_cursor",
         "is_failed",
         "is_held",
+        "is_of_program",
         "is_pinned",
         "is_scrollable",
         "keeps_all",
@@ -290,10 +303,11 @@ class Portal:
         self.finished = False
         """It has run as a whole, its rows handed out in one go."""
         self.is_active = False
-        """Its own utility statement runs."""
+        """Its own utility statement runs, or its query computes rows."""
         self.is_cursor = False
         """It is read in parts (``nodedb.execution.portal_rows``)."""
         self.is_held = False
+        self.is_of_program = False
         self.is_pinned = False
         """A program's loop reads it."""
         self.is_binary = False

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.context.context import SessionContext
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
 RunPortal = Callable[["SessionContext", Portal], Awaitable[Result]]
@@ -71,15 +72,22 @@ async def declare(
         prepared.columns = prepared.columns[: portal.row_keys[0][1]]
     # BINARY is for FETCH: Execute gives text, for there was no Bind to ask for anything else.
     portal.formats = (0,) * len(prepared.columns or ())
-    assert prepared.plan is not None
-    portal.keeps_all = bool(statement.scroll)
-    portal.is_scrollable = portal.keeps_all or (
-        statement.scroll is None
-        and not getattr(statement.query, "locking", ())
-        and reads_backward(prepared.plan.plan.root)
-    )
+    allow_scrolling(portal, scroll=statement.scroll)
+    portal.is_of_program = session.nested is not None
     session.portals.keep(portal)
     return Result("DECLARE CURSOR")
+
+
+def allow_scrolling(portal: Portal, *, scroll: bool | None) -> None:
+    """Follow SCROLL or NO SCROLL; with neither a cursor goes backward if its plan could."""
+    prepared = portal.prepared
+    assert prepared.plan is not None
+    portal.keeps_all = bool(scroll)
+    portal.is_scrollable = portal.keeps_all or (
+        scroll is None
+        and not getattr(prepared.statement, "locking", ())
+        and reads_backward(prepared.plan.plan.root)
+    )
 
 
 def _check_updatable(statement: u.DeclareCursor) -> None:
@@ -111,6 +119,20 @@ async def _open(session: SessionContext, portal: Portal, source: PreparedStateme
     """Begin the query of ``source`` for a portal, to be computed as its rows are wanted."""
     portal.pace = Pace()
     await planned.open_portal(session, portal, source)
+    _note_opened(session, portal, source)
+
+
+def start(session: SessionContext, portal: Portal, context: ExecutionContext) -> None:
+    """Do the same for a program, which has admitted the portal's plan itself."""
+    plan = portal.prepared.plan
+    assert plan is not None
+    portal.pace = Pace()
+    portal.execution = preparing.suited_plan(session, plan, context).open(context, portal.pace)
+    portal.snapshot, portal.opened_at = context.store.timestamp, session.node.clock.monotonic()
+    _note_opened(session, portal, portal.prepared)
+
+
+def _note_opened(session: SessionContext, portal: Portal, source: PreparedStatement) -> None:
     transaction = session.block.transaction
     assert source.plan is not None
     assert transaction is not None
@@ -230,7 +252,7 @@ async def hold(session: SessionContext, portals: list[Portal]) -> None:
 async def fetch(session: SessionContext, statement: u.Fetch, run: RunPortal) -> Result:
     """FETCH and MOVE."""
     portal = _find(session, statement.cursor)
-    if portal.is_failed:
+    if portal.is_failed or portal.is_active:
         raise cannot_be_run(portal)
     if not portal.is_cursor:
         if portal.prepared.columns is None:
@@ -295,9 +317,18 @@ def _end_part(portal: Portal, result: Result, count: int, row_limit: int) -> Non
 async def close(session: SessionContext, statement: u.CloseCursor) -> Result:
     """CLOSE name or CLOSE ALL."""
     if not statement.name:
+        for portal in session.portals.values():
+            if portal.is_pinned:
+                check_closable(portal)
         session.portals.close_all()
         return Result("CLOSE CURSOR ALL")
-    if _find(session, statement.name).is_active:
-        raise InvalidCursorState(f'cannot drop active portal "{statement.name}"')
+    check_closable(_find(session, statement.name))
     session.portals.close(statement.name)
     return Result("CLOSE CURSOR")
+
+
+def check_closable(portal: Portal) -> None:
+    """Refuse to close what is running, or what a program's loop reads (24000)."""
+    if portal.is_pinned or portal.is_active:
+        state = "pinned" if portal.is_pinned else "active"
+        raise InvalidCursorState(f'cannot drop {state} portal "{portal.name}"')

@@ -17,7 +17,7 @@ from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import TableCodec, codec_of
 from sql.errors import SqlError
-from sql.functions.long_calls import gives_up
+from sql.functions.long_calls import TakesLong, gives_up
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext as Session
@@ -56,6 +56,7 @@ def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any
     context = session.point_context
     if context is None or context.format is not session.settings.format:
         context = session.point_context = session.make_context(parameters, store)
+        context.may_wait = False
         return context
     context.parameters = parameters
     context.store = store
@@ -130,6 +131,7 @@ async def _write(
     store = _store(session)
     context = _context(session, parameters, store)
     kind: str = point.kind
+    undo = len(transaction.undo)
     result = Result("INSERT 0 1", session.result_columns(plan))
     if kind == "insert":
         row = point.make_row(None, context)
@@ -148,9 +150,24 @@ async def _write(
             result.tag = f"{kind.upper()} 0"
             return result
     if point.project is not None and plan.bound.has_returning:
-        result.rows = (point.project(row, context),)
+        try:
+            result.rows = (point.project(row, context),)
+        except TakesLong:
+            transaction.undo_to(transaction.mark()._replace(undo=undo))  # It is written again.
+            raise
     manager.end_statement(transaction)
     return result
+
+
+@gives_up()
+async def write_row(store: StatementStore, point: Any, context: Any) -> Row | None:
+    """Write the row of a statement that is admitted already; see ``_change``."""
+    if point.kind == "insert":
+        row: Row = point.make_row(None, context)
+        await store.insert(point.access, (row,))
+        return row
+    key = point.make_key(context)
+    return None if key is None else await _change(store, point, key, context)
 
 
 def _note_vshard(session: Session, point: Any, key: tuple[Datum, ...] | None) -> None:

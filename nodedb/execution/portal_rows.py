@@ -124,7 +124,11 @@ async def read_up_to(portal: Portal, count: int | None) -> int:
     while execution is not None and (count is None or total < count):
         assert pace is not None
         pace.rows = BATCH_ROWS if count is None else min(count - total, BATCH_ROWS)
-        batch = await execution.next_batch()
+        portal.is_active = True  # A function that it calls may name it.
+        try:
+            batch = await execution.next_batch()
+        finally:
+            portal.is_active = False
         if not batch:
             execution.close()
             portal.execution = None

@@ -8,23 +8,25 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.context.prepared import Portal, PreparedStatement
+from nodedb.context.api import ResultColumn
+from nodedb.context.prepared import PlannedCall, Portal, PreparedStatement
 from nodedb.execution.result_shape import changed_result_type, has_same_shape
-from nodedb.gateway.plan_cache import as_dml, is_dml
+from nodedb.gateway.plan_cache import PreparedPlan, as_dml, is_dml
 from nodedb.schema_change import index_visibility
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
+from sql.binder.procedure import bind_call
 from sql.errors import InvalidSqlStatementName
+from sql.planner import plan_statement
 
 if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
-    from nodedb.gateway.plan_cache import PreparedPlan
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
     from sql.types.base import SqlType
 
-PARAMETRIZED: Final = (u.DeclareCursor, u.Explain)
+PARAMETRIZED: Final = (u.CallProcedure, u.DeclareCursor, u.Explain)
 """Utility statements whose query may have parameters."""
 
 
@@ -132,7 +134,7 @@ def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
     """Plan a statement that came from another node; raises what planning it raises."""
     statement = prepared.statement
     if isinstance(statement, PARAMETRIZED):
-        prepared.parameter_types = wrapped_parameters(session, statement, prepared.declared_types)
+        prepared.parameter_types = plan_carried(session, prepared)
     else:
         plan_by_itself(session, prepared)
     prepared.is_unplanned = False
@@ -150,17 +152,36 @@ def plan_by_itself(session: SessionContext, prepared: PreparedStatement) -> Prep
         prepared.text = text
 
 
-def wrapped_parameters(
-    session: SessionContext,
-    statement: u.DeclareCursor | u.Explain,
-    declared: tuple[SqlType | None, ...],
-) -> tuple[SqlType, ...]:
-    """Plan the query that a statement carries; returns the types of its parameters."""
-    query = statement.query if isinstance(statement, u.DeclareCursor) else statement.statement
+def plan_carried(session: SessionContext, prepared: PreparedStatement) -> tuple[SqlType, ...]:
+    """Plan the query that a statement may carry; returns the types of its parameters."""
+    query = prepared.statement
+    if isinstance(query, u.CallProcedure):
+        return plan_call(session, prepared).arguments.bound.parameters
+    if isinstance(query, u.Explain):
+        query = query.statement
     if isinstance(query, (u.DeclareCursor, CreateTableAs)):
         query = query.query
-    if not is_dml(query):
+    if query is None or not is_dml(query):
         return ()
-    carried = PreparedStatement("", "", query, declared)
+    carried = prepared.carrying(query)
+    carried.declared_types = prepared.declared_types
     plan(session, carried)
     return carried.parameter_types
+
+
+def plan_call(session: SessionContext, prepared: PreparedStatement) -> PlannedCall:
+    """Plan CALL, or find its plan still good."""
+    catalog = session.catalog()
+    if prepared.call is None or prepared.call.catalog is not catalog:
+        assert isinstance(prepared.statement, u.CallProcedure)
+        bound = bind_call(
+            prepared.statement.call,
+            catalog,
+            prepared.parameter_types or prepared.declared_types,
+            variables=None if prepared.names is None else prepared.names.variables,
+            fixed_parameters=prepared.fixed_parameters,
+        )
+        arguments = PreparedPlan(bound.arguments, plan_statement(bound.arguments, catalog), catalog)
+        columns = tuple(ResultColumn(*field) for field in bound.call.result_fields)
+        prepared.call = PlannedCall(catalog, bound, arguments, columns or None)
+    return prepared.call

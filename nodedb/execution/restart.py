@@ -57,6 +57,7 @@ async def run_alone(
             ):
                 raise
             reset()
+            session.portals.close_those_of_programs()
             session.block.restart()
             session.forget_program_notices()
             # The commit it lost to may still be on its way, and not in a snapshot taken now.

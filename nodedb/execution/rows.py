@@ -34,6 +34,7 @@ async def next_rows(session: SessionContext, portal: Portal) -> Result:
             raise cannot_be_run(portal)
         result.tag = empty_tag(plan)
         return result
+    portal.is_active = True  # A function that it calls may name it.
     first = await execution.next_batch()
     second = await execution.next_batch() if 0 < len(first) < BATCH_MAX else []
     if not second and len(first) < BATCH_MAX:
@@ -62,7 +63,7 @@ async def next_rows(session: SessionContext, portal: Portal) -> Result:
 
 async def _finish(session: SessionContext, portal: Portal, execution: Any, count: int) -> None:
     """End a statement that has run: its writes become visible to the next one."""
-    portal.finished = True
+    portal.finished, portal.is_active = True, False
     portal.position = count + 1
     portal.execution = None
     execution.close()

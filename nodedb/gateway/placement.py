@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.ast import ddl
 from sql.ast import utility as u
+from sql.ast.node import ObjectDdl
 from sql.ast.query import Delete, Insert, Merge, Select, SetOperation, Update, Values
 from sql.binder.bound import (
     CallExpr,
@@ -161,6 +162,7 @@ _RECORDABLE: Final = (
     ddl.SetSchema,
     ddl.SetStatisticsTarget,
     ddl.Truncate,
+    ObjectDdl,
 )
 _AT_LEADER: Final = (u.Listen, u.Unlisten, u.SetConstraints, u.LockStatement)
 _SAVEPOINTS: Final = (u.Savepoint, u.ReleaseSavepoint, u.RollbackToSavepoint)

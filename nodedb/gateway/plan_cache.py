@@ -29,6 +29,7 @@ from sql.ast.query import (
 from sql.binder import bind_statement, column_privileges
 from sql.binder.bound import WithPlan
 from sql.binder.by_rules import follow_rules
+from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
 from sql.errors import ReadOnlySqlTransaction, SqlSyntaxError
@@ -164,6 +165,14 @@ class PreparedPlan:
             )
         return self._may_be_gateway
 
+    def schema_of(self, catalog: SessionCatalog, table_name: str) -> str:
+        """Return the schema of one of its tables."""
+        for relation_id in self.bound.relations:
+            table = catalog.snapshot.table(relation_id)
+            if table is not None and table.name == table_name:
+                return catalog.schema_name(table.schema_id)
+        return ""
+
     def writes_only_temporary(self, catalog: SessionCatalog) -> bool:
         """Tell whether all it writes are temporary tables, which a read-only transaction may."""
         written = [
@@ -186,6 +195,7 @@ class PreparedPlan:
             self._check_privilege(catalog, relation_id, letters)
         for owner, relation_id, letters in self.bound.view_privileges:
             self._check_privilege(catalog.as_role(owner), relation_id, letters)
+        check_execute(catalog, self.bound.routines)
         self.checked_privileges = not self._has_writer_node(catalog)
 
     def _has_writer_node(self, catalog: SessionCatalog) -> bool:

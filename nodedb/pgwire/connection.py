@@ -356,9 +356,10 @@ class Connection(DirectAnswers):
         if self._input is not None and not self.is_write_paused:
             self.flush()
 
-    async def give_way(self) -> None:
-        """Send what is there; wait while the socket is full. Raises ConnectionLost."""
-        await self._give_way()
+    def send_notices(self) -> None:
+        """Send the notices of a statement that goes on."""
+        self._append_notices(cast("FrontEndSession", self.session))
+        self.flush()
 
     def start_messages(self, message_bytes_max: int) -> None:
         """Expect tagged messages from now on, of at most so many bytes."""
@@ -419,7 +420,7 @@ class Connection(DirectAnswers):
             # frames it was raised through, and with the rows being sent.
             raise ConnectionLost("connection lost")
 
-    async def _give_way(self) -> None:
+    async def give_way(self) -> None:
         """Send a large piece of output; wait while the socket is full."""
         self.flush()
         if self.is_lost:
@@ -434,7 +435,7 @@ class Connection(DirectAnswers):
         try:
             self.session = await self._handshake(self)
             self.session.follow_encoding(self.use_encoding)
-            self._runner.on_pause = self.session.pause
+            self._runner.serve(self.session, self)
             self._gate = self.make_gate(self.session)
             self._ready(self.session)
             await self._serve(self.session)

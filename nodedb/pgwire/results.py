@@ -52,7 +52,7 @@ class ResultWriter:
         """Send what there is and wait for more input."""
 
     @abstractmethod
-    async def _give_way(self) -> None:
+    async def give_way(self) -> None:
         """Send what there is; wait while the socket is full."""
 
     def _check_size(self, start: int) -> None:
@@ -103,7 +103,7 @@ class ResultWriter:
         else:
             out += backend.command_complete(result.tag)
         if len(out) >= self.settings.output_bytes_flush:
-            await self._give_way()
+            await self.give_way()
 
     async def _stream(self, result: Result, encode: RowEncoder) -> None:
         """Write rows batch by batch, in pieces that keep the buffer near its flush size."""
@@ -139,7 +139,7 @@ class ResultWriter:
             step = min(max(step * limit // (len(out) - before + 1), 1), 2 * step, _ROWS_MAX)
             if len(out) >= limit:
                 self._check_size(before)
-                await self._give_way()
+                await self.give_way()
 
     async def _copy_in(self, copy: CopyIn) -> str:
         self._begin_copy(copy)
@@ -200,5 +200,5 @@ class ResultWriter:
                 backend.copy_data(self.out, chunk)
             if len(self.out) >= self.settings.output_bytes_flush:
                 self._check_size(start)
-                await self._give_way()
+                await self.give_way()
         self.out += backend.COPY_DONE

@@ -3,7 +3,8 @@
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from nodedb.fibers import FiberRunner
+from nodedb.context.api import FrontEndSession
+from nodedb.fibers import FiberRunner, WaitingClient
 
 
 class FlushingRunner(FiberRunner):
@@ -22,6 +23,10 @@ class FlushingRunner(FiberRunner):
     ) -> None:
         super().__init__(coroutine, on_finish)
         self._after_step = after_step
+
+    def serve(self, session: FrontEndSession, client: WaitingClient) -> None:
+        """Let the functions of a session's statements wait."""
+        self.on_pause, self.index_caller, self.client = session.pause, session.index_caller, client
 
     def step(self) -> None:
         """Run until the coroutine waits or ends."""

@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
     from nodedb.catalog.metadata import MetadataState
+    from nodedb.fibers import BackgroundRoutines
     from nodedb.kv.locks import LockRequest
     from nodedb.schedule import Schedule
     from nodedb.txn.manager import TransactionManager
@@ -67,6 +68,7 @@ class BuildServices(NamedTuple):
     schedule: Schedule
     access_of: Callable[[Table], TableAccess]
     now: Callable[[], int]
+    routines: Callable[[int, Interrupts], BackgroundRoutines] | None = None
 
 
 class Stopped(Exception):
@@ -122,6 +124,7 @@ class IndexBuild:
         self._manager = services.transactions
         self._process_id = process_id
         self._lock_timeout_ms = lock_timeout_ms
+        self.routines = services.routines and services.routines(process_id, self.interrupts)
         self._has_waited = False
         self.is_unattended = False
         self._access: TableAccess | None = None
@@ -147,6 +150,8 @@ class IndexBuild:
         """Release the table and tell those who follow how it ended."""
         self._manager.locks.forget(self.owner)
         self._manager.locks.release_all(self.owner)
+        if self.routines is not None:
+            self.routines.close()
         followers, self._followers = self._followers, []
         for waiter in followers:
             if error is None:

@@ -84,6 +84,8 @@ class SchemaChanges:
     def _run_build(self, build: IndexBuild, coroutine: Coroutine[Any, Any, None]) -> None:
         runner = FiberRunner(coroutine, partial(self._on_end, build))
         runner.on_pause = lambda: pause_for(self._services.schedule, build.interrupts, 0)
+        if build.routines is not None:
+            runner.index_caller = build.routines.for_table
         runner.step()
 
     def _run(

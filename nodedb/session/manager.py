@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import secrets
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.admin.read_only import ReadOnlySetting
 from nodedb.catalog import acl
 from nodedb.clock import sql_timestamp
-from nodedb.context import assignment
+from nodedb.context import assignment, roles
 from nodedb.context.api import Credential
 from nodedb.context.client import ClientIdentity
 from nodedb.context.context import SessionContext
 from nodedb.context.node_services import FrontEnd, NodeServices, StoreRoom
+from nodedb.programs.background import BackgroundCaller
 from nodedb.session.services import Services
 from nodedb.session.session import Session
 from nodedb.statements.auto_analyze import AutoAnalyze
@@ -43,7 +45,8 @@ if TYPE_CHECKING:
     from nodedb.tracing import Tracer
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
-    from sql.catalog.descriptor import Database, Role
+    from nodedb.waiter import Interrupts
+    from sql.catalog.descriptor import Database, Role, Table
 
 _NOT_SETTINGS: Final = ("user", "database", "replication")
 SUPERUSER_SESSIONS: Final = 8
@@ -184,6 +187,7 @@ class SessionManager(NodeServices[SessionContext]):
         defaults: dict[str, str],
         leadership: Leadership,
         executor: FrontEnd | None = None,
+        interrupts: Interrupts | None = None,
     ) -> Session:
         """Make a session that begins with these variables."""
         context = SessionContext(
@@ -194,6 +198,7 @@ class SessionManager(NodeServices[SessionContext]):
             outcomes=self.outcomes[client.database_id],
             leadership=leadership,
             executor=executor,
+            interrupts=interrupts,
         )
         return Session(context)
 
@@ -248,6 +253,32 @@ class SessionManager(NodeServices[SessionContext]):
         opened = self._open(client, defaults, self.executor_leadership, front_end)
         self.executors[prime.process_id] = opened.context
         return opened
+
+    def background_routines(self, process_id: int, interrupts: Interrupts) -> BackgroundCaller:
+        """Return what runs users' functions for work that no client's session does."""
+        return BackgroundCaller(partial(self._open_as_owner, process_id, interrupts))
+
+    def _open_as_owner(
+        self, process_id: int, interrupts: Interrupts, table: Table
+    ) -> SessionContext:
+        """Make an unlisted session of a table's owner, with the search path of who waits for it."""
+        owner = self.metadata.catalog.role_by_id(table.owner)
+        assert owner is not None, table.owner
+        client = ClientIdentity(
+            process_id=process_id or self.take_process_id(),
+            secret_key=secrets.randbits(32),
+            user_id=owner.id,
+            database_id=self.catalog_for(table).database_id,
+            peer="",
+            server_address="",
+            connected_at=sql_timestamp(self.clock.wall_us()),
+        )
+        defaults = self._start_settings(owner)
+        if (waiting := self.find_session(process_id)) is not None:
+            defaults["search_path"] = waiting.settings.get("search_path")
+        session = self._open(client, defaults, self.executor_leadership, None, interrupts).context
+        session.restriction = roles.MAINTENANCE
+        return session
 
     def _needed_snapshots(self, transaction: Transaction, earliest: float) -> list[int]:
         """Return the timestamps that a transaction may still read at.

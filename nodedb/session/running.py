@@ -16,7 +16,7 @@ from sql.errors import UniqueViolation
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.context.prepared import Portal
-    from nodedb.gateway.plan_cache import PreparedPlan
+    from nodedb.programs.calling import SessionPrograms
     from sql.ast.ddl import DdlStatement
     from sql.ast.utility import Statement
 
@@ -82,18 +82,8 @@ async def run(
         return result
     except UniqueViolation as error:
         if not error.schema and prepared.plan is not None:
-            error.schema = _schema_of(session, error.table, prepared.plan)
+            error.schema = prepared.plan.schema_of(session.catalog(), error.table)
         raise
-
-
-def _schema_of(session: SessionContext, table_name: str, plan: PreparedPlan) -> str:
-    """Return the schema of one of a plan's tables."""
-    catalog = session.catalog()
-    for relation_id in plan.bound.relations:
-        table = catalog.snapshot.table(relation_id)
-        if table is not None and table.name == table_name:
-            return catalog.schema_name(table.schema_id)
-    return ""
 
 
 async def _run_any(
@@ -137,12 +127,30 @@ async def _run_unplanned(
     if not isinstance(statement, UTILITY_CLASSES):
         ddl = cast("DdlStatement", statement)  # What has a plan, or no text, is told apart before.
         return Result(await run_ddl(session, ddl, in_multi_statement=in_multi_statement))
-    result = await execute_utility(
-        session, statement, portal, run, in_multi_statement=in_multi_statement
-    )
+    if isinstance(statement, (u.Do, u.CallProcedure)):
+        result = await _run_program(session, portal, in_multi_statement=in_multi_statement)
+    else:
+        result = await execute_utility(
+            session, statement, portal, run, in_multi_statement=in_multi_statement
+        )
     portal.tag = result.tag
     portal.position = len(result.rows) + 1
     portal.is_active = False
     if result.columns is not None and session.portals.get(portal.name) is portal:
         result_shape.check_columns(portal, result)
     return result
+
+
+async def _run_program(
+    session: SessionContext, portal: Portal, *, in_multi_statement: bool
+) -> Result:
+    """Run DO or CALL, which may end a transaction that is not a block's."""
+    programs = cast("SessionPrograms", session.services.programs)
+    may_commit = session.block.state != "open" and not in_multi_statement
+    if programs.host.activations:
+        # Not when a function fetches from a portal that the client has bound.
+        may_commit &= session.nested is not None and session.nested.portal is portal
+    statement = portal.prepared.statement
+    if isinstance(statement, u.Do):
+        return await programs.do(statement, may_commit=may_commit)
+    return await programs.call_procedure(portal, may_commit=may_commit)

@@ -5,12 +5,15 @@ Variables, sequences, advisory locks, other sessions, timers.
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from nodedb.admin import backends
 from nodedb.context.assignment import assign, check_examine
 from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
+from nodedb.programs.calling import SessionPrograms
+from nodedb.session import running
 from nodedb.views import activity_rows, system_rows
 from nodedb.views.lock_rows import has_transaction_id
 from nodedb.waiter import Waiter
@@ -21,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
 
     from nodedb.context.context import SessionContext
+    from nodedb.programs.call_stack import CallStack
     from sql.types.base import Datum, Row
 
 _ROW_BYTES: Final = 64
@@ -32,6 +36,8 @@ _SEQUENCE_BYTES: Final = 8192
 
 class Services:
     """One session's services. Implements ``sql.functions.context.SessionServices``."""
+
+    _host: CallStack | None = None
 
     def __init__(self, session: SessionContext) -> None:
         self._session = session
@@ -56,6 +62,20 @@ class Services:
         role = self._session.node.metadata.catalog.role_by_id(self._session.session_user_id)
         return "" if role is None else role.name
 
+    # Stored programs
+
+    @cached_property
+    def programs(self) -> SessionPrograms:
+        """What runs users' routines and triggers."""
+        programs = SessionPrograms(self._session, running.run)
+        self._host = programs.host
+        return programs
+
+    def _before_effect(self) -> None:
+        """Tell a program whose expression calls a function that does more than compute."""
+        if self._host is not None:
+            self._host.before_effect()
+
     # Variables
 
     def get_setting(self, name: str) -> str | None:
@@ -65,8 +85,11 @@ class Services:
 
     def set_setting(self, name: str, value: str | None, *, local: bool) -> str:
         """SET a variable, to its default with None; returns the new SHOW text."""
+        self._before_effect()
         self._session.block.ensure_transaction(self._session.query_start)
         assign(self._session, name, value, local=local)
+        if self._host is not None:
+            self._host.refresh()
         return self._session.settings.show(name)
 
     # Sequences
@@ -141,13 +164,14 @@ class Services:
         """Take an advisory lock; session-level ones count how often."""
         session = self._session
         session.check_leader("pg_advisory_lock()")
-        running = session.block.ensure_transaction(session.query_start)
+        current = session.block.ensure_transaction(session.query_start)
         return await session.advisory_locks.take(
-            key, running, shared=shared, transaction=transaction, wait=wait
+            key, current, shared=shared, transaction=transaction, wait=wait
         )
 
     def advisory_unlock(self, key: tuple[int, ...], *, shared: bool) -> bool:
         """Release one session-level advisory lock."""
+        self._before_effect()
         self._session.block.note_other_effects()
         is_released = self._session.advisory_locks.release(key, shared=shared)
         if not is_released:
@@ -157,6 +181,7 @@ class Services:
 
     def advisory_unlock_all(self) -> None:
         """Release all session-level advisory locks."""
+        self._before_effect()
         self._session.block.note_other_effects()
         self._session.advisory_locks.release_all()
 
@@ -180,6 +205,7 @@ class Services:
 
     def notify(self, channel: str, payload: str) -> None:
         """Queue a notification for commit."""
+        self._before_effect()
         self._session.check_leader("NOTIFY")
         self._session.node.notifications.notify(self._session, channel, payload)
 
@@ -199,9 +225,10 @@ class Services:
 
     def current_transaction_id(self) -> int:
         """Return the transaction's number."""
-        running = self._session.block.ensure_transaction(self._session.query_start)
-        self._session.numbered_transaction = running.id
-        return running.id
+        self._before_effect()
+        current = self._session.block.ensure_transaction(self._session.query_start)
+        self._session.numbered_transaction = current.id
+        return current.id
 
     def assigned_transaction_id(self) -> int | None:
         """Return the transaction's number if it has needed one so far."""
@@ -226,6 +253,7 @@ class Services:
 
     def notice(self, severity: str, sqlstate: str, message: str) -> None:
         """Queue a NoticeResponse."""
+        self._before_effect()
         self._session.notice(severity, sqlstate, message)
 
 

@@ -31,6 +31,7 @@ from nodedb.session.simple import SimpleQueries
 from nodedb.statements.utility import columns_of
 from nodedb.transaction_control.committing import commit
 from sql.ast.utility import Begin, CommitStatement, Rollback
+from sql.catalog.row_types import fields_of
 from sql.errors import (
     DuplicateCursor,
     DuplicatePreparedStatement,
@@ -47,7 +48,10 @@ if TYPE_CHECKING:
 
     from nodedb.context.context import SessionContext
     from nodedb.context.forwarding import Forwarding
+    from sql.catalog.descriptor import Table
+    from sql.functions.programs import RoutineCaller
     from sql.types.base import Datum, SqlType
+    from sql.types.record import Fields
 
 _FAST_PATH_STATEMENTS: Final = (Begin, CommitStatement, Rollback)
 _STATUSES: Final = {"idle": b"I", "implicit": b"I", "open": b"T", "failed": b"E"}
@@ -167,6 +171,10 @@ class Session:
         """Forget the first notifications: another node has delivered them."""
         self.context.node.notifications.taken(self.context, count)
         del self._notifications[:count]
+
+    def index_caller(self, _table: Table) -> RoutineCaller:
+        """Return what runs the users' functions in a table's indexes."""
+        return self.context.services.programs
 
     # Simple protocol
 
@@ -290,7 +298,7 @@ class Session:
             while await admission.has_waited_for(session, preparing.plan(session, prepared)):
                 prepared.plan = prepared.columns = None
         elif isinstance(statement, preparing.PARAMETRIZED):
-            prepared.parameter_types = preparing.wrapped_parameters(session, statement, declared)
+            prepared.parameter_types = preparing.plan_carried(session, prepared)
         session.prepared[name] = prepared
 
     async def bind(
@@ -466,6 +474,10 @@ class _SessionRegResolver:
     def input(self, sql_type: SqlType, text: str) -> int:
         """Return the OID of a name; PostgreSQL's error when there is no such object."""
         return RegResolver(self._session.catalog()).input(sql_type, text)
+
+    def fields(self, sql_type: SqlType) -> Fields | None:
+        """Return the fields of a composite type."""
+        return fields_of(self._session.catalog(), sql_type)
 
 
 def _nothing() -> None:

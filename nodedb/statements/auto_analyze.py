@@ -33,7 +33,7 @@ from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.clock import sql_timestamp
 from nodedb.context.reports import type_of
 from nodedb.errors import StorageError
-from nodedb.fibers import FiberRunner
+from nodedb.fibers import BackgroundRoutines, FiberRunner
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, prefix_range, storage_prefix
 from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
@@ -140,11 +140,14 @@ class AutoAnalyze:
             return
         if leader_term != self._leader_term:
             self._leader_term, self._looked_at = leader_term, set()
-        runner = FiberRunner(self._round(), self._on_end)
+        routines = self._node.background_routines(0, self._interrupts)
+        runner = FiberRunner(self._round(), partial(self._on_end, routines))
+        runner.index_caller = routines.for_table
         runner.on_pause = partial(pause_for, self._node.schedule, self._interrupts, 0)
         runner.step()
 
-    def _on_end(self, error: BaseException | None) -> None:
+    def _on_end(self, routines: BackgroundRoutines, error: BaseException | None) -> None:
+        routines.close()
         if isinstance(error, (SqlError, StorageError)):
             _LOGGER.info("automatic analyze goes on in the next round: %s", error)
         elif error is not None and not isinstance(error, AnalyzeStopped):

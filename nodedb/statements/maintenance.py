@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.context.api import Result
+from nodedb.context.roles import acting_as
 from nodedb.ddl.ddl import locked_table
 from nodedb.execution import admission
 from sql.ast import utility as u
@@ -180,7 +181,8 @@ async def _analyze_table(session: SessionContext, table: Table) -> None:
             objects.append(found)
 
     wants_more = look_together if current.statistics_objects else None
-    statistics = await gather_statistics(current, context, wants_more)
+    with acting_as(session, current.owner):
+        statistics = await gather_statistics(current, context, wants_more)
     statistics = msgspec.structs.replace(statistics, analyzed_at=session.now())
     overlay = session.block.ensure_overlay()
     overlay.put(

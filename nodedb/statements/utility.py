@@ -186,8 +186,8 @@ async def execute_utility(  # one case per statement
             return await rebalancing.rebalance(
                 session, statement, in_multi_statement=in_multi_statement
             )
-        case u.Do():
-            raise FeatureNotSupported("DO is not supported: there is no procedural language")
+        case u.Do() | u.CallProcedure():
+            raise AssertionError("programs are run by nodedb.session.running")
         case u.EmptyStatement():
             return Result("")
         case _ as unreachable:
@@ -214,6 +214,8 @@ def columns_of(
     if isinstance(statement, u.Fetch) and not statement.move:
         cursor = session.portals.get(statement.cursor)
         return None if cursor is None else cursor.prepared.columns
+    if isinstance(statement, u.CallProcedure):
+        return preparing.plan_call(session, prepared).columns
     if isinstance(statement, u.ShowCluster):
         return cluster_rows.columns(statement)
     if isinstance(statement, u.Rebalance):

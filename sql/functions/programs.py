@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
     from contextlib import AbstractContextManager
 
+    from sql.catalog.catalog import Catalog
+
 RowFields = tuple[tuple[str, SqlType, int], ...]
 """Name, type and modifier of each field of a row."""
 
@@ -59,14 +61,22 @@ class TriggerCall:
     """Names of the transition tables, "" for none."""
 
 
-class Programs(Protocol):
-    """One session's stored programs. ``context`` is the caller's ``ExecutionContext``."""
+class RoutineCaller(Protocol):
+    """As much of ``Programs`` as an expression needs."""
+
+    @property
+    def catalog(self) -> Catalog:
+        """The catalog that routines are found in."""
 
     def call(self, call: RoutineCall, context: Any, arguments: Sequence[Datum]) -> Datum:
         """Run a function. A set comes as an iterable of datums; a row is a ``RecordValue``.
 
         STRICT is seen to here as well; the privilege to execute is the binder's to check.
         """
+
+
+class Programs(RoutineCaller, Protocol):
+    """One session's stored programs. ``context`` is the caller's ``ExecutionContext``."""
 
     def fire(
         self,
@@ -115,13 +125,6 @@ def routine_implementation(call: RoutineCall) -> Callable[..., Datum]:
         return context.session.programs.call(call, context, arguments)
 
     return implementation
-
-
-class RoutineCaller(Protocol):
-    """As much of ``Programs`` as an expression needs."""
-
-    def call(self, call: RoutineCall, context: Any, arguments: Sequence[Datum]) -> Datum:
-        """Run a function."""
 
 
 def _no_caller(_table: Table) -> RoutineCaller:

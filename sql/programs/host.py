@@ -72,8 +72,13 @@ class ProgramStatement(Protocol):
     def execute(self, values: tuple[Datum, ...] = (), limit: int = 0) -> StatementOutcome:
         """Run it. With a limit a query stops after so many rows; DML always runs to its end."""
 
-    def perform(self, values: tuple[Datum, ...] = ()) -> StatementOutcome:
-        """Run it to its end, and only count its rows."""
+    def perform(
+        self, values: tuple[Datum, ...] = (), take: Callable[[Sequence[Row]], None] | None = None
+    ) -> StatementOutcome:
+        """Run it to its end, and keep no rows: they are counted, and given to ``take``."""
+
+    def check_allowed(self) -> None:
+        """Raise what running it would if the program is not volatile and it may write (0A000)."""
 
     def open(
         self,

@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
+from sql.ast.query import DmlStatement
 from sql.functions.programs import RowFields
 from sql.functions.registry import Volatility
 from sql.types.base import SqlType
@@ -59,6 +60,8 @@ class ProgramSource:
     returns_set: bool = False
     volatility: Volatility = "volatile"
     collation: str = ""
+    statements: tuple[DmlStatement, ...] | None = None
+    """Of BEGIN ATOMIC and RETURN, in place of ``body``."""
 
 
 class Language(Protocol):

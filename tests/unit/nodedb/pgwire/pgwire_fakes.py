@@ -176,6 +176,9 @@ class FakeSession:
     def reported_parameters(self) -> list[tuple[str, str]]:
         return [("server_version", "15.8"), ("client_encoding", "UTF8")]
 
+    def index_caller(self, table: object) -> None:
+        raise NotImplementedError
+
     async def pause(self) -> None:
         pass
 

@@ -1,0 +1,1 @@
+"""Stored programs in a session: their calls, and the statements that they run."""

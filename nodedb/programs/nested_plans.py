@@ -1,0 +1,143 @@
+"""Executing a program's queries and DML, without a portal.
+
+In a volatile program each is a command with a snapshot of its own. Any other reads what its caller
+reads. Source: PostgreSQL docs, "Function Volatility Categories", "Visibility of Data Changes".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from nodedb.execution import constraints, point, preparing
+from nodedb.txn.local_groups import NotAtHand
+from sql.binder.bound import OneRow, ProjectPlan, SubqueryExpr
+from sql.binder.tree import walk
+from sql.executor.node import row_bytes
+from sql.executor.pace import Pace, paced
+from sql.functions.long_calls import TakesLong
+from sql.planner.codegen import value_function
+from sql.planner.physical import Execution
+from sql.programs.host import StatementOutcome
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from nodedb.context.context import SessionContext
+    from nodedb.gateway.plan_cache import PreparedPlan
+    from sql.binder.bound import BoundStatement
+    from sql.executor.node import PlanNode
+    from sql.functions.context import ExecutionContext
+    from sql.functions.programs import RowFields
+    from sql.planner.physical import PhysicalPlan
+    from sql.types.base import Row
+
+    RowTaker = Callable[[Sequence[Row]], None]
+
+
+class NestedPlan:
+    """A plan, and what one session has found to be the quickest way to run it."""
+
+    def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
+        self.plan = plan
+        bound = plan.bound
+        self.command = bound.kind.upper()
+        self.fields: RowFields | None = None
+        if bound.kind == "select" or bound.has_returning:
+            self.fields = tuple((c.name, c.type, c.typmod) for c in bound.columns)
+        self.compute = _without_tables(bound)
+        """Gives the one row of a query that needs no executor."""
+        self.with_keys: PreparedPlan | None = None
+        """The same query for a cursor that WHERE CURRENT OF can name."""
+        self._session = session
+        self._point: Any = plan.plan.point or plan.plan.awaiting_point
+        if self._point is not None and self._point.needs_foreign_keys:
+            self._point = None
+        self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
+
+    async def run(
+        self, context: ExecutionContext, limit: int, take: RowTaker | None
+    ) -> StatementOutcome:
+        """Run it in an admitted context; rows go to ``take``, or else into the outcome."""
+        session = self._session
+        outcome = None if self._point is None else await self._run_point(context, take)
+        if outcome is None:
+            outcome = await self._run_operators(context, limit, take)
+        transaction = session.block.transaction
+        assert transaction is not None
+        if transaction.unchecked:
+            await constraints.check_statement(session)
+        session.node.transactions.end_statement(transaction)
+        return outcome
+
+    async def _run_point(
+        self, context: ExecutionContext, take: RowTaker | None
+    ) -> StatementOutcome | None:
+        """Read or write one row; None if it takes operators, and nothing is written."""
+        plan, store = self._point, context.store
+        if plan.kind == "get":
+            key = plan.make_key(context)
+            row = None if key is None else await store.get(plan.table, key)
+            if row is not None and plan.condition is not None and not plan.condition(row, context):
+                row = None
+        elif plan.make_row_async is not None:
+            row = await plan.make_row_async(None, context)
+            await store.insert(plan.access, (row,))
+        else:
+            context.may_wait = False
+            try:
+                row = await point.write_row(store, plan, context)
+            except (TakesLong, NotAtHand):
+                self._point = None
+                return None
+            finally:
+                context.may_wait = True
+        rows = () if row is None or self.fields is None else (plan.project(row, context),)
+        if take is not None:
+            take(rows)
+            rows = ()
+        return StatementOutcome(self.command, int(row is not None), self.fields, rows)
+
+    async def _run_operators(
+        self, context: ExecutionContext, limit: int, take: RowTaker | None
+    ) -> StatementOutcome:
+        suited = preparing.suited_plan(self._session, self.plan, context)
+        stops = limit > 0 and not self.plan.is_writing
+        root = self._paced_root(suited, limit) if stops else suited.root
+        execution = Execution(suited, context, root)
+        rows: list[Row] = []
+        count = 0
+        try:
+            while not (stops and count >= limit) and (batch := await execution.next_batch()):
+                count += len(batch)
+                if take is not None:
+                    take(batch)
+                elif limit:
+                    rows += batch[: limit - len(rows)]
+                else:
+                    context.memory.charge(row_bytes(batch) * len(batch))
+                    rows += batch
+        finally:
+            execution.close()
+        if self.plan.bound.kind != "select":
+            count = execution.affected_rows
+        elif limit:
+            count = len(rows)
+        return StatementOutcome(self.command, count, self.fields, rows)
+
+    def _paced_root(self, suited: PhysicalPlan, limit: int) -> PlanNode:
+        """Return operators that neither compute nor lock a row that is not wanted."""
+        if self._paced is None or self._paced[:2] != (suited, limit):
+            self._paced = suited, limit, paced(suited.root, Pace(limit))
+        return self._paced[2]
+
+
+def _without_tables(bound: BoundStatement) -> Callable[[ExecutionContext], Row] | None:
+    plan = bound.plan
+    if not isinstance(plan, ProjectPlan) or not isinstance(plan.input, OneRow):
+        return None
+    if plan.columns != bound.columns or bound.relations:
+        return None
+    if any(isinstance(node, SubqueryExpr) for node in walk(plan)):
+        return None
+    compiled = value_function(plan.expressions, None)
+    return None if compiled.is_async else compiled.call
