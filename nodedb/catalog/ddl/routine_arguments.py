@@ -117,7 +117,7 @@ def bind_argument_default(env: DdlEnvironment, default: Expression, sql_type: Sq
     state.forbidden_subquery = "cannot use subquery in DEFAULT expression"
     bound = bind(state, default, Scope(None, "default"))
     if sql_type.oid in POLYMORPHIC_OIDS or sql_type is types.ANY:
-        if bound.type is types.UNKNOWN or _is_instance(bound.type.base, sql_type):
+        if bound.type is types.UNKNOWN or is_instance(bound.type.base, sql_type):
             return bound
     elif state.resolver.can_coerce(bound.type, sql_type, "assignment"):
         return coerce_assignment(state, bound, sql_type, NO_TYPMOD, "")
@@ -128,7 +128,8 @@ def bind_argument_default(env: DdlEnvironment, default: Expression, sql_type: Sq
     )
 
 
-def _is_instance(actual: SqlType, polymorphic: SqlType) -> bool:
+def is_instance(actual: SqlType, polymorphic: SqlType) -> bool:
+    """Tell whether a polymorphic type may stand for a type."""
     shape = polymorphic.name.removeprefix("any").removeprefix("compatible")
     if shape in ("array", "nonarray"):
         return actual is polymorphic or actual.is_array == (shape == "array")
