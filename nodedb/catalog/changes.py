@@ -30,6 +30,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.snapshot import name_place
+from sql.catalog.user_types import make_known
 from sql.errors import (
     DuplicateDatabase,
     DuplicateObject,
@@ -96,10 +97,7 @@ def apply_change(snapshot: CatalogSnapshot, change: CatalogChange, index: int) -
 
     ``index`` is the metadata log index and becomes the schema version.
     """
-    for put in change.puts:
-        put.introduce()
-    for put in change.puts:
-        put.publish()
+    make_known(change.puts)
     return snapshot.with_changes(
         change.puts,
         change.deletes,

@@ -44,8 +44,8 @@ from sql.catalog.descriptor import (
     Sequence,
     Table,
     View,
+    user_type_id,
 )
-from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable
@@ -73,8 +73,6 @@ def claims(pairs: Iterable[CatalogPair]) -> list[Claim]:
         if before is not None:
             mode = ACCESS_EXCLUSIVE if after is None else SHARE_UPDATE_EXCLUSIVE
             result.add(Claim(object_resource(before.id), mode))
-        if after is None and isinstance(before, TypeDescriptor):
-            result.update(Claim(object_resource(oid), ACCESS_EXCLUSIVE) for oid in before.type_oids)
         if after is None:
             continue
         for name in _names(after) - (_names(before) if before is not None else set()):
@@ -109,7 +107,9 @@ def _needed_objects(descriptor: AnyDescriptor) -> set[int]:
     """Return the roles, schemas, databases, types and routines that an object mentions."""
     lists: list[tuple[AclItem, ...]] = [descriptor.acl or ()]
     needed = {descriptor.owner, descriptor.parent_id}
-    needed |= {need.on % ROW_ARRAY_OFFSET for need in descriptor.needed if need.column is None}
+    needed |= {
+        user_type_id(need.on) or need.on for need in descriptor.needed if need.column is None
+    }
     match descriptor:
         case Role():
             needed |= {role_id for role_id, _ in descriptor.member_of}

@@ -24,8 +24,11 @@ from nodedb.catalog.audit import Audit
 from nodedb.catalog.changed import ChangeTimes
 from nodedb.catalog.changes import apply_change, decode_change
 from nodedb.storage.engine import Engine
-from sql.catalog.descriptor import AnyDescriptor, Enum
+from sql.catalog.descriptor import AnyDescriptor
+from sql.catalog.schedules import CronSchedule
 from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.user_types import make_known
+from sql.types.catalog import forget_relation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,6 +60,8 @@ class MetadataState:
         self._engine = engine
         self._open_spaces()
         self.catalog = CatalogSnapshot()
+        self.schedules: dict[int, CronSchedule] = {}
+        """Those of the catalog, for who must follow them without going through all of it."""
         self.cluster = ClusterState()
         self.change_count = 0
         """Catalog changes applied so far: each transaction with DDL is one, and one log entry."""
@@ -81,6 +86,7 @@ class MetadataState:
     def _load(self) -> None:
         self.cluster = ClusterState.decode(self._meta.get(_CLUSTER_KEY) or b"")
         self._is_cluster_saved = True
+        self.schedules = {}
         saved = self._meta.get(_STATE_KEY)
         if saved is None:
             self.catalog, self.change_count = CatalogSnapshot(), 0
@@ -94,9 +100,8 @@ class MetadataState:
         while items := self._descriptors.scan(start, None, 1000):
             descriptors.extend(_decoder.decode(value) for _, value in items)
             start = items[-1][0] + b"\0"
-        for descriptor in descriptors:
-            if isinstance(descriptor, Enum):
-                descriptor.introduce()
+        make_known(descriptors)
+        self.schedules = {d.id: d for d in descriptors if isinstance(d, CronSchedule)}
         self.catalog = CatalogSnapshot().with_changes(
             descriptors, (), schema_version=state.schema_version, next_id=state.next_id
         )
@@ -168,8 +173,12 @@ class MetadataState:
         change = decode_change(payload)
         for descriptor_id in change.deletes:
             self._descriptors.delete(_key(descriptor_id))
+            self.schedules.pop(descriptor_id, None)
+            forget_relation(descriptor_id)
         for descriptor in change.puts:
             self._descriptors.put(_key(descriptor.id), _encoder.encode(descriptor))
+            if isinstance(descriptor, CronSchedule):
+                self.schedules[descriptor.id] = descriptor
         self.change_count += 1
         self.audit.note(change, index)
         self.changed.note(self.catalog, change)

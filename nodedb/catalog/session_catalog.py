@@ -34,12 +34,14 @@ from sql.catalog.descriptor import (
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, InvalidSchemaName, UndefinedTable
+from sql.planner.domains import ValueCheck, compile_domain
 
 if TYPE_CHECKING:
     from sql.catalog.base import TypeDescriptor
     from sql.catalog.catalog import BindableRelation
     from sql.catalog.snapshot import DescriptorT
     from sql.span import Span
+    from sql.types.base import SqlType
 
 _BUILTIN_SCHEMA_BY_ID: Final = {number: name for name, number in BUILTIN_SCHEMA_NAMES.items()}
 DEFAULT_SEARCH_PATH: Final = ("$user", "public")
@@ -78,9 +80,17 @@ class SessionCatalog:
         self.is_replica = is_replica
         self.search_path = search_path
         self.session_id = session_id
+        self._domain_checks: dict[SqlType, ValueCheck] = {}
         self.virtual_tables = virtual_tables or VirtualTables()
         temporary = snapshot.schema(database_id, f"pg_temp_{session_id}") if session_id else None
         self.temp_schema_id = temporary.id if temporary is not None else 0
+
+    def domain_check(self, domain: SqlType) -> ValueCheck:
+        """Return the constraints of a domain, compiled when they are first needed."""
+        found = self._domain_checks.get(domain)
+        if found is None:
+            found = self._domain_checks[domain] = compile_domain(self, domain)
+        return found
 
     def searching_first(self, schema: str) -> SessionCatalog:
         """Return the same catalog with one more schema at the front of the search path."""

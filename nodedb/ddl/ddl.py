@@ -25,6 +25,7 @@ from nodedb.catalog.ddl.newer import (
     newer_feature,
     program_feature,
 )
+from nodedb.catalog.ddl.row_changes import follow_row_changes
 from nodedb.context.cluster_version import require_version
 from nodedb.ddl import online_index
 from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
@@ -86,6 +87,8 @@ async def change_catalog(
             tag = await plan(environment)
             overlay = block.ensure_overlay()
             changed = overlay.changed_since(before)
+            if await follow_row_changes(environment, changed):
+                changed = overlay.changed_since(before)
             for _, after in changed:
                 if feature := program_feature(after):
                     require_version(session.node, PROGRAMS_VERSION, feature)

@@ -13,11 +13,13 @@ from typing import TYPE_CHECKING
 from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.ddl.relabel import UTC_ZONES
 from nodedb.context.assignment import check_stored
+from nodedb.context.roles import acting_as
 from nodedb.ddl import materialized, schema_rows
 from nodedb.ddl.lock_modes import LOCK_MODES
-from nodedb.execution import constraints
+from nodedb.execution import admission, constraints, preparing
 from nodedb.kv.keys import index_prefix, storage_prefix
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.txn import run_records
 from nodedb.txn.sequences import sequence_key
 from nodedb.variables.settings import BY_NAME
 from nodedb.variables.variable_values import join_values
@@ -25,7 +27,7 @@ from sql.catalog.descriptor import Sequence
 from sql.errors import ObjectInUse
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from nodedb.catalog.changes import CatalogOverlay
     from nodedb.catalog.ddl.environment import PendingBuild
@@ -33,7 +35,10 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from sql.ast.ddl import OptionValue
     from sql.ast.query import Expression, Query
+    from sql.binder.bound import OutputColumn
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
 
 
 class LookAgain(Exception):
@@ -105,6 +110,19 @@ class SessionDdlEnvironment:
     ) -> None:
         """Queue a NoticeResponse."""
         self._session.notice(severity, sqlstate, message, detail, hint)
+
+    def now(self) -> int:
+        """Return the wall clock as a SQL timestamp."""
+        return self._session.now()
+
+    def check_block(self, body: str) -> None:
+        """Check the syntax of a block of PL/pgSQL."""
+        self._session.services.programs.validate_block(body)
+
+    def delete_run(self, schedule_id: int, run_id: int) -> None:
+        """Take a run out of a schedule's history when the transaction commits."""
+        assert self._session.block.transaction is not None
+        run_records.delete_run(self._session.block.transaction, schedule_id, run_id)
 
     def make_scram_secret(self, password: str) -> str:
         """Return the stored form of a password."""
@@ -192,6 +210,7 @@ class SessionDdlEnvironment:
 
     def require_unused(self, table: Table, command: str) -> None:
         """Refuse a command on a table while deferred checks of its rows wait (55006)."""
+        admission.check_not_in_use(self._session, table, command)
         if constraints.are_waiting(self._session, table.id):
             raise ObjectInUse(
                 f'cannot {command} "{table.name}" because it has pending trigger events'
@@ -203,11 +222,11 @@ class SessionDdlEnvironment:
 
         Source: PostgreSQL docs, "Caveats" of Concurrency Control.
         """
-        self._session.reads_newest = True
+        before, self._session.reads_newest = self._session.reads_newest, True
         try:
             yield
         finally:
-            self._session.reads_newest = False
+            self._session.reads_newest = before
 
     async def missing_value(self, column: Column) -> bytes | None:
         """Evaluate a new column's default once; None: volatile."""
@@ -224,13 +243,17 @@ class SessionDdlEnvironment:
         self, table: Table, index: Index, command: str = "CREATE INDEX"
     ) -> None:
         """Make an index's entries."""
-        with self._reading_newest():
+        with self._reading_newest(), acting_as(self._session, table.owner):
             await schema_rows.backfill_index(self._session, table, index, command)
 
     async def validate_check(self, table: Table, check: Check) -> None:
         """Check every row against a CHECK constraint."""
         with self._reading_newest():
             await schema_rows.validate_check(self._session, table, check)
+
+    async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
+        """Tell whether a test holds for some row of a table."""
+        return await schema_rows.any_row(self._session, table, test)
 
     async def validate_not_null(self, table: Table, column: Column) -> None:
         """Check that a column holds no NULL."""
@@ -254,6 +277,12 @@ class SessionDdlEnvironment:
         transaction = self._session.block.transaction
         assert transaction is not None
         transaction.cleared.append(prefix)
+
+    def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+        """Return the columns of the statement's query, which may use a program's variables."""
+        plan = preparing.defining_query(self._session, query).prepared.plan
+        assert plan is not None
+        return plan.bound.columns
 
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created."""

@@ -47,7 +47,7 @@ async def replace_changed(session: SessionContext, view: Table) -> None:
     """
     session.node.ensure_room()
     columns = view.visible_columns
-    codec = row_codec([column.type for column in columns], [None] * len(columns))
+    codec = row_codec([column.stored_type for column in columns], [None] * len(columns))
     with acting_as(session, view.owner):
         wanted = await _count_rows(session, view, codec)
     for stored, count in wanted.items():

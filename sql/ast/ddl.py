@@ -166,6 +166,7 @@ class CreateTable(Node, frozen=True):
     partition_by: bool = False
     tablespace: str = ""
     span: Span = NO_SPAN
+    of_type: TypeName | None = None
 
 
 class CreateTableAs(Node, frozen=True):

@@ -22,6 +22,9 @@ SHOW_SOURCES: Final = {
         "peer health",
         "migrations",
         "connections",
+        "schedules",
+        "schedule history",
+        "collections",
     )
 }
 """SHOW statements that FROM takes in brackets, and the view of INTERNAL_SCHEMA each stands for."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from sql.catalog.descriptor import Descriptor, Enum, Relation, Sequence, Table, View
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.types.base import Datum, Row, SqlType
+from sql.types.catalog import remember_relation
 
 if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
@@ -40,6 +41,10 @@ class VirtualTable:
     """``find(context, position)(value)`` returns the rows with a value in a column of ``keys``."""
     row_count: Callable[[CatalogSnapshot], float] = lambda _: 100.0
     """An estimate for the planner, without making the rows."""
+
+    def __post_init__(self) -> None:
+        """Have its row type found by OID."""
+        remember_relation(self.oid, self.name, self.name)
 
 
 BindableRelation = Table | View | Sequence | VirtualTable
@@ -89,6 +94,9 @@ class Catalog(Protocol):
 
     def user_casts(self) -> tuple[UserCast, ...]:
         """Return the casts that users have made in the database."""
+
+    def domain_check(self, domain: SqlType) -> Callable[[Any, Datum], None]:
+        """Return ``check(context, value)``, which raises what a domain has against a value."""
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, Literal, TypeGuard, Union
 import msgspec
 
 from sql.ast.ddl import ReferentialAction
+from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import ColumnRef, Expression, Query
 from sql.ast.walk import walk
 from sql.catalog.base import (
@@ -32,13 +33,16 @@ from sql.catalog.base import (
     SchemaObject,
     TypeDescriptor,
 )
+from sql.catalog.extensions import Extension
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
+from sql.catalog.schedules import CronSchedule
 from sql.catalog.trees import read_needs, tree_needs
 from sql.catalog.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
+from sql.catalog.user_types import Composite, Domain, Multirange, Range, RowLayout, stored_by
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import type_by_oid
-from sql.types.enums import EnumType, enum_type, name_enum
+from sql.types.catalog import remember_relation, type_by_oid
+from sql.types.enums import enum_type, name_enum
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -138,6 +142,8 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
     comment: str = ""
     statistics_target: int = -1
     acl: tuple[AclItem, ...] | None = None
+    layouts: tuple[RowLayout, ...] = ()
+    """Of the composite types in its values."""
 
     @cached_property
     def type(self) -> SqlType:
@@ -145,6 +151,11 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
         result = type_by_oid(self.type_oid)
         assert result is not None, self.type_oid
         return result
+
+    @property
+    def stored_type(self) -> SqlType:
+        """What the row codec takes it for."""
+        return stored_by(self.type, self.layouts)
 
 
 class IndexKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
@@ -337,6 +348,10 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     of_type: int = 0
     """The composite type of CREATE TABLE ... OF."""
 
+    def publish(self) -> None:
+        """Have its row type found by OID, and named as the relation now is."""
+        remember_relation(self.id, self.name, quote_identifier(self.name))
+
     @cached_property
     def visible_columns(self) -> tuple[Column, ...]:
         """Columns that ``SELECT *`` sees, in order."""
@@ -374,8 +389,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
 def user_type_id(type_oid: int) -> int:
     """Return the id of the descriptor behind a type or the type of its arrays; 0: built in."""
     found = type_by_oid(type_oid) if type_oid >= FIRST_USER_ID else None
-    element = found and (found.element or found)
-    return element.oid if isinstance(element, EnumType) else 0
+    return 0 if found is None else found.descriptor_id
 
 
 class ViewColumn(msgspec.Struct, frozen=True, array_like=True):
@@ -406,6 +420,10 @@ class View(SchemaObject, frozen=True, kw_only=True):
     temporary_session: int = 0
     triggers: tuple[Trigger, ...] = ()
     rules: tuple[RewriteRule, ...] = ()
+
+    def publish(self) -> None:
+        """Have its row type found by OID, and named as the relation now is."""
+        remember_relation(self.id, self.name, quote_identifier(self.name))
 
     @property
     def reads_as(self) -> int:
@@ -546,9 +564,15 @@ AnyDescriptor = Union[
     View,
     Sequence,
     Enum,
+    Domain,
+    Composite,
+    Range,
+    Multirange,
     Routine,
     UserOperator,
     UserCast,
     EventTrigger,
     ProceduralLanguage,
+    CronSchedule,
+    Extension,
 ]

@@ -36,6 +36,7 @@ from sql.ast.ddl import (
 )
 from sql.ast.query import QualifiedName
 from sql.ast.sequences import SequenceOptions
+from sql.ast.user_types import SetTableType
 from sql.errors import SqlError
 from sql.parser.tables import CONSTRAINT_STARTS, TableParser
 
@@ -47,7 +48,6 @@ _UNSUPPORTED_ACTIONS: Final = {
     "attach": "ALTER TABLE ATTACH PARTITION",
     "detach": "ALTER TABLE DETACH PARTITION",
     "inherit": "ALTER TABLE INHERIT",
-    "of": "ALTER TABLE OF",
 }
 _ROLE_WORDS: Final = frozenset(("current_user", "session_user", "current_role"))
 
@@ -104,6 +104,9 @@ class AlterParser(TableParser):
             if options == SequenceOptions():
                 raise self.unexpected()
             return AlterSequence(name, options, if_exists, self.span(start))
+        if self.accept("of") or self.accept_all("not", "of"):
+            type_name = self.parse_type_name() if word == "of" else None
+            return SetTableType(name, type_name, if_exists, self.span(start))
         if word in _UNSUPPORTED_ACTIONS:
             return self.skip_statement(_UNSUPPORTED_ACTIONS[word], start)
         actions = self.parse_list(self._action)

@@ -21,6 +21,7 @@ from sql.ast.query import (
     NullLiteral,
     OnConflict,
     Query,
+    StringLiteral,
     Subscript,
     TableRef,
     Target,
@@ -131,8 +132,8 @@ class DmlParser(QueryParser):
             at = self.pos
             self.pos += 1
             if self.kinds[at] == ".":
-                self.parse_label()
-                subscripts.append(Subscript(NullLiteral(), None, None, False, self.token_span(at)))  # noqa: FBT003
+                field = StringLiteral(self.parse_label())
+                subscripts.append(Subscript(field, None, None, False, self.token_span(at)))  # noqa: FBT003
                 continue
             node = self.parse_subscript(NullLiteral(self.token_span(at)), start)
             subscripts.append(node)

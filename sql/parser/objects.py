@@ -43,7 +43,6 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("constraint", "trigger"),
     ("conversion",),
     ("default", "conversion"),
-    ("domain",),
     ("foreign", "data", "wrapper"),
     ("foreign", "table"),
     ("group",),

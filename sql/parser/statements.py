@@ -10,7 +10,7 @@ from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation,
 from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser import definitions, routines
+from sql.parser import collections, definitions, enums, routines, schedules
 from sql.parser.cursor import Productions, too_deep
 from sql.parser.null_tests import with_null_tests
 from sql.parser.objects import ObjectParser
@@ -26,7 +26,13 @@ class ParsedStatement(msgspec.Struct, frozen=True):
     parameter_count: int = 0
 
 
-class Parser(ObjectParser, routines.RoutineParser, definitions.DefinitionParser):
+class Parser(
+    ObjectParser,
+    schedules.ScheduleParser,
+    collections.CollectionParser,
+    routines.RoutineParser,
+    definitions.DefinitionParser,
+):
     """Every statement."""
 
     __slots__ = ()
@@ -169,6 +175,9 @@ def parse_type_name(text: str) -> TypeName:
 
 _PRODUCTIONS: Final[Productions] = {
     **routines.PRODUCTIONS,
+    **schedules.PRODUCTIONS,
+    **collections.PRODUCTIONS,
+    **enums.PRODUCTIONS,
     **definitions.PRODUCTIONS,
 }
 _BEGINNINGS: Final = frozenset(

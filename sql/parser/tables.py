@@ -31,7 +31,7 @@ from sql.ast.ddl import (
     UniqueConstraint,
     UnsupportedDdl,
 )
-from sql.ast.query import QualifiedName, Select
+from sql.ast.query import QualifiedName, Select, TypeName
 from sql.ast.sequences import SequenceOptions
 from sql.ast.utility import CreateFromPrepared
 from sql.errors import FeatureNotSupported
@@ -82,22 +82,24 @@ class TableParser(SessionParser):
         if_not_exists = self.accept_if_not_exists()
         name = self.parse_qualified_name()
         kind = self.kinds[self.pos]
-        if kind in ("of", "partition") and self.kinds[self.pos + 1] not in ("by",):
-            word = "CREATE TABLE ... OF" if kind == "of" else "CREATE TABLE ... PARTITION OF"
-            return self.skip_statement(word, start)
+        if kind == "partition" and self.kinds[self.pos + 1] != "by":
+            return self.skip_statement("CREATE TABLE ... PARTITION OF", start)
+        of_type = self.parse_type_name() if self.accept("of") else None
         is_query = kind != "(" or (
             self.kinds[self.pos + 1] in COL_ID and self.kinds[self.pos + 2] in (",", ")")
         )
-        if is_query:
+        if is_query and of_type is None:
             columns = self.parse_paren_names() if kind == "(" else ()
             return self._create_table_as(
                 start, name, columns, if_not_exists=if_not_exists, temporary=temporary
             )
-        self.pos += 1
         elements: tuple[TableElement, ...] = ()
-        if self.kinds[self.pos] != ")":
-            elements = self.parse_list(self._table_element)
-        self.expect(")")
+        if self.accept("("):
+            if of_type is not None:
+                elements = self.parse_list(self._typed_table_element)
+            elif self.kinds[self.pos] != ")":
+                elements = self.parse_list(self._table_element)
+            self.expect(")")
         inherits: tuple[QualifiedName, ...] = ()
         if self.accept("inherits"):
             self.expect("(")
@@ -117,6 +119,7 @@ class TableParser(SessionParser):
             partition_by,
             tablespace,
             self.span(start),
+            of_type,
         )
 
     def _partition_by(self) -> bool:
@@ -249,6 +252,14 @@ class TableParser(SessionParser):
             return self.parse_table_constraint()
         return self.parse_column_definition()
 
+    def _typed_table_element(self) -> TableElement:
+        if self.kinds[self.pos] in CONSTRAINT_STARTS:
+            return self.parse_table_constraint()
+        start = self.pos
+        name = self.parse_name()
+        self.accept_all("with", "options")
+        return self.parse_column_qualifiers(start, name, TypeName(""))
+
     def _like_clause(self) -> LikeClause:
         start = self.pos
         self.pos += 1
@@ -266,6 +277,12 @@ class TableParser(SessionParser):
         if self.kinds[self.pos] == "compression":
             self.pos += 1
             self.parse_label()
+        return self.parse_column_qualifiers(start, name, type_name)
+
+    def parse_column_qualifiers(
+        self, start: int, name: str, type_name: TypeName
+    ) -> ColumnDefinition:
+        """Parse what follows the type of a column or domain."""
         collation: tuple[str, ...] = ()
         collation_span = NO_SPAN
         constraints: list[ColumnConstraint] = []

@@ -5,11 +5,72 @@ Source: PostgreSQL docs, "CREATE AGGREGATE", "User-Defined Aggregates".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final, Literal
+
+from nodedb.catalog.ddl.casts import is_binary_coercible
+from nodedb.catalog.ddl.definition_items import DefinitionItems
+from nodedb.catalog.ddl.objects import creation_schema
+from nodedb.catalog.ddl.routine_arguments import (
+    POLYMORPHIC_OIDS,
+    bind_argument_default,
+    require_determined,
+    resolve_arguments,
+)
+from nodedb.catalog.ddl.routine_names import (
+    operator_for,
+    require_execute,
+    require_type_usage,
+    routine_by_id,
+    shown_types,
+    visible_routines,
+    written_name,
+)
+from nodedb.catalog.ddl.routines import parallel_letter, store_routine
+from sql.ast.query import StringLiteral
+from sql.ast.routines import CreateAggregate
+from sql.binder.candidates import Candidate
+from sql.binder.polymorphism import COMPATIBLE_FAMILY, EXACT_FAMILY
+from sql.binder.statement import resolver_for
+from sql.catalog.routines import AggregateDefinition, AggregateSteps, Routine, RoutineArgument
+from sql.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidFunctionDefinition,
+    SqlSyntaxError,
+    UndefinedFunction,
+    WrongObjectType,
+)
+from sql.functions.builtin import REGISTRY
+from sql.types.catalog import ANY, BYTEA, INTERNAL, known_type
+
+if TYPE_CHECKING:
+    from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
+    from sql.types.base import SqlType
 
 _ALIASES: Final = {"sfunc1": "sfunc", "stype1": "stype", "initcond1": "initcond"}
-_OF_STEPS: Final = ("sfunc", "stype", "sspace", "finalfunc", "finalfunc_extra", "finalfunc_modify", "initcond")
-_KNOWN: Final = frozenset((*_OF_STEPS, *(f"m{key}" for key in _OF_STEPS), "minvfunc", "combinefunc", "serialfunc", "deserialfunc", "sortop", "basetype", "hypothetical", "parallel"))
+_OF_STEPS: Final = (
+    "sfunc",
+    "stype",
+    "sspace",
+    "finalfunc",
+    "finalfunc_extra",
+    "finalfunc_modify",
+    "initcond",
+)
+_KNOWN: Final = frozenset(
+    (
+        *_OF_STEPS,
+        *(f"m{key}" for key in _OF_STEPS),
+        "minvfunc",
+        "combinefunc",
+        "serialfunc",
+        "deserialfunc",
+        "sortop",
+        "basetype",
+        "hypothetical",
+        "parallel",
+    )
+)
 _MODIFIES: Final = {"read_only": "r", "shareable": "s", "read_write": "w"}
 
 
@@ -51,18 +112,26 @@ def _check_presence(items: DefinitionItems) -> None:
             raise InvalidFunctionDefinition(f"aggregate {key} must be specified")
     for key in ("msfunc", "minvfunc"):
         if "mstype" in items and key not in items:
-            raise InvalidFunctionDefinition(f"aggregate {key} must be specified when mstype is specified")
+            raise InvalidFunctionDefinition(
+                f"aggregate {key} must be specified when mstype is specified"
+            )
     for key in ("msfunc", "minvfunc", "mfinalfunc", "msspace", "minitcond"):
         if "mstype" not in items and key in items:
             raise InvalidFunctionDefinition(f"aggregate {key} must not be specified without mstype")
     if ("serialfunc" in items) != ("deserialfunc" in items):
-        raise InvalidFunctionDefinition("must specify both or neither of serialization and deserialization functions")
+        raise InvalidFunctionDefinition(
+            "must specify both or neither of serialization and deserialization functions"
+        )
 
 
-def _arguments(env: DdlEnvironment, statement: CreateAggregate, items: DefinitionItems) -> tuple[RoutineArgument, ...]:
+def _arguments(
+    env: DdlEnvironment, statement: CreateAggregate, items: DefinitionItems
+) -> tuple[RoutineArgument, ...]:
     if statement.arguments is not None:
         if "basetype" in items:
-            raise InvalidFunctionDefinition("basetype is redundant with aggregate input type specification")
+            raise InvalidFunctionDefinition(
+                "basetype is redundant with aggregate input type specification"
+            )
         return resolve_arguments(env, statement.arguments, "aggregate")
     if "basetype" not in items:
         raise InvalidFunctionDefinition("aggregate input type must be specified")
@@ -73,16 +142,30 @@ def _arguments(env: DdlEnvironment, statement: CreateAggregate, items: Definitio
 
 def _check_replacement(name: str, old: AggregateDefinition, new: AggregateDefinition) -> None:
     if old.kind != new.kind:
-        nouns = {"n": "an ordinary aggregate function", "o": "an ordered-set aggregate", "h": "a hypothetical-set aggregate"}
-        raise WrongObjectType("cannot change routine kind", detail=f'"{name}" is {nouns[old.kind]}.')
+        nouns = {
+            "n": "an ordinary aggregate function",
+            "o": "an ordered-set aggregate",
+            "h": "a hypothetical-set aggregate",
+        }
+        raise WrongObjectType(
+            "cannot change routine kind", detail=f'"{name}" is {nouns[old.kind]}.'
+        )
     if old.direct_count != new.direct_count:
-        raise InvalidFunctionDefinition("cannot change number of direct arguments of an aggregate function")
+        raise InvalidFunctionDefinition(
+            "cannot change number of direct arguments of an aggregate function"
+        )
 
 
 class _Parts:
     """Finds the functions of one aggregate. ``prefix`` is "m" for those of its moving form."""
 
-    def __init__(self, env: DdlEnvironment, items: DefinitionItems, arguments: tuple[RoutineArgument, ...], direct_count: int | None) -> None:
+    def __init__(
+        self,
+        env: DdlEnvironment,
+        items: DefinitionItems,
+        arguments: tuple[RoutineArgument, ...],
+        direct_count: int | None,
+    ) -> None:
         self._env = env
         self._items = items
         self._is_ordered = direct_count is not None
@@ -117,7 +200,9 @@ class _Parts:
             moving=moving,
             combine_id=self._optional("combinefunc", "combine", (state, state), state),
             serial_id=self._optional("serialfunc", "serialization", (state,), BYTEA.oid),
-            deserial_id=self._optional("deserialfunc", "deserialization", (BYTEA.oid, state), state),
+            deserial_id=self._optional(
+                "deserialfunc", "deserialization", (BYTEA.oid, state), state
+            ),
             sort_operator_id=self._sort_operator() if "sortop" in items else 0,
         )
         return definition, result
@@ -151,9 +236,13 @@ class _Parts:
                 "must not omit initial value when transition function is strict"
                 " and transition type is not compatible with input type"
             )
-        inverse_id = self._optional("minvfunc", "inverse transition", row, state.oid) if prefix else 0
+        inverse_id = (
+            self._optional("minvfunc", "inverse transition", row, state.oid) if prefix else 0
+        )
         if inverse_id and routine_by_id(env, inverse_id).strict != transition.strict:
-            raise InvalidFunctionDefinition("strictness of aggregate's forward and inverse transition functions must match")
+            raise InvalidFunctionDefinition(
+                "strictness of aggregate's forward and inverse transition functions must match"
+            )
         has_extra = items.flag(f"{prefix}finalfunc_extra")
         final_id, result = self._final(f"{prefix}finalfunc", state.oid, has_extra=has_extra)
         steps = AggregateSteps(
@@ -173,7 +262,9 @@ class _Parts:
         state = known_type(self._items.type_oid(f"{prefix}stype"))
         is_allowed = state is INTERNAL and self._env.catalog.is_superuser
         if state.kind == "p" and state.oid not in POLYMORPHIC_OIDS and not is_allowed:
-            raise InvalidFunctionDefinition(f"aggregate transition data type cannot be {state.display_name}")
+            raise InvalidFunctionDefinition(
+                f"aggregate transition data type cannot be {state.display_name}"
+            )
         require_determined(state.oid, self._types, "transition")
         if f"{prefix}initcond" not in self._items:
             return state, None
@@ -188,12 +279,16 @@ class _Parts:
             return 0, state
         final, result = self._find(key, (state, *(self._types if has_extra else self._direct)))
         if has_extra and final.strict:
-            raise InvalidFunctionDefinition("final function with extra arguments must not be declared STRICT")
+            raise InvalidFunctionDefinition(
+                "final function with extra arguments must not be declared STRICT"
+            )
         return final.id, result
 
     def _sort_operator(self) -> int:
         if len(self._types) != 1:
-            raise InvalidFunctionDefinition("sort operator can only be specified for single-argument aggregates")
+            raise InvalidFunctionDefinition(
+                "sort operator can only be specified for single-argument aggregates"
+            )
         return operator_for(self._env, self._items.name("sortop"), self._types * 2).id
 
     def _optional(self, key: str, noun: str, oids: tuple[int, ...], wanted: int) -> int:

@@ -57,7 +57,6 @@ from sql.ast.ddl import (
     UniqueConstraint,
     ValidateConstraint,
 )
-from sql.ast.query import NullLiteral
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.descriptor import (
     Check,
@@ -335,7 +334,7 @@ class _Alteration:
         if definition.generated is not None:
             set_generated(editor, column.position, definition.generated)
             editor.needs_rewrite = True
-        elif column.identity:
+        elif column.identity or column.type.kind == "d":
             editor.needs_rewrite = True
         elif column.default is not None:
             value = await self.env.missing_value(column)
@@ -379,7 +378,7 @@ class _Alteration:
                 else "Use ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION instead.",
             )
         expression = action.expression
-        if expression is None or isinstance(expression, NullLiteral):
+        if expression is None:
             editor.change_column(column.position, default=None)
         else:
             with without_position():

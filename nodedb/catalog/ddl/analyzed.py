@@ -20,6 +20,8 @@ from sql.types.io import text_output
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sql.functions.registry import Operator
+
 
 def analyzed(
     expression: q.Expression, bound: b.BoundExpr, *, implicit: bool = False
@@ -39,7 +41,7 @@ def analyzed(
     if isinstance(expression, q.IntegerLiteral | q.NumericLiteral) and implicit:
         result = _folded(expression, result, bound)
     for cast in reversed(casts) if implicit else ():
-        if cast.method != "typmod":
+        if cast.method != "typmod" and cast.operand.type is not cast.type:
             result = q.TypeCast(result, stored_type_name(cast.type))
     return result
 
@@ -156,18 +158,22 @@ def _between(node: q.Between, bound: b.BoundExpr) -> q.Expression:
     return q.Or(made) if node.negated else q.And(made)
 
 
+def _operator_name(operator: Operator) -> q.OperatorName:
+    return q.OperatorName(operator.name, operator_id=0 if operator.is_builtin else operator.oid)
+
+
 def _like(node: q.Like, bound: b.BoundExpr) -> q.Expression:
     if node.escape is not None or node.kind == "similar" or not isinstance(bound, b.CallExpr):
         return node
     if bound.operator is None or len(bound.args) != 2:
         return node
-    name = q.OperatorName(bound.operator.name)
+    name = _operator_name(bound.operator)
     return _binary(q.BinaryOp(name, node.operand, node.pattern), bound)
 
 
 def _in_list(node: q.InList, bound: b.BoundExpr) -> q.Expression:
     if isinstance(bound, b.CallExpr) and bound.operator is not None and len(node.items) == 1:
-        name = q.OperatorName(bound.operator.name)
+        name = _operator_name(bound.operator)
         return _binary(q.BinaryOp(name, node.operand, node.items[0]), bound)
     if not isinstance(bound, b.ScalarArrayExpr):
         return node
@@ -179,7 +185,7 @@ def _in_list(node: q.InList, bound: b.BoundExpr) -> q.Expression:
         return node
     made = q.ArrayConstructor(items)
     return q.QuantifiedComparison(
-        q.OperatorName(bound.operator.name),
+        _operator_name(bound.operator),
         analyzed(node.operand, bound.left, implicit=True),
         "any" if bound.use_any else "all",
         made if cast is None else q.TypeCast(made, cast),

@@ -12,7 +12,7 @@ from sql.ast.query import DmlStatement, NullLiteral, StringLiteral, TypeCast, Ty
 from sql.ast.walk import strip_spans
 from sql.binder.bound import OutputColumn
 from sql.binder.state import Recorder
-from sql.binder.statement import bind_expression, bind_statement, new_state
+from sql.binder.statement import bind_expression, new_state
 from sql.binder.view import Dependencies, Qualifier, dependencies_of, qualify_view_query
 from sql.catalog.descriptor import Column, ViewColumn
 from sql.functions.builtin import REGISTRY
@@ -99,4 +99,4 @@ def bind_stored(
 
 def query_columns(env: DdlEnvironment, query: Query) -> tuple[ViewColumn, ...]:
     """Bind a query and return its output columns."""
-    return _columns(bind_statement(query, env.catalog).columns)
+    return _columns(env.output_columns(query))

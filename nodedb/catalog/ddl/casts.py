@@ -5,7 +5,31 @@ Source: PostgreSQL docs, "CREATE CAST".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+from nodedb.catalog.ddl.lookup import cast_between, require_either_type
+from nodedb.catalog.ddl.routine_arguments import POLYMORPHIC_OIDS, is_instance
+from nodedb.catalog.ddl.routine_names import (
+    find_routine,
+    named_type,
+    require_type_usage,
+    shown_types,
+    written_type,
+)
+from sql.ast.routines import CreateCast
+from sql.catalog.routines import Routine, UserCast
+from sql.errors import (
+    DuplicateObject,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidObjectDefinition,
+    WrongObjectType,
+)
+from sql.types.catalog import ANY, BOOL, INT4, RECORD, is_row, known_type
+
+if TYPE_CHECKING:
+    from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
+    from sql.types.base import SqlType
 
 _SAME_DATUMS: Final = (
     frozenset(("int4", "oid", "date", "xid", "cid")),
@@ -25,7 +49,9 @@ async def create_cast(env: DdlEnvironment, statement: CreateCast) -> None:
     require_either_type(env, (source.oid, target.oid))
     require_type_usage(env, source.oid, target.oid)
     if side := next((side for side, sql_type, _ in sides if sql_type.kind == "d"), ""):
-        env.notice("WARNING", "42809", f"cast will be ignored because the {side} data type is a domain")
+        env.notice(
+            "WARNING", "42809", f"cast will be ignored because the {side} data type is a domain"
+        )
     function = None
     if statement.function is not None:
         function = find_routine(env, "function", *statement.function)
@@ -62,7 +88,9 @@ def is_binary_coercible(env: DdlEnvironment, source: SqlType, target: SqlType) -
     return found is not None and (found.method, found.context) == ("b", "i")
 
 
-def _function_fault(env: DdlEnvironment, function: Routine, source: SqlType, target: SqlType) -> str:
+def _function_fault(
+    env: DdlEnvironment, function: Routine, source: SqlType, target: SqlType
+) -> str:
     """Say why a function cannot make a cast; "" if it can."""
     if not 1 <= len(function.signature) <= 3:
         return "cast function must take one to three arguments"
@@ -73,8 +101,10 @@ def _function_fault(env: DdlEnvironment, function: Routine, source: SqlType, tar
         if given is not wanted:
             return f"{place} argument of cast function must be type {wanted.display_name}"
     if not is_binary_coercible(env, known_type(function.result_oid), target):
-        return ("return data type of cast function must match"
-            " or be binary-coercible to target data type")
+        return (
+            "return data type of cast function must match"
+            " or be binary-coercible to target data type"
+        )
     if function.kind != "function":
         return "cast function must be a normal function"
     return "cast function must not return a set" if function.returns_set else ""
@@ -94,7 +124,9 @@ def _check_binary(env: DdlEnvironment, source: SqlType, target: SqlType) -> None
     is_new = source is not target and cast_between(env, source.oid, target.oid) is None
     if is_new and not any({source.name, target.name} <= alike for alike in _SAME_DATUMS):
         shown = shown_types(env, source.oid, target.oid, separator=" to ")
-        raise FeatureNotSupported(f"a cast from {shown} WITHOUT FUNCTION is not supported", hint="Use WITH INOUT.")
+        raise FeatureNotSupported(
+            f"a cast from {shown} WITHOUT FUNCTION is not supported", hint="Use WITH INOUT."
+        )
 
 
 HANDLERS: Final[Handlers] = {CreateCast: create_cast}

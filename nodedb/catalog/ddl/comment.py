@@ -72,8 +72,6 @@ async def comment(env: DdlEnvironment, statement: Comment) -> str:
             await _comment_relation(env, statement, text)
         case "statistics":
             await comment_statistics(env, name, text)
-        case "extension" if name.name == "plpgsql":
-            pass
         case _:
             raise UndefinedObject(f'{statement.kind} "{name.name}" does not exist')
     return "COMMENT"

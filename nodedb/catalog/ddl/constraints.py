@@ -380,7 +380,7 @@ def _are_comparable(referencing: SqlType, referenced: SqlType) -> bool:
 
 def require_comparable(name: str, column: Column, target: Column) -> None:
     """DatatypeMismatch (42804) if a foreign key cannot compare two columns."""
-    if not _are_comparable(column.type, target.type):
+    if not _are_comparable(column.type.base, target.type.base):
         raise DatatypeMismatch(
             f'foreign key constraint "{name}" cannot be implemented',
             detail=f'Key columns "{column.name}" and "{target.name}" are of incompatible'

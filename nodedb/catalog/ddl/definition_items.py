@@ -2,8 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+from nodedb.catalog.ddl.routine_names import (
+    named_type,
+    require_type_usage,
+    written_name,
+    written_type,
+)
+from sql.ast.query import QualifiedName, TypeName
+from sql.errors import SqlError, SqlSyntaxError
+from sql.types.scalar_text import int4_in
+
+if TYPE_CHECKING:
+    from collections.abc import Container, Iterable, Mapping
+
+    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from sql.ast.drops import WrittenType
+    from sql.ast.routines import DefinitionItem
 
 _TRUTHS: Final = {"true": True, "on": True, "1": True, "false": False, "off": False, "0": False}
 
@@ -11,7 +27,9 @@ _TRUTHS: Final = {"true": True, "on": True, "1": True, "false": False, "off": Fa
 class DefinitionItems:
     """Items by name; of several the last counts. All readers raise 42601 for a wrong value."""
 
-    def __init__(self, env: DdlEnvironment, items: Iterable[DefinitionItem], aliases: Mapping[str, str]) -> None:
+    def __init__(
+        self, env: DdlEnvironment, items: Iterable[DefinitionItem], aliases: Mapping[str, str]
+    ) -> None:
         self._env = env
         self._items = {aliases.get(item.name, item.name): item for item in items}
 

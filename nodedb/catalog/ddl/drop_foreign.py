@@ -23,7 +23,6 @@ from sql.ast.query import QualifiedName, TypeName
 from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import (
     ActiveSqlTransaction,
-    FeatureNotSupported,
     InsufficientPrivilege,
     InvalidSchemaName,
     SqlError,
@@ -89,8 +88,6 @@ def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDe
         if name.name and env.overlay.snapshot.role(name.name) is None:
             return _object(f'role "{name.name}"')
         return _object(f'server "{detail.method}"')
-    if kind == "extension" and name.name == "plpgsql":
-        raise FeatureNotSupported("the extension plpgsql cannot be dropped")
     if kind == "tablespace" and name.name in _TABLESPACES:
         raise InsufficientPrivilege(f"permission denied for tablespace {name.name}")
     if name.name in _BUILT_IN.get(kind, ()) and name.schema in ("", "pg_catalog"):

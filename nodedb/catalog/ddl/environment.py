@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.ast.ddl import OptionValue
     from sql.ast.query import Expression, Query
+    from sql.binder.bound import OutputColumn
     from sql.catalog.descriptor import (
         Check,
         Column,
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
         Sequence,
         Table,
     )
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
 
 
 class PendingBuild(NamedTuple):
@@ -83,6 +86,15 @@ class DdlEnvironment(Protocol):
         self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
     ) -> None:
         """Queue a NoticeResponse; ``severity`` NOTICE, WARNING, INFO or DEBUG."""
+
+    def now(self) -> int:
+        """Return the wall clock as a SQL timestamp."""
+
+    def check_block(self, body: str) -> None:
+        """Check the syntax of a block of PL/pgSQL."""
+
+    def delete_run(self, schedule_id: int, run_id: int) -> None:
+        """Take a run out of a schedule's history when the transaction commits."""
 
     def make_scram_secret(self, password: str) -> str:
         """Return pg_authid.rolpassword text for a password in clear."""
@@ -148,6 +160,9 @@ class DdlEnvironment(Protocol):
     async def validate_check(self, table: Table, check: Check) -> None:
         """Raise CheckViolation (23514): ``... of relation "t" is violated by some row``."""
 
+    async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
+        """Tell whether a test holds for some row of a table."""
+
     async def validate_not_null(self, table: Table, column: Column) -> None:
         """NotNullViolation (23502) ``column "a" of relation "t" contains null values``."""
 
@@ -159,6 +174,9 @@ class DdlEnvironment(Protocol):
 
     async def drop_index_entries(self, table: Table, index: Index) -> None:
         """Drop an index's entries when the transaction commits."""
+
+    def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+        """Return the columns of the statement's query, which may use a program's variables."""
 
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created; returns their number."""

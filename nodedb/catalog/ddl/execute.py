@@ -7,7 +7,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, assert_never
 
-from nodedb.catalog.ddl import routines
+from nodedb.catalog.ddl import (
+    aggregates,
+    casts,
+    collections,
+    composites,
+    domains,
+    extensions,
+    operators,
+    ranges,
+    routines,
+    schedules,
+)
 from nodedb.catalog.ddl.alter import alter_table
 from nodedb.catalog.ddl.alter_object import ALTERED_KINDS, alter_object
 from nodedb.catalog.ddl.command_names import command_name
@@ -77,13 +88,21 @@ from sql.ast.ddl import (
     UnsupportedDdl,
 )
 from sql.ast.node import ObjectDdl
-from sql.errors import ActiveSqlTransaction, DuplicateObject, FeatureNotSupported
+from sql.errors import ActiveSqlTransaction, FeatureNotSupported
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
 
 _HANDLERS: Final[Handlers] = {
+    **domains.HANDLERS,
+    **composites.HANDLERS,
+    **ranges.HANDLERS,
     **routines.HANDLERS,
+    **aggregates.HANDLERS,
+    **operators.HANDLERS,
+    **casts.HANDLERS,
+    **schedules.HANDLERS,
+    **collections.HANDLERS,
 }
 
 
@@ -103,6 +122,10 @@ async def _dispatch(statement: DdlStatement, env: DdlEnvironment) -> str:
         case ObjectDdl():
             await _HANDLERS[type(statement)](env, statement)
             return statement.command
+        case Drop(kind="extension"):
+            return await extensions.drop_extension(env, statement)
+        case Comment(kind="extension"):
+            return extensions.comment_extension(env, statement.name.name, statement.text or "")
         case CreateTable():
             return await create_table(env, statement)
         case CreateTableAs(materialized_view=True):
@@ -172,7 +195,7 @@ async def _dispatch(statement: DdlStatement, env: DdlEnvironment) -> str:
         case Comment():
             return await comment(env, statement)
         case CreateExtension():
-            return _create_extension(env, statement)
+            return await extensions.create_extension(env, statement, _dispatch)
         case CreateEnum():
             return await create_enum(env, statement)
         case AddEnumValue():
@@ -194,16 +217,3 @@ def _check_reindex(env: DdlEnvironment, statement: Reindex) -> None:
         raise ActiveSqlTransaction(f"REINDEX {kind} cannot run inside a transaction block")
     if statement.concurrently:
         raise ActiveSqlTransaction("REINDEX CONCURRENTLY cannot run inside a transaction block")
-
-
-def _create_extension(env: DdlEnvironment, statement: CreateExtension) -> str:
-    if statement.name == "plpgsql":
-        what = 'extension "plpgsql" already exists'
-        if not statement.if_not_exists:
-            raise DuplicateObject(what)
-        env.notice("NOTICE", "42710", f"{what}, skipping")
-        return "CREATE EXTENSION"
-    raise FeatureNotSupported(
-        f'extension "{statement.name}" is not available',
-        hint="The extension must first be installed on the system where PostgreSQL is running.",
-    )

@@ -15,7 +15,7 @@ from nodedb.catalog.ddl.environment import PendingBuild
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     find_any,
-    find_in,
+    is_relation_name_taken,
     kinds_of,
     refuse_system,
     require_create,
@@ -72,7 +72,7 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
     keys = tuple(_key(env, table, element, statement.method) for element in statement.elements)
     predicate = _predicate(env, table, statement.where)
     options = tuple(o for o in check_options("index", statement.options) if o[0] != "global")
-    if statement.name and find_in(env, table.schema_id, statement.name) is not None:
+    if statement.name and is_relation_name_taken(env, table.schema_id, statement.name):
         if not statement.if_not_exists:
             raise DuplicateTable(f'relation "{statement.name}" already exists')
         env.notice("NOTICE", "42P07", f'relation "{statement.name}" already exists, skipping')

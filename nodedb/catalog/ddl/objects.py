@@ -30,6 +30,7 @@ from sql.catalog.descriptor import (
 )
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
+from sql.catalog.user_types import Composite
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateTable,
@@ -329,7 +330,7 @@ def name_exists(env: DdlEnvironment, schema_id: int, name: str, *, if_not_exists
 
     DuplicateTable (42P07) without IF NOT EXISTS.
     """
-    if find_in(env, schema_id, name) is None:
+    if not is_relation_name_taken(env, schema_id, name):
         return False
     if not if_not_exists:
         raise DuplicateTable(f'relation "{name}" already exists')
@@ -338,8 +339,9 @@ def name_exists(env: DdlEnvironment, schema_id: int, name: str, *, if_not_exists
 
 
 def is_relation_name_taken(env: DdlEnvironment, schema_id: int, name: str) -> bool:
-    """Tell whether a relation or index of that name exists in the schema."""
-    return find_in(env, schema_id, name) is not None
+    """Tell whether a relation, index or composite type of that name exists in the schema."""
+    composite = env.overlay.snapshot.find(Composite, schema_id, name)
+    return (composite or find_in(env, schema_id, name)) is not None
 
 
 def resolve_regclass(env: DdlEnvironment, text: str) -> int | None:

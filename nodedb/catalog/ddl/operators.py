@@ -5,7 +5,35 @@ Source: PostgreSQL docs, "CREATE OPERATOR", "Operator Optimization Information".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from nodedb.catalog.ddl.definition_items import DefinitionItems
+from nodedb.catalog.ddl.objects import creation_schema, require_changeable, require_owner
+from nodedb.catalog.ddl.routine_names import (
+    find_function,
+    operand_oids,
+    operator_for,
+    require_execute,
+    require_type_usage,
+)
+from sql.ast.routines import AlterOperator, CreateOperator
+from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.routines import UserOperator
+from sql.errors import (
+    DuplicateFunction,
+    InvalidFunctionDefinition,
+    InvalidName,
+    InvalidObjectDefinition,
+    SqlSyntaxError,
+    UndefinedFunction,
+)
+from sql.types.catalog import BOOL, FLOAT8, INT2, INT4, INTERNAL, OID
+
+if TYPE_CHECKING:
+    from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
+    from sql.ast.query import QualifiedName
 
 _ALIASES: Final = {"procedure": "function"}
 _SORTING: Final = ("sort1", "sort2", "ltcmp", "gtcmp")
@@ -71,7 +99,14 @@ async def create_operator(env: DdlEnvironment, statement: CreateOperator) -> Non
 
 
 def _shell(env: DdlEnvironment, schema_id: int, name: str, left: int, right: int) -> UserOperator:
-    return UserOperator(id=env.overlay.allocate_id(), name=name, owner=env.catalog.user_id, schema_id=schema_id, left_oid=left, right_oid=right)
+    return UserOperator(
+        id=env.overlay.allocate_id(),
+        name=name,
+        owner=env.catalog.user_id,
+        schema_id=schema_id,
+        left_oid=left,
+        right_oid=right,
+    )
 
 
 def _partner(env: DdlEnvironment, name: QualifiedName, left: int, right: int) -> UserOperator:
@@ -106,7 +141,9 @@ def _estimators(env: DdlEnvironment, items: DefinitionItems) -> dict[str, int]:
         elif key in items:
             function = find_function(env, items.name(key), signature)
             if function.result_oid != FLOAT8.oid:
-                raise InvalidObjectDefinition(f"{noun} estimator function {items.text(key)} must return type float8")
+                raise InvalidObjectDefinition(
+                    f"{noun} estimator function {items.text(key)} must return type float8"
+                )
             fields[f"{key}_id"] = function.id
     return fields
 

@@ -15,7 +15,7 @@ from nodedb.catalog.ddl.alter import constraint_id
 from nodedb.catalog.ddl.enums import refuse_type_name
 from nodedb.catalog.ddl.objects import (
     find_any,
-    find_in,
+    is_relation_name_taken,
     kind_of,
     kinds_of,
     named_role,
@@ -150,7 +150,7 @@ async def _rename_relation(env: DdlEnvironment, statement: Rename) -> None:
         await _rename_index(env, found, new)
         return
     require_owner(env, found)
-    if find_in(env, found.schema_id, new) is not None:
+    if is_relation_name_taken(env, found.schema_id, new):
         raise DuplicateTable(f'relation "{new}" already exists')
     if not isinstance(found, Sequence):
         refuse_type_name(env, found.schema_id, new, is_new=False)
@@ -165,7 +165,7 @@ async def _rename_relation(env: DdlEnvironment, statement: Rename) -> None:
 async def _rename_index(env: DdlEnvironment, place: IndexPlace, new: str) -> None:
     table, index = place
     require_owner(env, table, "index", table.primary_name if index is None else index.name)
-    if find_in(env, table.schema_id, new) is not None:
+    if is_relation_name_taken(env, table.schema_id, new):
         raise DuplicateTable(f'relation "{new}" already exists')
     await env.lock_table(table.id, "share update exclusive")
     env.overlay.put(_with_index_name(table, index, new))
@@ -314,5 +314,5 @@ def _rename_constraint(env: DdlEnvironment, table: Table, statement: Rename) -> 
 
 
 def _require_free(env: DdlEnvironment, table: Table, name: str) -> None:
-    if find_in(env, table.schema_id, name) is not None:
+    if is_relation_name_taken(env, table.schema_id, name):
         raise DuplicateTable(f'relation "{name}" already exists')

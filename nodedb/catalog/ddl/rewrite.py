@@ -23,7 +23,11 @@ from sql.ast.query import (
     TypeName,
 )
 from sql.ast.walk import strip_spans, transform, walk
+from sql.binder import tree
+from sql.binder.bound import ColumnVar, Const, OutputColumn
+from sql.binder.pinning import pin_routines
 from sql.catalog.types import pinned_type
+from sql.catalog.user_types import Domain
 from sql.types.array import ArrayValue, array_in, array_out
 
 if TYPE_CHECKING:
@@ -48,8 +52,8 @@ def storable(
 ) -> Expression:
     """Return an expression of one table as stored.
 
-    Analyzed, with unqualified columns, the whole row as ``table.*``, sequences and users' types by
-    OID, without spans.
+    Analyzed, with unqualified columns, the whole row as ``table.*``, sequences and users' types
+    and routines by OID, without spans.
     """
     row = None
     if table is not None and table.name not in table.column_by_name:
@@ -81,9 +85,27 @@ def storable(
         found = resolve_regclass(env, operand.value)
         return node if found is None else regclass(found)
 
-    stored = transform(strip_spans(analyzed(expression, bound)), change)
+    stored = transform(strip_spans(analyzed(_pinned(env, expression, bound, table), bound)), change)
     assert isinstance(stored, Node), stored
     return cast("Expression", stored)
+
+
+def _pinned(
+    env: DdlEnvironment, expression: Expression, bound: BoundExpr, table: Table | None
+) -> Expression:
+    """Return an expression with the ids of what it calls; without a table it may have VALUE."""
+    if isinstance(bound, Const):
+        return expression
+    if table is None:
+        found = [
+            (Domain.VALUE, n.type, n.typmod) for n in tree.walk(bound) if isinstance(n, ColumnVar)
+        ][:1]
+    else:
+        found = [(column.name, column.type, column.typmod) for column in table.visible_columns]
+    columns = [OutputColumn(number, *column) for number, column in enumerate(found)]
+    return pin_routines(
+        expression, columns, env.catalog, relation="" if table is None else table.name
+    )
 
 
 SEQUENCE_FUNCTIONS = frozenset(("nextval", "currval", "setval"))

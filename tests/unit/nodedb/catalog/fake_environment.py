@@ -4,16 +4,22 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
 from nodedb.catalog.bootstrap import DEFAULT_DATABASE_ID, bootstrap_catalog
 from nodedb.catalog.changes import CatalogOverlay, apply_change
 from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.catalog.session_catalog import SessionCatalog
 from nodedb.catalog.virtual import virtual_tables
+from sql.binder.statement import bind_statement
 from sql.catalog.descriptor import SUPERUSER_ID, Table
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import SqlError, UndefinedObject
 from sql.parser.statements import parse_statements
+
+if TYPE_CHECKING:
+    from sql.ast.query import Query
+    from sql.binder.bound import OutputColumn
 
 
 class FakeEnvironment:
@@ -131,6 +137,12 @@ class FakeEnvironment:
 
     async def drop_index_entries(self, table, index):
         self.calls.append(("drop index", index.name))
+
+    def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+        return bind_statement(query, self.catalog).columns
+
+    def validate_routine(self, routine_id: int) -> None:
+        pass
 
     async def run_query_into(self, query, table):
         return 3
