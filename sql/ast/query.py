@@ -107,6 +107,8 @@ class FieldSelect(Node, frozen=True):
     operand: Expression
     field: str
     span: Span = NO_SPAN
+    type_id: int = 0  # In stored trees: the composite type,
+    place: int = 0  # and the field's place in it.
 
 
 class Subscript(Node, frozen=True):
@@ -696,8 +698,8 @@ Query = Union[Select, Values, SetOperation]
 class Assignment(Node, frozen=True):
     """``column = value`` or ``(a, b) = ROW(..) | (query)``: then several columns and one value.
 
-    ``subscripts``, of a single column, are over a NULL literal in place of the column; one without
-    bounds that is no slice stands for the field of a composite. ``column_spans`` are set for lists.
+    ``subscripts``, of a single column, are over a NULL literal in place of the column; one over a
+    string literal stands for the field of that name. ``column_spans`` are set for lists.
     """
 
     columns: tuple[str, ...]

@@ -23,6 +23,7 @@ from sql.binder.row_shapes import note_shape
 from sql.binder.sorting import require_equality, require_ordering, sort_item
 from sql.binder.state import Tracker, note_bound, var_of
 from sql.binder.tree import expression_key, location
+from sql.binder.volatility import is_volatile
 from sql.binder.windows import bind_window_aggregate
 from sql.errors import (
     FeatureNotSupported,
@@ -38,7 +39,6 @@ from sql.types.catalog import INT4, TEXT, VARCHAR
 if TYPE_CHECKING:
     from sql.ast.query import FunctionCall, SortKey
     from sql.binder.scope import Scope
-    from sql.binder.select_context import SelectContext
     from sql.binder.state import BindState
 
 AGGREGATE_CLAUSES: Final = frozenset(("select", "having", "order", "distinct", "window"))
@@ -177,15 +177,20 @@ def _register(
     assert target.select is not None
     if not target.select.aggregates:
         target.select.first_aggregate = node.span
-    column = _add_aggregate(state, target.select, call)
+    column = _add_aggregate(state, target, call)
     return var_of(column, span=node.span)
 
 
-def _add_aggregate(state: BindState, select: SelectContext, call: AggregateCall) -> OutputColumn:
-    """Register an aggregate; equal ones are computed once."""
+def _add_aggregate(state: BindState, scope: Scope, call: AggregateCall) -> OutputColumn:
+    """Register an aggregate; equal ones are computed once, unless they are volatile."""
+    select = scope.select
+    assert select is not None
     key = expression_key(call)
     column = select.aggregate_keys.get(key)
-    if column is None:
+    # ORDER BY and DISTINCT ON mean the one in the select list.
+    if column is None or (
+        scope.clause in ("select", "having") and any(map(is_volatile, call.args))
+    ):
         column = state.new_column(call.aggregate.name, call.type)
         note_shape(state, column, call.args)
         select.aggregate_keys[key] = column

@@ -181,9 +181,9 @@ def _record_call(
     if "_populate_" in function.name and not is_row(args[0].type):
         raise DatatypeMismatch(f"first argument of {function.name} must be a row type")
     shape = record_shape(state, args[0]) if is_row(args[0].type) else None
-    if shape is not None:
-        function = record_reader(function, shape)
     result = args[0].type if is_row(args[0].type) else RECORD
+    if shape is not None:
+        function = record_reader(function, shape, result)
     return CallExpr(function, args, result, span=span)
 
 

@@ -14,7 +14,7 @@ from sql.ast.query import Alias, Expression, FunctionCall, FunctionRef, SqlValue
 from sql.binder.bound import BoundExpr, CallExpr, FunctionScan, OutputColumn
 from sql.binder.calls import bind_from_function
 from sql.binder.coerce import resolve_unknown
-from sql.binder.row_shapes import named_shape, record_shape
+from sql.binder.row_shapes import record_shape
 from sql.binder.scope import Item, Scope, item_over, renamed_by
 from sql.binder.state import note_bound, var_of
 from sql.binder.user_routines import function_of
@@ -177,11 +177,9 @@ def _own_shape(state: BindState, call: BoundExpr, scalar_name: str) -> RecordSha
 def _declared_shape(state: BindState, call: BoundExpr) -> RecordShape | None:
     if call.type is not RECORD:
         return record_shape(state, call)
-    if isinstance(call, CallExpr) and call.function.call is not None:
-        return call.function.call.result_fields or None
-    if isinstance(call, CallExpr) and call.function.name in RECORD_READERS:
-        call = call.args[0]  # Its modifiers count, too.
-    return named_shape(state, call) or None
+    if not isinstance(call, CallExpr) or call.function.name in RECORD_READERS:
+        return None
+    return record_shape(state, call) if call.function.columns else None
 
 
 def _defined_shape(state: BindState, call: BoundExpr, definition: Alias) -> RecordShape:

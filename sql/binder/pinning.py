@@ -53,6 +53,9 @@ def pinned_node(node: Any, recorder: Recorder) -> Any:
             return replace(node, operator_id=pin[1])
         case FieldSelect() if oid := recorder.notations.get((node.field, node.span)):
             return FunctionCall((node.field,), (node.operand,), routine_id=oid)
+        case FieldSelect() if noted := recorder.fields.get((node.field, node.span)):
+            place = noted[1].get(node.field)
+            return node if place is None else replace(node, type_id=noted[0], place=place)
         case ColumnRef() if oid := recorder.notations.get((node.parts[-1], node.span)):
             return FunctionCall(node.parts[-1:], (Star(node.parts[:-1]),), routine_id=oid)
         case _:

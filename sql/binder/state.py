@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
-from sql.binder.bound import BoundExpr, ColumnVar, Const, LogicalPlan, OutputColumn, ParameterRef
+from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, ParameterRef
 from sql.binder.scope import Item, note_lateral, qualifier_of
 from sql.catalog.base import FIRST_USER_ID
 from sql.errors import AmbiguousParameter, IndeterminateDatatype, InvalidObjectDefinition
@@ -72,6 +72,8 @@ class Recorder:
     """Users' routines and operators: (name, id) by the identity of the name, which copies share."""
     notations: dict[tuple[str, Span], int] = field(default_factory=dict)
     """Users' functions that are called as ``row.name``."""
+    fields: dict[tuple[str, Span], tuple[int, dict[str, int]]] = field(default_factory=dict)
+    """Selections from composites, ``*`` too: the type's OID, and the places of its fields."""
     result_tables: dict[int, tuple[int, ...]] = field(default_factory=dict)
     """Tables whose rows functions in FROM return, with the positions of their columns."""
 
@@ -126,7 +128,6 @@ class BindState:
         "resolver",
         "routines",
         "row_keys",
-        "row_literals",
         "subquery_names",
         "trackers",
         "transition_tables",
@@ -171,7 +172,6 @@ class BindState:
         self.subquery_names: dict[int, str] = {}
         self.trackers: list[Tracker] = []
         self.row_keys: tuple[tuple[int, int, int], ...] = ()
-        self.row_literals: dict[int, tuple[Const, RecordShape]] = {}
         self.fixed_parameters = False
         self.recorder: Recorder | None = None
         self.forbidden_subquery = ""

@@ -14,6 +14,7 @@ from sql.ast.query import (
     Alias,
     ColumnRef,
     Delete,
+    FieldSelect,
     FunctionRef,
     Insert,
     JoinRef,
@@ -210,6 +211,8 @@ class Qualifier:
         columns = self._recorder.stars.get(id(expression))
         if isinstance(expression, Star) and columns is not None:
             return [Target(ColumnRef(p), "" if p[-1] == label else label) for p, label in columns]
+        if fields := self._fields(expression):
+            return [Target(each, each.field) for each in fields]
         made = self._item(expression)
         label = target.label
         if not label and not isinstance(expression, ColumnRef):
@@ -222,7 +225,17 @@ class Qualifier:
         columns = self._recorder.stars.get(id(item))
         if isinstance(item, Star) and columns is not None:
             return [ColumnRef(parts) for parts, _ in columns]
-        return [self._item(item)]
+        return self._fields(item) or [self._item(item)]
+
+    def _fields(self, item: Any) -> list[FieldSelect]:
+        """Spell ``(composite).*`` out; [] for anything else."""
+        if not isinstance(item, FieldSelect) or item.field != "*":
+            return []
+        type_id, places = self._recorder.fields.get(("*", item.span), (0, {}))
+        operand = self.node(item.operand) if places else item.operand
+        return [
+            FieldSelect(operand, name, type_id=type_id, place=at) for name, at in places.items()
+        ]
 
     def _item(self, item: Any) -> Any:
         """Rewrite an item of a list in which ``t.*`` would be t's columns, not its row."""

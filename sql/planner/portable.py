@@ -145,7 +145,7 @@ class _Writer:
             raise NotPortable("a cast with settings or a length")
         if expression.method == "function":
             cast = expression.cast
-            if cast is None or REGISTRY.find_cast(source, expression.type) is not cast:
+            if cast is None or REGISTRY.find_cast(source.base, expression.type.base) is not cast:
                 raise NotPortable("not a cast of the registry")
             assert cast.function is not None
             _check(cast.function)
@@ -218,6 +218,8 @@ class ScanPushdown:
         grouping: tuple[Sequence[Any], Sequence[b.AggregateCall]] | None,
         order: Sequence[b.SortItem],
     ) -> None:
+        if any(_holds_rows(column.type) for column in table.visible_columns):
+            return  # Their OIDs do not tell how they are stored.
         writer = _Writer(layout)
         columns = tuple(
             (0, b"") if column.dropped else (column.type_oid, column.missing_value)
@@ -250,6 +252,11 @@ class ScanPushdown:
             )
         self._compute = value_function(writer.values, None)
         self._form = _encode(pushdown)
+
+
+def _holds_rows(sql_type: SqlType) -> bool:
+    inner = sql_type.element or sql_type.subtype or sql_type.member
+    return sql_type.category == "C" or (inner is not None and _holds_rows(inner))
 
 
 def _order_form(writer: _Writer, order: Sequence[b.SortItem]) -> tuple[tuple[Any, bool, bool], ...]:
@@ -348,7 +355,7 @@ class _FormReader:
 
     def _cast(self, method: Any, type_oid: int, form: list[Any]) -> b.CastExpr:
         operand, target = self.read(form), _type(type_oid)
-        cast = REGISTRY.find_cast(operand.type, target) if method == "function" else None
+        cast = REGISTRY.find_cast(operand.type.base, target.base) if method == "function" else None
         return b.CastExpr(operand, target, method, cast)
 
 

@@ -281,7 +281,8 @@ def plan_limit(
     if child.rows > 0 and plan.limit is not None:
         share = min(1.0, node.rows / child.rows)
         node.total_cost = child.startup_cost + (child.total_cost - child.startup_cost) * share
-    if plan.limit is not None and ties is None:
+    # Whoever is told the bounds computes them again.
+    if plan.limit is not None and ties is None and not is_volatile((plan.limit, plan.offset)):
         _push_bound(self, node, child)
     return self.finish(node, conditions)
 
