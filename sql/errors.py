@@ -8,9 +8,13 @@ sentences.
 Source: PostgreSQL docs, appendix "PostgreSQL Error Codes", "Error and Notice Message Fields".
 """
 
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
 from sql.span import Span
+
+SUCCESS: Final = "00000"
+WARNING: Final = "01000"
+"""The codes of notices and warnings that have none of their own."""
 
 
 class SqlError(Exception):

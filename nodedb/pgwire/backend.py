@@ -13,6 +13,7 @@ from typing import Final
 
 from nodedb.context.api import ResultColumn
 from sql.types.base import SqlType
+from sql.types.domains import base_typmod
 from sql.types.encoding import Encoding
 
 Encode = Callable[[str], bytes]
@@ -137,12 +138,12 @@ def row_description(
     assert len(columns) == len(formats)
     fields = [len(columns).to_bytes(2, "big")]
     for column, code in zip(columns, formats, strict=True):
-        kind = column.type
+        kind, typmod = column.type, column.typmod
+        if kind.base is not kind:
+            kind, typmod = kind.base, base_typmod(kind, typmod)
         fields.append(encode(column.name) + b"\0")
         fields.append(
-            _field(
-                column.table_oid, column.column_number, kind.oid, kind.length, column.typmod, code
-            )
+            _field(column.table_oid, column.column_number, kind.oid, kind.length, typmod, code)
         )
     body = b"".join(fields)
     return _header(b"T", len(body) + _LENGTH_BYTES) + body

@@ -73,6 +73,10 @@ def error_fields(error: BaseException) -> list[tuple[bytes, str]]:
         error = sql_errors.StatementTooComplex("stack depth limit exceeded")
     if not isinstance(error, SqlError):
         return _fields(severity, sqlstate.INTERNAL_ERROR, "internal error")
+    return _report_fields(severity, error)
+
+
+def _report_fields(severity: str, error: SqlError) -> list[tuple[bytes, str]]:
     fields = _fields(severity, error.sqlstate, error.message)
     fields += [
         (code, value)
@@ -104,6 +108,8 @@ def last_words(error: Exception) -> list[tuple[bytes, str]]:
 
 def notice_fields(notice: Notice) -> list[tuple[bytes, str]]:
     """Return the fields of a NoticeResponse."""
+    if notice.report is not None:
+        return _report_fields(notice.severity, notice.report)
     fields = _fields(notice.severity, notice.sqlstate, notice.message)
     fields += [(code, text) for code, text in ((b"D", notice.detail), (b"H", notice.hint)) if text]
     return fields

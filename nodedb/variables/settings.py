@@ -352,6 +352,16 @@ class Settings(EffectiveSettings):
                 self.refresh(entry.name)
                 return
 
+    def end_clauses(self, start: int, end: int) -> None:
+        """Take back a routine's SET clauses, made between two marks; a plain SET in it stays."""
+        for entry in reversed(self._undo[start:end]):
+            if entry.name in self._local:
+                self.version += 1
+                _restore(self._local, entry.name, entry.local)
+                self.refresh(entry.name)
+        if len(self._undo) == end:
+            del self._undo[start:]
+
     def end_transaction(self, *, committed: bool) -> None:
         """Forget SET LOCAL, and on rollback everything the transaction set."""
         if not self._undo and not self._local:

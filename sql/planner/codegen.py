@@ -432,7 +432,7 @@ def _call(writer: Writer, expression: b.CallExpr) -> Value:
 
 def _cast(writer: Writer, expression: b.CastExpr) -> Value:
     value = writer.emit(expression.operand)
-    if value.code == "None":
+    if value.code == "None" and expression.method != "function":
         return NULL
     source = expression.operand.type
     if expression.method == "function":
@@ -449,7 +449,7 @@ def _cast(writer: Writer, expression: b.CastExpr) -> Value:
         convert = writer.constant(element.call)
         code = f"{writer.constant(runtime.cast_array)}({convert}, {value.code}, context)"
         value = writer.assign(_unless_null(value, code), nullable=value.nullable)
-    if expression.typmod != NO_TYPMOD:
+    if expression.typmod != NO_TYPMOD and value.code != "None":
         apply = writer.constant(apply_typmod)
         target = writer.constant(expression.type)
         code = f"{apply}({target}, {value.code}, {expression.typmod:d}, {expression.explicit!r})"
@@ -815,7 +815,7 @@ _UNHASHABLE: Final = {"json", "jsonpath", "unknown", "record", "void"}
 
 def is_hashable(sql_type: SqlType) -> bool:
     """Tell whether equality of the type is equality of its hash keys."""
-    return sql_type.name not in _UNHASHABLE and sql_type.kind in "be"
+    return sql_type.base.name not in _UNHASHABLE and sql_type.base.kind in "be"
 
 
 def _row_compare(writer: Writer, expression: b.RowCompareExpr) -> Value:

@@ -1,0 +1,117 @@
+"""Putting values and rows of any type into variables, and taking them out."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.catalog.row_types import fields_of
+from sql.errors import DatatypeMismatch, NullValueNotAllowed
+from sql.plpgsql.arrays import settled
+from sql.plpgsql.checks import asked_by, report_finding
+from sql.plpgsql.conversions import Conversions
+from sql.plpgsql.records import RecordLayout, assigned, record_layout
+from sql.types.catalog import RECORD, UNKNOWN, is_row
+
+if TYPE_CHECKING:
+    from sql.plpgsql.frame import Frame
+    from sql.plpgsql.syntax import PlVariable, Targets, VariableRef
+    from sql.types.base import Datum, Row, SqlType
+
+
+def value_of(frame: Frame, variable: PlVariable) -> Datum:
+    """Return a variable's value as SQL knows it."""
+    value = settled(frame, variable.slot)
+    if value is not None and variable.is_record:
+        return frame[variable.slot + 1].datum(value)
+    return value
+
+
+class Assigner(Conversions):
+    """Assignments with their conversions and checks. One that fails changes no variable."""
+
+    def store(self, frame: Frame, target: VariableRef, value: Datum, source: SqlType) -> None:
+        """Assign a value of type ``source``."""
+        variable, field = target
+        slot = variable.slot
+        if field:
+            layout = assigned(variable, frame[slot + 1])
+            at, row = layout.position(variable, field), list(frame[slot] or layout.nulls)
+            row[at] = self.cast(value, source, *layout.fields[at][1:])
+            self._put_record(frame, variable, tuple(row), layout)
+        elif value is None and variable.is_not_null:
+            raise NullValueNotAllowed(
+                f'null value cannot be assigned to variable "{variable.name}" declared NOT NULL'
+            )
+        elif not variable.is_record:
+            frame[slot] = self.cast(value, source, variable.type, variable.typmod)
+        elif value is None:
+            self._put_record(frame, variable, None, self.declared_layout(variable))
+        elif is_row(source):
+            self.store_row(frame, (target,), value, self.layout_of_value(value, source))
+        else:
+            raise DatatypeMismatch("cannot assign non-composite value to a record variable")
+
+    def store_row(
+        self, frame: Frame, targets: Targets, row: Row | None, layout: RecordLayout
+    ) -> None:
+        """Assign a row by position; None, for a row that was not found, gives NULLs."""
+        if not targets[0].is_record:
+            values, types = self._columns(row, layout, len(targets))
+            for target, value, source in zip(targets, values, types, strict=False):
+                self.store(frame, target, value, source)
+            return
+        variable = targets[0].variable
+        own = self.declared_layout(variable) or layout
+        if row is None:
+            row = own.nulls
+        elif own is not layout and own.fields != layout.fields:
+            columns = zip(own.fields, *self._columns(row, layout, len(own.fields)), strict=False)
+            row = tuple(self.cast(value, source, *field[1:]) for field, value, source in columns)
+        self._put_record(frame, variable, row, own)
+
+    def declared_layout(self, variable: PlVariable) -> RecordLayout | None:
+        """Return the layout of a record variable's type; None if it takes any."""
+        return None if variable.type is RECORD else self.layout_of_type(variable.type)
+
+    def follow_type(self, frame: Frame, variable: PlVariable) -> None:
+        """Give a record the fields that its type has now: the program may have altered it."""
+        slot = variable.slot
+        row, old = frame[slot : slot + 2]
+        if old is None or old.type is RECORD:
+            return
+        fields = fields_of(self.host.context.catalog, old.type)
+        if fields == old.fields:
+            return
+        new = record_layout(*((RECORD, old.fields) if fields is None else (old.type, fields)))
+        if row is not None and new.types != old.types:
+            by_name = dict(zip(old.names, zip(row, old.types, strict=True), strict=True))
+            row = tuple(
+                self.cast(*by_name[name], sql_type, typmod) if name in by_name else None
+                for name, sql_type, typmod in new.fields
+            )
+        frame[slot : slot + 2] = row, new
+
+    def _put_record(
+        self, frame: Frame, variable: PlVariable, row: Row | None, layout: RecordLayout | None
+    ) -> None:
+        if variable.type.kind == "d" and layout is not None:
+            self.cast(layout.datum(row), variable.type.base, variable.type)
+        frame[variable.slot] = row
+        frame[variable.slot + 1] = layout
+
+    def _columns(
+        self, row: Row | None, layout: RecordLayout, count: int
+    ) -> tuple[Row, tuple[SqlType, ...]]:
+        """Return at least ``count`` values with their types; missing ones are NULL."""
+        if row is not None and len(row) == count:
+            return row, layout.types
+        asker = row is not None and asked_by(self.host, "strict_multi_assignment")
+        if row is not None and asker:
+            for _ in range(max(count - len(row), 1)):
+                finding = DatatypeMismatch(
+                    "number of source and target fields in assignment does not match",
+                    detail=f"strict_multi_assignment check of {asker} is active.",
+                    hint="Make sure the query returns the exact list of columns.",
+                )
+                report_finding(self.host, asker, finding)
+        return (row or layout.nulls) + (None,) * count, layout.types + (UNKNOWN,) * count
