@@ -62,6 +62,7 @@ class SessionContext:
         "checkpoint",
         "client",
         "database_id",
+        "end_without_client",
         "ends_batch",
         "executor",
         "has_on_commit_tables",
@@ -173,6 +174,8 @@ class SessionContext:
         self.seen_timestamp = 0
         """What it has read or written elsewhere: no stale read shows less."""
         self.is_closed = False
+        self.end_without_client: Callable[[SqlError], None] | None = None
+        """Ends a session that no front end knows: a schedule's."""
         self.on_end: list[Waiter[bool]] = []
         """Whoever waits for the end of this session."""
 
@@ -281,7 +284,9 @@ class SessionContext:
     def end(self, reason: SqlError) -> None:
         """End the session: its statement fails and the front end closes the connection."""
         front_end = self.front_end
-        if front_end is not None:
+        if self.end_without_client is not None:
+            self.end_without_client(reason)
+        elif front_end is not None:
             front_end.terminate(self.process_id, reason)
 
     # Time

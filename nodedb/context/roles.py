@@ -121,8 +121,12 @@ def acting_as(
     session.user_id = role_id
     if session.restriction != MAINTENANCE:
         session.restriction = restriction
+    waiting_count = len(session.block.deferred)
     try:
         yield
+        if restriction == MAINTENANCE and len(session.block.deferred) > waiting_count:
+            # At COMMIT it would run with the privileges of the session's own role.
+            raise InsufficientPrivilege(f"cannot fire deferred trigger within {MAINTENANCE}")
     finally:
         session.user_id, session.restriction = before
         session.point_context = None

@@ -204,6 +204,11 @@ class SessionPrograms:
         with self._clauses(routine, as_definer=False) if check_body else nullcontext():
             self._read_body(routine.source, lambda: check(source, host, check_body=check_body))
 
+    def validate_block(self, body: str) -> None:
+        """Check a block of PL/pgSQL without running it."""
+        check = self._cache.language("plpgsql").validate
+        self._read_body(body, lambda: check(block_source(body), self.host, check_body=True))
+
     def _read_body(self, body: str, read: Callable[[], Any]) -> Any:
         """Have a language read a body; what it reports gets its place in the client's text."""
         session, host = self._session, self.host

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.context.prepared import NestedUtility
@@ -12,6 +13,8 @@ from sql.programs.command_tags import TRANSACTION_STATEMENTS, copies_with_client
 from sql.programs.host import StatementOutcome
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from nodedb.context.api import Result
     from nodedb.context.context import SessionContext
     from nodedb.context.prepared import Portal
@@ -45,7 +48,8 @@ async def run_utility(
     outer, row_count, notice_count = session.nested, session.row_count, len(session.notices)
     session.nested = NestedUtility(portal, _used_relations(stack))
     try:
-        return await _outcome_of(await run(session, portal, in_multi_statement=not is_alone))
+        with _without_temporary_objects(session):
+            return await _outcome_of(await run(session, portal, in_multi_statement=not is_alone))
     except ActiveSqlTransaction as error:
         if session.block.state != "open":
             place = "cannot be executed from a function"
@@ -70,6 +74,20 @@ def _check_allowed(session: SessionContext, statement: u.Statement) -> None:
         raise InsufficientPrivilege(f"cannot execute {verb} within {MAINTENANCE}")
     if isinstance(statement, u.DeclareCursor) and statement.hold:
         raise InsufficientPrivilege(f"cannot create a cursor WITH HOLD within {MAINTENANCE}")
+
+
+@contextmanager
+def _without_temporary_objects(session: SessionContext) -> Iterator[None]:
+    """In maintenance, refuse what would hide a name from the session's own role later."""
+    if session.restriction != MAINTENANCE:
+        yield
+        return
+    mark = session.block.ensure_overlay().mark()
+    yield
+    temporary = session.catalog().temp_schema_id
+    changed = session.block.ensure_overlay().changed_since(mark)
+    if temporary and any(getattr(after, "schema_id", 0) == temporary for _, after in changed):
+        raise InsufficientPrivilege(f"cannot create temporary table within {MAINTENANCE}")
 
 
 def _used_relations(stack: CallStack) -> frozenset[int]:

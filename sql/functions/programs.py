@@ -110,6 +110,9 @@ class Programs(RoutineCaller, Protocol):
     def validate(self, routine_id: int) -> None:
         """Check a routine that the running DDL statement has just put into its catalog."""
 
+    def validate_block(self, body: str) -> None:
+        """Check a block of PL/pgSQL without running it."""
+
     def transition_rows(self, name: str) -> Sequence[Row]:
         """Return a transition table of the trigger whose function is running."""
 

@@ -40,7 +40,7 @@ def result_maker(
             source, "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING."
         )
     state, columns, result = new_state(catalog, REGISTRY, ()), last.columns, source.result_type
-    layout = positions([column.id for column in columns])
+    layout = positions([column.id for column in columns], "row")
     is_row = result is RECORD or result.category == "C"
     if len(columns) == 1 and source.kind != "procedure":
         column = var_of(columns[0])
