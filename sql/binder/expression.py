@@ -73,7 +73,7 @@ from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.item_references import qualified_item, row_item, whole_row
 from sql.binder.literal import bit_const
 from sql.binder.operators import EQUALS, make_operator
-from sql.binder.row_shapes import record_shape
+from sql.binder.row_shapes import note_field, record_shape
 from sql.binder.scope import find_column, find_item, located, missing_column, system_column
 from sql.binder.sorting import require_ordering
 from sql.binder.state import note_column, note_qualifier
@@ -257,6 +257,7 @@ def _field(state: BindState, node: FieldSelect, scope: Scope) -> BoundExpr:
     operand = bind(state, node.operand, scope)
     if node.field == "*":
         raise FeatureNotSupported('row expansion via "*" is not supported here', span=node.span)
+    note_field(state, node, operand)
     found = row_item(state, node.operand, operand, scope)
     if found is None:
         return select_field(state, operand, node.field, node.span)

@@ -25,12 +25,13 @@ from sql.binder.bound import (
     SubscriptExpr,
 )
 from sql.binder.tree import children
-from sql.catalog.row_types import fields_of
+from sql.catalog.row_types import attributes_of, fields_of
 from sql.types.catalog import RECORD
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.ast.query import FieldSelect
     from sql.binder.state import BindState, RecordShape
     from sql.types.base import SqlType
 
@@ -88,3 +89,11 @@ def note_shape(state: BindState, column: OutputColumn, sources: Sequence[BoundEx
         shape = record_shape(state, sources[0])
         if shape is not None:
             state.record_shapes[column.id] = shape
+
+
+def note_field(state: BindState, node: FieldSelect, operand: BoundExpr) -> None:
+    """Remember for a stored tree whose attribute is selected: that may be renamed or dropped."""
+    if state.recorder is not None and (attributes := attributes_of(state.catalog, operand.type)):
+        places = {each.name: at for at, each in enumerate(attributes) if not each.dropped}
+        if node.field == "*" or node.field in places:
+            state.recorder.fields[node.field, node.span] = operand.type.base.oid, places

@@ -27,7 +27,7 @@ from sql.binder.coerce import resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.item_references import qualified_item, row_item
 from sql.binder.naming import output_name
-from sql.binder.row_shapes import record_shape
+from sql.binder.row_shapes import note_field, record_shape
 from sql.binder.scope import find_column, located, qualifier_of
 from sql.binder.sorting import require_equality, require_ordering
 from sql.binder.state import note_column, note_qualifier
@@ -129,6 +129,7 @@ def _item_entries(state: BindState, level: Scope, item: Item, span: Span) -> lis
 
 def _expand_fields(state: BindState, node: FieldSelect, scope: Scope) -> list[TargetEntry]:
     operand = bind(state, node.operand, scope)
+    note_field(state, node, operand)
     found = row_item(state, node.operand, operand, scope)
     if found is not None:
         return _item_entries(state, *found, node.span)

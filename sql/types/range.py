@@ -226,6 +226,17 @@ def _quoted(text: str) -> str:
     return '"' + text.replace("\\", "\\\\").replace('"', '""') + '"'
 
 
+def with_bound_texts(text: str, change: Callable[[str], str]) -> str:
+    """Return the literal of a range or multirange with the text of each finite bound changed."""
+
+    def changed(match: re.Match[str]) -> str:
+        opening, *bounds, closing = match.groups()
+        inner = ",".join(bound and _quoted(change(_unquoted(bound))) for bound in bounds)
+        return f"{opening}{inner}{closing}"
+
+    return _RANGE.sub(changed, text)
+
+
 def range_send(value: RangeValue, write_bound: Callable[[Datum], bytes]) -> bytes:
     """Write the flags, then each finite bound behind its length."""
     parts = [bytes((value[2],))]

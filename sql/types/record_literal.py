@@ -14,8 +14,8 @@ _FIELD: Final = re.compile(r'(?:[^"\\,)]|\\.|"(?:[^"\\]|\\.|"")*+")*+', re.DOTAL
 _PART: Final = re.compile(r'\\(.)|""|"|([^"\\]+)', re.DOTALL)
 
 
-def record_fields(text: str, count: int) -> list[str | None]:
-    """Split a literal into the texts of its ``count`` fields, None for NULL; 22P02."""
+def record_fields(text: str, count: int | None = None) -> list[str | None]:
+    """Split a literal into the texts of its fields, None for NULL; 22P02 unless ``count``."""
     body = text.strip()
     if not body.startswith("("):
         raise _malformed(text, "Missing left parenthesis.")
@@ -27,14 +27,14 @@ def record_fields(text: str, count: int) -> list[str | None]:
         end = found.end()
         if end == len(body) or body[end] in '"\\':
             raise _malformed(text, "Unexpected end of input.")
-        if count or end > at:
+        if count != 0 or end > at:
             fields.append(_unquoted(found.group()) if end > at else None)
         at = end + 1
         if body[end] != ",":
             break
         if len(fields) == count:
             raise _malformed(text, "Too many columns.")
-    if len(fields) != count:
+    if count is not None and len(fields) != count:
         raise _malformed(text, f"Too {'few' if len(fields) < count else 'many'} columns.")
     if body[end] != ")" or at != len(body):
         raise _malformed(text, "Junk after right parenthesis.")

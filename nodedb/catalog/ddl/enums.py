@@ -12,9 +12,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.catalog.ddl.objects import creation_schema, find_in, initial_acl, require_owner
-from nodedb.catalog.ddl.rewrite import rename_label
-from nodedb.catalog.ddl.type_use import map_trees, type_uses
-from nodedb.catalog.derived import relations
+from nodedb.catalog.ddl.stored_constants import TypeChange, follow_type
 from sql.catalog.descriptor import Enum, EnumLabel, Table, View
 from sql.catalog.types import find_user_type
 from sql.catalog.user_types import Composite
@@ -30,7 +28,7 @@ from sql.errors import (
     UniqueViolation,
     WrongObjectType,
 )
-from sql.types.catalog import type_by_name
+from sql.types.catalog import known_type, type_by_name
 from sql.types.enums import FIRST_POSITION, GAP
 
 if TYPE_CHECKING:
@@ -189,9 +187,5 @@ async def rename_enum_value(env: DdlEnvironment, statement: RenameEnumValue) -> 
     labels = list(enum.labels)
     labels[at] = msgspec.structs.replace(labels[at], name=new)
     env.overlay.put(msgspec.structs.replace(enum, labels=tuple(labels)))
-    for relation in list(relations(env.overlay.snapshot)):
-        if any(use.type_id == enum.id for use in type_uses(relation)):
-            changed = map_trees(relation, lambda node: rename_label(node, enum.id, old, new))
-            if changed != relation:
-                env.overlay.put(changed)
+    follow_type(env, known_type(enum.id), TypeChange(label=(old, new)))
     return "ALTER TYPE"

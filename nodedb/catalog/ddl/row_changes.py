@@ -13,16 +13,19 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.catalog.ddl.editor import TableEditor
+from nodedb.catalog.ddl.objects import describe
 from nodedb.catalog.ddl.routine_names import shown_types
+from nodedb.catalog.ddl.stored_constants import TypeChange, follow_type
 from nodedb.catalog.ddl.type_use import (
     columns_holding,
     holders_of,
     is_stored_in,
     lock_type,
+    type_defined_by,
 )
 from nodedb.catalog.ddl.typed_tables import require_as_type
 from sql.catalog.descriptor import Table, View
-from sql.catalog.row_types import attributes_in, layouts_of, row_type, types_within
+from sql.catalog.row_types import attributes_in, layouts_of, types_within
 from sql.catalog.user_types import TYPE_OF_FIELD, Composite
 from sql.errors import FeatureNotSupported, InvalidTableDefinition
 from sql.types.catalog import known_type
@@ -60,16 +63,20 @@ async def _follow(
     before: tuple[Attribute, ...],
     after: tuple[Attribute, ...],
 ) -> None:
-    sql_type = owner.type if isinstance(owner, Composite) else row_type(owner)
+    sql_type = type_defined_by(owner)
     await lock_type(env, sql_type)
     if any(holder.id == owner.id for holder in holders_of(env.overlay.snapshot, sql_type)):
         raise InvalidTableDefinition(
             f"composite type {shown_types(env, owner.id)} cannot be made a member of itself"
         )
     kept = list(zip(before, after, strict=False))
-    is_retyped = any(TYPE_OF_FIELD(a) != TYPE_OF_FIELD(b) for a, b in kept if not b.dropped)
+    retyped = {
+        at: b.name
+        for at, (a, b) in enumerate(kept)
+        if not b.dropped and TYPE_OF_FIELD(a) != TYPE_OF_FIELD(b)
+    }
     columns = columns_holding(env, sql_type)
-    if columns and (is_retyped or _adds_values(owner, len(before))):
+    if columns and (retyped or _adds_values(owner, len(before))):
         table, column = columns[0]
         if isinstance(owner, Composite):
             raise is_stored_in(owner.name, table, column)
@@ -77,6 +84,15 @@ async def _follow(
             f'cannot alter table "{owner.name}"'
             f' because column "{table.name}.{column.name}" uses its row type'
         )
+    for view in env.overlay.snapshot.users(owner.id, View) if retyped else ():
+        for need in view.needed:
+            if need.on == owner.id and need.column in retyped:
+                raise FeatureNotSupported(
+                    "cannot alter type of a column used by a view or rule",
+                    detail=f"rule _RETURN on {describe(env, view)}"
+                    f' depends on column "{retyped[need.column]}"',
+                )
+    follow_type(env, sql_type, TypeChange(before=before, after=after))
     has_lost = any(b.dropped and not a.dropped for a, b in kept)
     for table_id in dict.fromkeys(table.id for table, _ in columns):
         await _lay_out(env, table_id, sql_type, has_lost=has_lost)

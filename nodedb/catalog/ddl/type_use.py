@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from nodedb.catalog.ddl.address import PartKind
     from nodedb.catalog.ddl.environment import DdlEnvironment
-    from sql.catalog.descriptor import AnyDescriptor, Column, Relation
+    from sql.catalog.descriptor import Column, Relation
     from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
     from sql.types.base import SqlType
 
@@ -96,10 +96,15 @@ def holders_of(snapshot: CatalogSnapshot, sql_type: SqlType) -> list[Descriptor]
             parts = (known_type(oid).descriptor_id for oid in _part_oids(user))
             if user.id not in found and each.oid in parts:
                 found[user.id] = user
-                held.append(
-                    row_type(user) if isinstance(user, Table | View) else known_type(user.id)
-                )
+                held.append(type_defined_by(user))
     return list(found.values())
+
+
+def type_defined_by(descriptor: Descriptor) -> SqlType:
+    """Return the type of a type's descriptor, or a relation's row type."""
+    return (
+        row_type(descriptor) if isinstance(descriptor, Table | View) else known_type(descriptor.id)
+    )
 
 
 def _part_oids(descriptor: Descriptor) -> list[int]:
@@ -137,14 +142,6 @@ def is_stored_in(sql_type: str, table: Table, column: Column) -> FeatureNotSuppo
     return FeatureNotSupported(
         f'cannot alter type "{sql_type}" because column "{table.name}.{column.name}" uses it'
     )
-
-
-def change_trees(env: DdlEnvironment, sql_type: SqlType, change: Callable[[Node], Node]) -> None:
-    """Apply ``change`` to the stored trees of all that names a type."""
-    for user in type_users(env.overlay.snapshot, sql_type):
-        changed = map_trees(user, change)
-        if changed != user:
-            env.overlay.put(cast("AnyDescriptor", changed))
 
 
 def map_trees(descriptor: DescriptorT, change: Callable[[Node], Node]) -> DescriptorT:
