@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.execution import admission, planned, preparing
 from nodedb.schema_change.backfill import is_duplicated
 from nodedb.schema_change.progress import SCANNING_TABLE, BuildCounters
@@ -54,7 +53,7 @@ async def missing_value(session: SessionContext, column: Column) -> bytes | None
     if is_volatile(bound):
         return None
     value = await planned.evaluate(session, bound)
-    return b"" if value is None else row_codec([column.type], [None]).encode((value,))
+    return b"" if value is None else row_codec([column.stored_type], [None]).encode((value,))
 
 
 async def _scan(session: SessionContext, table: Table) -> Any:
@@ -340,9 +339,7 @@ def _table_ref(session: SessionContext, table: Table, alias: str = "") -> q.Tabl
 async def open_query(session: SessionContext, query: q.Query) -> Any:
     """Begin to run a query that a definition holds; the caller closes the execution."""
     session.end_command()
-    prepared = PreparedStatement("", "", query, ())
-    preparing.plan(session, prepared)
-    portal = Portal("", prepared, (), ())
+    portal = preparing.defining_query(session, query)
     await planned.open_portal(session, portal)
     return portal.execution
 

@@ -267,7 +267,7 @@ class TableCodec:
 
     def __init__(self, table: Table) -> None:
         self.table = table
-        types = [BOOL if column.dropped else column.type for column in table.columns]
+        types = [BOOL if column.dropped else column.stored_type for column in table.columns]
         codec = row_codec(types, [_missing(column) for column in table.columns])
         self.encode = codec.encode
         self.decode = codec.decode
@@ -281,7 +281,9 @@ class TableCodec:
         self.clustering_of = _getter(table.clustering_key)
         self.has_numbers = [column.type.base.name for column in clustering] in _NUMBERS
         """Rows are found by one whole number each."""
-        key_codec = row_codec([column.type for column in clustering], [None] * len(clustering))
+        key_codec = row_codec(
+            [column.stored_type for column in clustering], [None] * len(clustering)
+        )
         self.encode_clustering = key_codec.encode
         self.decode_clustering = key_codec.decode
         self.decode_clusterings = key_codec.batch_decoder(None)
@@ -349,7 +351,7 @@ def decoded(
 
 def _missing(column: Any) -> Datum:
     """Return the value of a column in rows older than it."""
-    return None if column.dropped else missing_datum(column.type, column.missing_value)
+    return None if column.dropped else missing_datum(column.stored_type, column.missing_value)
 
 
 def codec_of(table: Table) -> TableCodec:

@@ -49,19 +49,6 @@ class PathStep(NamedTuple):
     position: int = 0
 
 
-def assign_path(
-    state: BindState,
-    container: BoundExpr,
-    path: Sequence[str | Subscript],
-    value: BoundExpr,
-    name: str,
-    scope: Scope,
-) -> BoundExpr:
-    """Return ``container``, which messages call ``name``, with ``value`` at the end of a path."""
-    steps = resolve_path(state, container, path, name)
-    return with_part(state, container, steps, coerce_part(state, value, steps[-1]), scope)
-
-
 def resolve_path(
     state: BindState,
     container: BoundExpr,

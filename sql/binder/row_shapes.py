@@ -75,14 +75,6 @@ def record_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
     return None
 
 
-def named_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
-    """As ``record_shape``, but None for ROW(...), whose fields have no names: it has no type."""
-    shape = record_shape(state, expression)
-    if shape and all(name == f"f{n}" for n, (name, _, _) in enumerate(shape, 1)):
-        return None
-    return shape
-
-
 def note_shape(state: BindState, column: OutputColumn, sources: Sequence[BoundExpr]) -> None:
     """Remember what fields the rows of a computed column have: those of its first source."""
     if sources and has_rows(column.type):

@@ -67,6 +67,7 @@ TRIGGER: Final = SqlType(2279, "trigger", 4, "P", kind="p")
 EVENT_TRIGGER: Final = SqlType(3838, "event_trigger", 4, "P", kind="p")
 REFCURSOR: Final = SqlType(1790, "refcursor", -1, "U")
 LANGUAGE_HANDLER: Final = SqlType(2280, "language_handler", 4, "P", kind="p")
+PG_DDL_COMMAND: Final = SqlType(32, "pg_ddl_command", 8, "P", kind="p")
 INTERNAL: Final = SqlType(2281, "internal", 8, "P", kind="p")
 ACLITEM: Final = SqlType(1033, "aclitem", 12, "U")
 XID8: Final = SqlType(5069, "xid8", 8, "U")
@@ -250,6 +251,7 @@ BASE_TYPES: Final = (
     CSTRING,
     TRIGGER,
     EVENT_TRIGGER,
+    PG_DDL_COMMAND,
     LANGUAGE_HANDLER,
     REFCURSOR,
     INTERNAL,

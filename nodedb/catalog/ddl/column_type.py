@@ -30,15 +30,18 @@ from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import ColumnRef, StringLiteral
 from sql.ast.sequences import SequenceOptions
 from sql.ast.walk import strip_spans
+from sql.binder.statement import new_state
 from sql.catalog.descriptor import Column, Sequence
+from sql.catalog.row_types import layouts_of
 from sql.errors import DatatypeMismatch, FeatureNotSupported, InvalidColumnDefinition
+from sql.functions.builtin import REGISTRY
 from sql.functions.reg import RegResolver
-from sql.types.catalog import type_by_oid
 from sql.types.typmod import format_type
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
     from sql.ast.ddl import AlterColumnType
+    from sql.types.base import SqlType
 
 
 async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
@@ -67,7 +70,7 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
                 purpose="using",
                 target=msgspec.structs.replace(column, type_oid=new_type.oid, typmod=typmod),
             )
-    elif not _can_assign(column.type_oid, new_type.oid):
+    elif not _can_assign(editor, column.type, new_type):
         shown = RegResolver(editor.env.catalog).type_name(new_type.oid, typmod)
         raise DatatypeMismatch(
             f'column "{column.name}" cannot be cast automatically to type {shown}',
@@ -82,6 +85,7 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
         typmod=typmod,
         missing_value=b"",
         collation=collation,
+        layouts=layouts_of(editor.env.catalog, new_type),
     )
     editor.change(statistics_objects=with_new_type(editor.env, editor.table, changed))
     _check_foreign_keys(editor, changed)
@@ -166,18 +170,7 @@ def _refuse_dependents(editor: TableEditor, column: Column) -> None:
             )
 
 
-def _can_assign(source_oid: int, target_oid: int) -> bool:
+def _can_assign(editor: TableEditor, source: SqlType, target: SqlType) -> bool:
     """Tell whether a value of one type may be stored in a column of another."""
-    from sql.functions.builtin import REGISTRY  # noqa: PLC0415 - big, needed here only
-
-    if source_oid == target_oid:
-        return True
-    source, target = type_by_oid(source_oid), type_by_oid(target_oid)
-    assert source is not None
-    assert target is not None
-    if source.element is not None and target.element is not None:
-        return _can_assign(source.element.oid, target.element.oid)
-    cast = REGISTRY.find_cast(source, target)
-    if cast is not None:
-        return cast.context != "explicit"
-    return target.category == "S" or source.name == "unknown"
+    resolver = new_state(editor.env.catalog, REGISTRY, ()).resolver
+    return resolver.can_coerce(source, target, "assignment")

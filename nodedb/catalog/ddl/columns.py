@@ -29,6 +29,7 @@ from sql.ast.ddl import (
 from sql.ast.query import ColumnRef, Expression, NullLiteral
 from sql.ast.sequences import SequenceOptions
 from sql.catalog.descriptor import Column
+from sql.catalog.row_types import layouts_of
 from sql.errors import (
     InvalidObjectDefinition,
     InvalidParameterValue,
@@ -176,6 +177,7 @@ async def add_column(editor: TableEditor, definition: Definition) -> Column:
         typmod=definition.typmod,
         not_null=bool(definition.not_null),
         collation=definition.collation,
+        layouts=layouts_of(editor.env.catalog, definition.type),
     )
     editor.change(columns=(*editor.table.columns, column))
     if definition.default is not None:

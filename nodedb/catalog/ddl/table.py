@@ -30,7 +30,9 @@ from nodedb.catalog.ddl.objects import (
     undefined,
 )
 from nodedb.catalog.ddl.options import check_options, distribution
+from nodedb.catalog.ddl.routine_names import require_type_usage
 from nodedb.catalog.ddl.statistics import copy_statistics
+from nodedb.catalog.ddl.typed_tables import table_type, typed_columns
 from nodedb.catalog.ddl.types import check_column_type
 from sql.ast.ddl import (
     CheckConstraint,
@@ -45,8 +47,11 @@ from sql.ast.ddl import (
     UniqueConstraint,
 )
 from sql.ast.sequences import SequenceOptions
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
+from sql.catalog.row_types import attributes_in, layouts_of
+from sql.catalog.user_types import Composite
 from sql.errors import (
     DuplicateColumn,
     DuplicateTable,
@@ -137,6 +142,9 @@ def new_table(
 
 async def finish_new(editor: TableEditor) -> Table:
     """Give a table without primary key its hidden one, check its distribution, and store it."""
+    for column in editor.table.columns:
+        if layouts := layouts_of(editor.env.catalog, column.type):
+            editor.change_column(column.position, layouts=layouts)
     table = editor.table
     if not table.primary_name:
         position = len(table.columns)
@@ -162,8 +170,14 @@ class _Builder:
     async def build(self, statement: CreateTable) -> Table:
         """Add all elements and store the table."""
         definitions: list[Definition | LikeClause | TableConstraint] = []
+        if statement.of_type is not None:
+            composite = table_type(self.env, statement.of_type)
+            self.editor.change(of_type=composite.id)
+            definitions += typed_columns(self.env, composite, statement)
         for element in statement.elements:
             match element:
+                case ColumnDefinition() if statement.of_type is not None:
+                    pass
                 case ColumnDefinition():
                     definitions.append(
                         analyze_definition(self.env, element, self.editor.table.name)
@@ -251,20 +265,19 @@ class _Builder:
                 self._copy_indexes(source, keep_comments="comments" in parts)
 
     async def _copy_columns(self, clause: LikeClause) -> None:
-        found = find_any(self.env, clause.table)
-        if found is None:
-            raise undefined(self.env, clause.table, placed=True)
-        if isinstance(found, (VirtualTable, View)):
-            columns = found.columns
-            for item in columns:
-                name, type_oid = (
-                    (item[0], item[1].oid)
-                    if isinstance(item, tuple)
-                    else (item.name, item.type_oid)
-                )
-                self._require_new(name)
-                self._append_plain(name, type_oid, -1)
+        name = clause.table
+        found = find_any(self.env, name) or self.env.catalog.find_type(name.name, name.schema)
+        if isinstance(found, VirtualTable | View | Composite):
+            if isinstance(found, Composite):
+                require_type_usage(self.env, found.id)
+            for each in attributes_in(found) or ():
+                if not each.dropped:
+                    self._require_new(each.name)
+                    new = self._append_plain(each.name, each.type_oid, each.typmod)
+                    self.editor.change_column(new.position, collation=each.collation)
             return
+        if found is None or isinstance(found, TypeDescriptor):
+            raise undefined(self.env, name, placed=True)
         if not isinstance(found, Table):
             plural = "indexes" if kind_of(found) == "index" else "sequences"
             raise WrongObjectType(
