@@ -7,7 +7,8 @@ way after the other.
 
 A taken unique key shows when its batch is stored. Batches end where PostgreSQL's do, since that
 decides whether it is reported before what is wrong with a later row. Foreign keys are checked once,
-when all rows are in, as PostgreSQL's triggers do.
+when all rows are in, as PostgreSQL's triggers do. BEFORE triggers come between WHERE and
+verification; one that runs SQL finds all earlier rows stored.
 
 Source: PostgreSQL docs, "COPY".
 """
@@ -23,40 +24,27 @@ from sql.ast.query import ColumnRef, Expression
 from sql.ast.walk import walk
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
+from sql.binder.view_target import stands_for_view
 from sql.errors import InvalidColumnReference, SqlError, UniqueViolation
-from sql.executor.foreign_keys import ForeignKeyWork
+from sql.executor.after_queue import after_queue
+from sql.executor.triggers import NO_COLUMNS, decide, decide_ahead
 from sql.planner import walk as bound_walk
 from sql.planner.codegen import Compiled, condition_function, row_function, value_function
-from sql.planner.modify import verify_rows_function
-from sql.planner.tables import bind_defaults, bind_target, table_access
+from sql.planner.modify import TargetCodes, verify_rows_function
+from sql.planner.tables import bind_defaults, bind_target
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.context.context import SessionContext
     from sql.catalog.descriptor import Column, Table
+    from sql.executor.target import WrittenRows
     from sql.types.base import Row
 
 BATCH_ROWS_MAX: Final = 1000
 BATCH_BYTES_MAX: Final = 65535
 _NOBODYS_FAULT: Final = ("40", "55", "57")
 """Classes of errors that no row has caused: deadlocks, lock timeouts, cancellations."""
-
-
-class _NoTargets:
-    """Cascades write other tables; inserts cause none."""
-
-    def of_table(self, table: Table) -> Any:
-        """Return nothing, ever."""
-        raise AssertionError(table.name)
-
-    def defaults(self, table: Table, columns: tuple[int, ...]) -> Any:
-        """Return nothing, ever."""
-        raise AssertionError((table.name, columns))
-
-
-_NO_TARGETS: Final = _NoTargets()
-"""Lives as long as deferred checks may wait: whoever has them knows it by a weak reference."""
 
 
 class Lines(NamedTuple):
@@ -87,7 +75,6 @@ class RowSink:
         catalog = session.catalog()
         self._session = session
         self._table = table
-        self._access = table_access(catalog, table)
         given = [column.position for column in columns]
         self._is_whole = given == list(range(len(table.columns)))
         defaults = _lacking_defaults(table, columns, catalog)
@@ -103,8 +90,14 @@ class RowSink:
         target = bind_target(table, catalog)
         target.written.update(given)
         self._verify = verify_rows_function(target, catalog).call
-        work = ForeignKeyWork.of(table, catalog, _NO_TARGETS)
-        self._changes = None if work is None or not work.outgoing else work.begin()
+        self._codes = TargetCodes(catalog)
+        self._target = self._codes.of(target)
+        self._access = self._target.access
+        self._deciding = self._target.before("INSERT", NO_COLUMNS)
+        if stands_for_view(table) and self._target.triggers is not None:
+            self._deciding = self._target.triggers.of("INSTEAD OF", "ROW", "INSERT")
+        self._is_triggered = bool(self._deciding) or stands_for_view(table)
+        self._changes: WrittenRows | None = None
         self._context: Any = None
         self._batch: list[Row] = []
         self._batch_numbers: list[int] = []
@@ -122,6 +115,10 @@ class RowSink:
             else:
                 compute.call(context)
 
+    def fire_first(self) -> None:
+        """Fire the BEFORE STATEMENT triggers: the data is about to flow."""
+        self._changes = self._target.begin({"INSERT": NO_COLUMNS}, self._context)
+
     async def take(
         self, values: Sequence[Row], lines: Lines, fault: RowFault | None
     ) -> RowFault | None:
@@ -134,11 +131,40 @@ class RowSink:
         fault = earlier or fault
         rows, lines, earlier = await self._filter_rows(rows, lines)
         fault = earlier or fault
+        if self._is_triggered:
+            return await self._take_triggered(rows, lines) or fault
         if self._stores_at_once:
             await self._store(rows, lines)
         else:
             await self._add(rows, lines)
         return fault
+
+    async def _take_triggered(self, rows: Sequence[Row], lines: Lines) -> RowFault | None:
+        """Have triggers decide upon rows, and store what they leave; returns the first fault."""
+        codes, context = self._deciding, self._context
+        ahead = decide_ahead(codes, None, rows, context)
+        if fault := await self._take_decided(ahead, lines):
+            return fault
+        for at in range(len(ahead), len(rows)):
+            try:
+                row = decide(codes, None, rows[at], context)
+            except SqlError as error:
+                return self._located(error, lines, at)
+            if fault := await self._take_decided([row], lines.cut(at, at + 1)):
+                return fault
+        return None
+
+    async def _take_decided(self, decided: Sequence[Row | None], lines: Lines) -> RowFault | None:
+        rows = list(filter(None, decided))
+        await self._session.checkpoint()
+        if stands_for_view(self._table):
+            self.count += len(rows)
+            return None
+        if len(rows) < len(decided):
+            lines = lines.chosen([row is not None for row in decided])
+        rows, error = await self._target.verified(rows, self._context)
+        await self._store(rows, lines)
+        return None if error is None else self._located(error, lines, len(rows))
 
     async def _complete(
         self, values: Sequence[Row], lines: Lines
@@ -164,7 +190,7 @@ class RowSink:
     async def _filter_rows(
         self, rows: Sequence[Row], lines: Lines
     ) -> tuple[Sequence[Row], Lines, RowFault | None]:
-        """Return the rows that WHERE lets in, verified."""
+        """Return the rows that WHERE lets in; verified, unless triggers come first."""
         try:
             return *await self._checked(rows, lines), None
         except SqlError as error:
@@ -192,7 +218,7 @@ class RowSink:
             else:
                 chosen = [check(row, context) for row in rows]
             rows, lines = list(compress(rows, chosen)), lines.chosen(chosen)
-        return self._verify(rows, context), lines
+        return rows if self._is_triggered else self._verify(rows, context), lines
 
     async def _add(self, rows: Sequence[Row], lines: Lines) -> None:
         """Add rows to the batch, and store it whenever it is full."""
@@ -248,7 +274,7 @@ class RowSink:
         self.count += len(rows)
 
     async def finish(self) -> None:
-        """All rows are in: check deferrable keys, then the foreign keys."""
+        """All rows are in: check deferrable keys, then see to foreign keys and triggers."""
         if self._batch:
             await self._store_batch()
         try:
@@ -256,8 +282,10 @@ class RowSink:
         except UniqueViolation as error:
             raise self._with_schema(error) from None
         if self._changes is not None:
-            context = await admission.new_context(self._session, (), None)
-            await self._changes.work.finish(self._changes, context)
+            context = self._context
+            context.store = (await admission.new_context(self._session, (), None)).store
+            await self._changes.end(context)
+            await after_queue(context).run(context)
 
     def _with_schema(self, error: SqlError) -> SqlError:
         if isinstance(error, UniqueViolation):
@@ -267,10 +295,9 @@ class RowSink:
     def _located(self, error: SqlError, lines: Lines, at: int) -> RowFault:
         """Let an error say which row it is about."""
         number, text = lines.numbers[at], lines.texts[at] if lines.texts else ""
-        if not error.where and error.sqlstate[:2] not in _NOBODYS_FAULT:
-            error.where = f"COPY {self._table.name}, line {number}"
-            if lines.texts:
-                error.where += f': "{shortened(text)}"'
+        if error.sqlstate[:2] not in _NOBODYS_FAULT:
+            shown = f': "{shortened(text)}"' if lines.texts else ""
+            error.add_context(f"COPY {self._table.name}, line {number}{shown}")
         return RowFault(error, number, text)
 
 

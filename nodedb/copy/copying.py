@@ -33,6 +33,8 @@ from nodedb.transaction_control import committing
 from sql.ast import query as q
 from sql.ast import utility as u
 from sql.ast.utility import INTERNAL_SCHEMA
+from sql.binder.bound import RulePlan
+from sql.binder.view_target import as_table
 from sql.catalog.descriptor import Column, Table, View, is_materialized
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.errors import (
@@ -49,6 +51,7 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.reg import is_index_name
+from sql.functions.updatable import has_instead_trigger
 from sql.types.catalog import BOOL, INT2, INT4, INT8
 from sql.types.io import binary_output, text_output
 
@@ -67,6 +70,10 @@ _ROLES: Final = {
         ("pg_read_server_files", "from a file"),
     ),
     "program": (_PROGRAM, _PROGRAM),
+}
+_RULE_REFUSALS: Final = {
+    "DO ALSO": "DO ALSO rules are not supported for the COPY",
+    "DO INSTEAD NOTIFY": "COPY query must not be a utility command",
 }
 
 
@@ -115,6 +122,8 @@ def _copy_table(session: SessionContext, statement: u.Copy) -> Table:
         raise UndefinedTable(f'relation "{shown}" does not exist')
     if isinstance(relation, Table) and not is_materialized(relation):
         return relation
+    if statement.is_from and isinstance(relation, View) and has_instead_trigger(relation, "insert"):
+        return as_table(relation)
     if statement.is_from:
         _options(session, statement)  # What is wrong with them comes first.
     raise _wrong_kind(relation, name.name, is_from=statement.is_from)
@@ -172,6 +181,7 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
         if columns
         else None,
         overriding="system",
+        ignores_rules=True,
     )
     plan = preparing.plan(
         session, PreparedStatement("", "", insert, tuple(c.type for c in columns))
@@ -186,6 +196,7 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
     _refuse_files(statement)
     if parsed.freeze:
         _check_freeze(session, table)
+    sink.fire_first()
     result = Result("COPY 0")
     result.copy_in = _CopyIn(session, sink, columns, parsed)
     return result
@@ -314,7 +325,10 @@ async def _open(session: SessionContext, query: q.DmlStatement) -> Portal:
     """Return a portal for the rows to copy."""
     prepared = PreparedStatement("", "", query, ())
     prepared.fixed_parameters = True
-    preparing.plan(session, prepared)
+    plan = preparing.plan(session, prepared).bound.plan
+    if isinstance(plan, RulePlan) and plan.obstacle:
+        usual = f"{plan.obstacle} rules are not supported for COPY"
+        raise FeatureNotSupported(_RULE_REFUSALS.get(plan.obstacle, usual))
     if prepared.columns is None:
         if isinstance(query, q.Merge):
             raise FeatureNotSupported("MERGE not supported in COPY")

@@ -94,6 +94,9 @@ def _constraints(table: Table, name: str) -> Iterator[tuple[int, bool]]:
     for check in table.checks:
         if check.name == name:
             yield check.id, False
+    for trigger in table.triggers:
+        if trigger.constraint_id and trigger.name == name:
+            yield trigger.id, trigger.deferrable
 
 
 def are_waiting(session: SessionContext, table_id: int) -> bool:
@@ -114,8 +117,9 @@ async def check_waiting(session: SessionContext, *, only_immediate: bool = False
     deferred = session.block.deferred
     if len(deferred):
         context = await admission.new_context(session, (), None)
-        chosen = (lambda key: not deferred.defers(key)) if only_immediate else None
-        await run_deferred(deferred, context, chosen)
+        await run_deferred(deferred, context, only_immediate=only_immediate)
+        # Triggers may have left more.
+        await _check_keys(session, only_immediate=only_immediate, primary=True)
     await _check_keys(session, only_immediate=only_immediate, primary=False)
 
 

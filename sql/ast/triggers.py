@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from sql.ast.node import Node
+from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import DmlStatement, Expression, QualifiedName
 from sql.span import NO_SPAN, Span
 
@@ -22,7 +22,7 @@ class TransitionName(Node, frozen=True):
     is_table: bool
 
 
-class CreateTrigger(Node, frozen=True):
+class CreateTrigger(ObjectDdl, frozen=True):
     """``CREATE [OR REPLACE] [CONSTRAINT] TRIGGER``; ``columns`` are those of UPDATE OF."""
 
     name: str
@@ -42,6 +42,11 @@ class CreateTrigger(Node, frozen=True):
     initially_deferred: bool = False
     span: Span = NO_SPAN
 
+    @property
+    def command(self) -> str:
+        """The command tag."""
+        return "CREATE TRIGGER"
+
 
 class RuleNotify(Node, frozen=True):
     """``NOTIFY channel [, payload]`` as the action of a rule."""
@@ -50,7 +55,7 @@ class RuleNotify(Node, frozen=True):
     payload: str = ""
 
 
-class CreateRule(Node, frozen=True):
+class CreateRule(ObjectDdl, frozen=True):
     """``CREATE [OR REPLACE] RULE``; no ``actions`` for DO NOTHING."""
 
     name: str
@@ -61,6 +66,11 @@ class CreateRule(Node, frozen=True):
     actions: tuple[DmlStatement | RuleNotify, ...]
     or_replace: bool = False
     span: Span = NO_SPAN
+
+    @property
+    def command(self) -> str:
+        """The command tag."""
+        return "CREATE RULE"
 
 
 class SetFiring(Node, frozen=True):
@@ -74,3 +84,9 @@ class SetFiring(Node, frozen=True):
     name: str = ""
     group: Literal["", "all", "user"] = ""
     span: Span = NO_SPAN
+
+    @property
+    def words(self) -> str:
+        """What messages call it."""
+        verb = {"O": "ENABLE", "D": "DISABLE", "R": "ENABLE REPLICA", "A": "ENABLE ALWAYS"}
+        return f"{verb[self.firing]} {self.kind} {self.group}".upper().rstrip()

@@ -1,7 +1,13 @@
 """A FROM item that is bound already: how the rows of an event reach the action of a rule."""
 
+from typing import cast
+
+from msgspec.structs import replace
+
 from sql.ast.node import Node
-from sql.binder.bound import LogicalPlan
+from sql.ast.query import ColumnRef, FromItem, Select, Star, SubqueryRef
+from sql.ast.walk import walk
+from sql.binder.bound import JoinPlan, LogicalPlan, OneRow
 from sql.binder.scope import Item
 
 
@@ -10,3 +16,27 @@ class BoundItems(Node, frozen=True):
 
     plan: LogicalPlan
     items: list[Item]
+
+    def before(self, select: Select) -> Select:
+        """Return a query with these rows as the first item of FROM, which all others may name."""
+        others = (
+            replace(item, lateral=True)
+            if isinstance(item, SubqueryRef) and rows_named(item)
+            else item
+            for item in select.from_items
+        )
+        return replace(select, from_items=(cast("FromItem", self), *others))
+
+    def joined(self, plan: LogicalPlan) -> LogicalPlan:
+        """Return the rows of a plan for each of these."""
+        if isinstance(plan, OneRow):
+            return self.plan
+        return JoinPlan("inner", self.plan, plan, None, lateral=True)
+
+
+def rows_named(*trees: Node | None) -> set[str]:
+    """Return which of "old" and "new" some syntax names, or names a column of."""
+    nodes = [node for tree in trees if tree is not None for node in walk(tree)]
+    names = {node.parts[0] for node in nodes if isinstance(node, ColumnRef)}
+    names.update(*(node.qualifier[:1] for node in nodes if isinstance(node, Star)))
+    return names & {"old", "new"}

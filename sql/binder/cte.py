@@ -21,7 +21,7 @@ from sql.ast.query import (
     Update,
     WithClause,
 )
-from sql.binder.bound import CteDefinition, OutputColumn
+from sql.binder.bound import CteDefinition, OutputColumn, RulePlan
 from sql.binder.outputs import check_widths, output_expression, with_types
 from sql.binder.scope import CteEntry
 from sql.binder.state import BoundQuery
@@ -152,6 +152,13 @@ def _bind_plain(state: BindState, table: CommonTable, scope: Scope) -> CteEntry:
     clause, scope.clause = scope.clause, "with"
     bound = state.bind_query(state, table.statement, scope)
     scope.clause = clause
+    if isinstance(bound.plan, RulePlan):
+        if bound.plan.obstacle:
+            raise FeatureNotSupported(
+                f"{bound.plan.obstacle} rules are not supported for data-modifying statements "
+                "in WITH"
+            )
+        (bound.plan,) = bound.plan.steps
     names = _names(table, bound.columns)
     modifies = isinstance(table.statement, _MODIFICATIONS)
     returns = bool(bound.columns) or not modifies

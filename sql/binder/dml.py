@@ -1,4 +1,7 @@
-"""INSERT, UPDATE and DELETE.
+"""INSERT, UPDATE and DELETE, as if there were no rules (``sql.binder.rewriting``).
+
+The action of a rule is bound with the ``event`` that has OLD and NEW: it runs for each of its
+rows. With ``stop_at`` the view of that id is taken as its rules see it, not written through.
 
 Source: PostgreSQL docs, "INSERT", "UPDATE", "DELETE", "Returning Data from Modified Rows".
 """
@@ -6,18 +9,22 @@ Source: PostgreSQL docs, "INSERT", "UPDATE", "DELETE", "Returning Data from Modi
 from __future__ import annotations
 
 import itertools
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from sql.ast.node import Node
 from sql.ast.query import (
+    ColumnRef,
     DefaultMarker,
     Delete,
     Expression,
+    FieldSelect,
     FunctionCall,
     Insert,
     Query,
     Select,
     SetOperation,
+    Star,
+    TableRef,
     Target,
     Update,
     Values,
@@ -51,14 +58,15 @@ from sql.binder.coerce import coerce_to_boolean, resolve_unknown
 from sql.binder.conflict import bind_conflict
 from sql.binder.cte import bind_with
 from sql.binder.dispatch import bind
-from sql.binder.from_clause import bind_from, scan_table
+from sql.binder.from_clause import bind_from, bind_table, scan_table
 from sql.binder.outputs import output_expression
 from sql.binder.scope import Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, Tracker, var_of
 from sql.binder.subscript_target import Slot, slot_of
 from sql.binder.targets import bind_targets
 from sql.binder.tree import location, walk
-from sql.binder.view_target import Destination, NotWritable, find_destination
+from sql.binder.view_target import Destination, NotWritable, find_destination, stands_for_view
+from sql.catalog.descriptor import SUPERUSER_ID
 from sql.errors import DuplicateColumn, FeatureNotSupported, GeneratedAlways, SqlSyntaxError
 from sql.span import NO_SPAN
 from sql.types.catalog import BOOL, UNKNOWN
@@ -67,17 +75,26 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.ast.query import Alias
+    from sql.binder.bound_items import BoundItems
     from sql.catalog.descriptor import Column
+
+_SPREADING: Final = frozenset((Star, FieldSelect))
 
 
 # --- INSERT ---
 
 
-def bind_insert(state: BindState, node: Insert, parent: Scope | None) -> BoundQuery:
+def bind_insert(
+    state: BindState,
+    node: Insert,
+    parent: Scope | None,
+    event: BoundItems | None = None,
+    stop_at: int = 0,
+) -> BoundQuery:
     """Bind an INSERT below ``parent``."""
     scope = Scope(parent, "values")
     definitions = () if node.with_clause is None else bind_with(state, node.with_clause, scope)
-    destination = find_destination(state, node.table, "insert")
+    destination = find_destination(state, node.table, "insert", node.relation_id, stop_at)
     table = destination.table
     destination.require(state, "a")
     columns = insert_columns(node, destination)
@@ -88,12 +105,19 @@ def bind_insert(state: BindState, node: Insert, parent: Scope | None) -> BoundQu
     alias = node.alias or destination.name
     row = destination.item(state, target.row_columns, alias, user_alias=bool(node.alias))
     scope.all_items = [row]  # Not visible in the source, but errors know of it.
-    source, given = _insert_source(state, node, columns, scope, destination)
+    if event is None:
+        source, given = _insert_source(state, node, columns, scope, destination)
+    else:
+        source, given = _event_source(state, node, columns, scope, destination, event)
+    if state.recorder is not None:
+        state.recorder.relations[id(node)] = destination.relation_id
+        named = node.columns or tuple(destination.columns)[: len(given)]
+        state.recorder.column_names[id(node)] = named
     values = insert_values(state, node, destination, given)
     conflict = None
     if node.on_conflict is not None:
         conflict = bind_conflict(state, node.on_conflict, target, destination, alias, scope)
-    hidden = []
+    hidden = [] if event is None else list(event.items)
     if conflict is not None and conflict.excluded_columns:
         hidden.append(item_over("excluded", [], ()))
     returning, outputs = _bind_returning(state, node.returning, scope, [row], destination, hidden)
@@ -131,6 +155,39 @@ Given = dict[int, BoundExpr | None]
 """By column position: the value, or None for DEFAULT."""
 
 
+def _event_source(
+    state: BindState,
+    node: Insert,
+    columns: list[Slot],
+    scope: Scope,
+    destination: Destination,
+    event: BoundItems,
+) -> tuple[LogicalPlan, Given]:
+    if isinstance(node.source, Select):
+        return _from_query(state, node, event.before(node.source), columns, scope, destination)
+    scope.items = list(event.items)
+    scope.all_items += event.items
+    source, given = _insert_source(state, node, columns, scope, destination)
+    return event.joined(source), given
+
+
+def _spread(state: BindState, row: tuple[Expression, ...], scope: Scope) -> tuple[Expression, ...]:
+    """Spell out ``new.*`` and ``(value).*`` in a row of VALUES."""
+    if _SPREADING.isdisjoint(map(type, row)):
+        return row
+    items: list[Expression] = []
+    for item in row:
+        if isinstance(item, Star):
+            entries = bind_targets(state, (Target(item),), scope)
+            items += (ColumnRef((*item.qualifier, entry.name), item.span) for entry in entries)
+        elif isinstance(item, FieldSelect) and item.field == "*":
+            entries = bind_targets(state, (Target(item),), scope)
+            items += (FieldSelect(item.operand, entry.name, item.span) for entry in entries)
+        else:
+            items.append(item)
+    return tuple(items)
+
+
 def _insert_source(
     state: BindState, node: Insert, columns: list[Slot], scope: Scope, destination: Destination
 ) -> tuple[LogicalPlan, Given]:
@@ -141,13 +198,14 @@ def _insert_source(
         source.order_by or source.limit or source.offset or source.with_clause
     ):
         if len(source.rows) == 1:
-            row = source.rows[0]
+            row = _spread(state, source.rows[0], scope)
             if any(_has_set_call(state, item) for item in row):
                 _forbid_defaults(row)
                 targets = tuple(Target(item, span=item.span) for item in row)
                 return _from_query(state, node, Select(targets), columns, scope, destination)
             check_count(node, columns, row, destination)
             return OneRow(), single_row(state, node, row, columns, scope)
+        source = Values(tuple([_spread(state, row, scope) for row in source.rows]))
         return _many_rows(state, node, source, columns, scope, destination)
     return _from_query(state, node, source, columns, scope, destination)
 
@@ -215,6 +273,8 @@ def single_row(
             continue
         _check_writable(state, node, column.column)
         value = column.coerce(state, bound, item.span)
+        if state.recorder is not None and not isinstance(item, ColumnRef | FieldSelect):
+            state.recorder.bound[id(item)] = value
         given[column.position] = column.stored(state, value, given.get(column.position), scope)
     return given
 
@@ -419,22 +479,30 @@ def _bind_returning(
 # --- UPDATE ---
 
 
-def bind_update(state: BindState, node: Update, parent: Scope | None) -> BoundQuery:
+def bind_update(
+    state: BindState,
+    node: Update,
+    parent: Scope | None,
+    event: BoundItems | None = None,
+    stop_at: int = 0,
+) -> BoundQuery:
     """Bind an UPDATE below ``parent``."""
     scope = Scope(parent)
     definitions = () if node.with_clause is None else bind_with(state, node.with_clause, scope)
     alias: Alias | None = node.table.alias
-    destination = find_destination(state, node.table.name, "update", node.table.relation_id)
+    destination = find_destination(
+        state, node.table.name, "update", node.table.relation_id, stop_at
+    )
     destination.require(state, "w")
     tracker = Tracker()
     state.trackers.append(tracker)
-    scan, item = scan_target(state, destination, alias)
-    plan = _with_from(state, scan, item, node.from_items, scope)
+    rows, scan, item = scan_target(state, destination, node.table)
+    plan = _with_from(state, rows, item, node.from_items, scope, event)
     scope.clause = "where"
     condition = destination.condition(state, scan.columns)
     asked = None
     if node.where is not None:
-        asked = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
+        asked = _bind_where(state, node.where, scope)
         condition = asked if condition is None else BoolExpr("and", (condition, asked), BOOL)
     if condition is not None:
         plan = FilterPlan(plan, condition)
@@ -460,15 +528,34 @@ def bind_update(state: BindState, node: Update, parent: Scope | None) -> BoundQu
     return BoundQuery(result, outputs)
 
 
+def _bind_where(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
+    bound = coerce_to_boolean(state, bind(state, node, scope), "WHERE")
+    if state.recorder is not None:
+        state.recorder.bound[id(node)] = bound
+    return bound
+
+
 def scan_target(
-    state: BindState, destination: Destination, alias: Alias | None
-) -> tuple[TableScan, Item]:
-    """Return the scan of what is written and its namespace item."""
-    scan, item = scan_table(state, destination.table, alias, privilege="")
+    state: BindState, destination: Destination, node: TableRef
+) -> tuple[LogicalPlan, TableScan, Item]:
+    """Return the rows of what is written, the scan whose columns they have, and their item."""
+    table, alias = destination.table, node.alias
+    rows: LogicalPlan
+    if stands_for_view(table) and not state.any_target:
+        # Writing a view does not take the privilege to read it.
+        owner, state.view_owner = state.view_owner, SUPERUSER_ID
+        rows, item = bind_table(state, TableRef(node.name, alias, relation_id=table.id), Scope())
+        state.view_owner = owner
+        scan = TableScan(table, rows.columns, item.alias)
+    else:
+        scan, item = scan_table(state, table, alias, privilege="")
+        rows = scan
+    if state.recorder is not None:
+        state.recorder.relations[id(node)] = destination.relation_id
     if destination.is_view:
         shown = destination.name if alias is None else alias.name
         item = destination.item(state, scan.columns, shown, user_alias=alias is not None)
-    return scan, item
+    return rows, scan, item
 
 
 def _with_from(
@@ -477,8 +564,11 @@ def _with_from(
     item: Item,
     from_items: tuple[object, ...],
     scope: Scope,
+    event: BoundItems | None,
 ) -> LogicalPlan:
     """Join the target with FROM or USING; the target comes first in the namespace."""
+    if event is not None:
+        from_items = (event, *from_items)
     if not from_items:
         scope.items = [item]
         scope.all_items = [item]
@@ -493,22 +583,29 @@ def _with_from(
 # --- DELETE ---
 
 
-def bind_delete(state: BindState, node: Delete, parent: Scope | None) -> BoundQuery:
+def bind_delete(
+    state: BindState,
+    node: Delete,
+    parent: Scope | None,
+    event: BoundItems | None = None,
+    stop_at: int = 0,
+) -> BoundQuery:
     """Bind a DELETE below ``parent``."""
     scope = Scope(parent)
     definitions = () if node.with_clause is None else bind_with(state, node.with_clause, scope)
-    alias = node.table.alias
-    destination = find_destination(state, node.table.name, "delete", node.table.relation_id)
+    destination = find_destination(
+        state, node.table.name, "delete", node.table.relation_id, stop_at
+    )
     destination.require(state, "d")
     tracker = Tracker()
     state.trackers.append(tracker)
-    scan, item = scan_target(state, destination, alias)
-    plan = _with_from(state, scan, item, node.using, scope)
+    rows, scan, item = scan_target(state, destination, node.table)
+    plan = _with_from(state, rows, item, node.using, scope, event)
     scope.clause = "where"
     condition = destination.condition(state, scan.columns)
     asked = None
     if node.where is not None:
-        asked = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
+        asked = _bind_where(state, node.where, scope)
         condition = asked if condition is None else BoolExpr("and", (condition, asked), BOOL)
     if condition is not None:
         plan = FilterPlan(plan, condition)

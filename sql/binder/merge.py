@@ -37,7 +37,8 @@ from sql.binder.from_clause import bind_from, find_relation
 from sql.binder.scope import Scope
 from sql.binder.state import BindState, BoundQuery
 from sql.binder.view_target import find_destination
-from sql.catalog.descriptor import View, is_materialized
+from sql.catalog.descriptor import Table, View, is_materialized
+from sql.catalog.triggers import is_active
 from sql.errors import DuplicateAlias, FeatureNotSupported, SqlSyntaxError
 
 if TYPE_CHECKING:
@@ -72,6 +73,13 @@ def _check_target(state: BindState, node: Merge) -> None:
             f'cannot execute MERGE on relation "{relation.name}"',
             detail=f"This operation is not supported for {kind}.",
         )
+    if isinstance(relation, Table) and any(
+        is_active(rule, is_replica=state.catalog.is_replica) for rule in relation.rules
+    ):
+        raise FeatureNotSupported(
+            f'cannot execute MERGE on relation "{relation.name}"',
+            detail="MERGE is not supported for relations with rules.",
+        )
 
 
 def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuery:
@@ -85,7 +93,7 @@ def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuer
     for action in dict.fromkeys(clause.action for clause in node.clauses):
         if action in _LETTERS:
             destination.require(state, _LETTERS[action])
-    scan, item = scan_target(state, destination, node.table.alias)
+    _, scan, item = scan_target(state, destination, node.table)
     scope.all_items.append(item)
     source = bind_from(state, (node.source,), scope)
     sources = scope.items

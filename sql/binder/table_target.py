@@ -30,7 +30,7 @@ from sql.types.catalog import INT8, REGCLASS
 if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.binder.state import BindState
-    from sql.catalog.descriptor import Column, Table
+    from sql.catalog.descriptor import Column, Index, Table
     from sql.functions.registry import Function
     from sql.span import Span
 
@@ -71,6 +71,18 @@ def target_table(state: BindState, table: Table, *, writes_row: bool) -> TargetT
     ]
     if not ((writes_row and table.checks) or needs_generated or complex_indexes):
         return TargetTable(table, columns)
+    with state.with_variables(None):
+        return _with_expressions(state, table, columns, complex_indexes, writes_row=writes_row)
+
+
+def _with_expressions(
+    state: BindState,
+    table: Table,
+    columns: tuple[OutputColumn, ...],
+    complex_indexes: list[Index],
+    *,
+    writes_row: bool,
+) -> TargetTable:
     scope = Scope()
     scope.items = scope.all_items = [table_item(table, table.name, columns)]
     trackers, state.trackers = state.trackers, []

@@ -1,7 +1,8 @@
 """Views as the target of INSERT, UPDATE and DELETE: the simple ones are written through.
 
 A view is automatically updatable when it selects from one table without anything that groups,
-limits or repeats its rows; its columns that are plain columns of the table can be written.
+limits or repeats its rows; its columns that are plain columns of the table can be written. A view with
+an INSTEAD OF trigger, or as its rules see it, is not written through: a table stands for it.
 
 Source: PostgreSQL docs, "CREATE VIEW", "Updatable Views".
 """
@@ -46,7 +47,7 @@ from sql.errors import (
     UndefinedColumn,
     WrongObjectType,
 )
-from sql.functions.updatable import NOT_SINGLE, view_obstacle
+from sql.functions.updatable import NOT_SINGLE, has_instead_trigger, view_obstacle
 from sql.span import NO_SPAN
 from sql.types.catalog import BOOL
 
@@ -111,6 +112,11 @@ class Destination:
     def name(self) -> str:
         """The name of the relation that the statement names."""
         return self.layers[0].view.name if self.layers else self.table.name
+
+    @property
+    def relation_id(self) -> int:
+        """The id of that relation."""
+        return self.layers[0].view.id if self.layers else self.table.id
 
     @property
     def is_view(self) -> bool:
@@ -295,37 +301,55 @@ def _as_owner(state: BindState, layer: Layer, node: Expression, source: Item) ->
     trackers, state.trackers = state.trackers, []
     owner, state.view_owner = state.view_owner, layer.view.reads_as
     try:
-        return bind(state, node, scope)
+        with state.with_variables(None):
+            return bind(state, node, scope)
     finally:
         state.trackers, state.view_owner = trackers, owner
 
 
 def find_destination(
-    state: BindState, name: QualifiedName, action: str, relation_id: int = 0
+    state: BindState, name: QualifiedName, action: str, relation_id: int = 0, stop_at: int = 0
 ) -> Destination:
-    """Find what to write: 42P01, 42809, 42501, or 55000 for a view that is not updatable."""
+    """Find what to write: 42P01, 42809, 42501, or 55000 for a view that is not updatable.
+
+    The view with the id ``stop_at`` is not written through.
+    """
     relation = find_relation(state, TableRef(name, relation_id=relation_id, span=name.span))
     if is_materialized(relation) and not state.any_target:
         raise NotWritable(WrongObjectType(f'cannot change materialized view "{relation.name}"'))
     if isinstance(relation, View) and state.any_target:
-        relation = _as_table(relation)
+        relation = as_table(relation)
     if isinstance(relation, Table):
         return Destination(relation, dict(relation.column_by_name), action)
     if isinstance(relation, VirtualTable):
         role = state.catalog.snapshot.role_by_id(state.catalog.user_id)
         if relation.schema_id == INFORMATION_SCHEMA_ID and role is not None and role.superuser:
-            raise _not_updatable(relation.name, action, NOT_SINGLE)
+            raise not_updatable(relation.name, action, NOT_SINGLE)
         kind = "view" if relation.is_view else "table"
         raise InsufficientPrivilege(f"permission denied for {kind} {relation.name}")
     if isinstance(relation, Sequence):
         raise WrongObjectType(f'cannot change sequence "{relation.name}"')
-    return _view_destination(state, relation, action)
+    return _view_destination(state, relation, action, stop_at)
 
 
-def _as_table(view: View) -> Table:
-    """Return a table with a view's columns, for errors that have nothing to do with writing."""
+def stands_for_view(table: Table) -> bool:
+    """Tell whether ``as_table`` has made a table."""
+    return not table.clustering_key
+
+
+def as_table(view: Table | View) -> Table:
+    """Return a table with a view's columns and triggers; a table is returned as it is."""
+    if isinstance(view, Table):
+        return view
     columns = tuple(
-        Column(name=c.name, type_oid=c.type_oid, typmod=c.typmod, position=place, number=place + 1)
+        Column(
+            name=c.name,
+            type_oid=c.type_oid,
+            typmod=c.typmod,
+            position=place,
+            number=place + 1,
+            default=c.default,
+        )
         for place, c in enumerate(view.columns)
     )
     return Table(
@@ -336,13 +360,17 @@ def _as_table(view: View) -> Table:
         storage_id=0,
         columns=columns,
         clustering_key=(),
+        triggers=view.triggers,
     )
 
 
-def _view_destination(state: BindState, view: View, action: str) -> Destination:
+def _view_destination(state: BindState, view: View, action: str, stop_at: int) -> Destination:
+    if view.id == stop_at or has_instead_trigger(view, action):
+        table = as_table(view)
+        return Destination(table, dict(table.column_by_name), action)
     reason = view_obstacle(state.registry, view.query, with_columns=action != "delete")
     if reason:
-        raise _not_updatable(view.name, action, reason)
+        raise not_updatable(view.name, action, reason)
     query = view.query
     assert isinstance(query, Select)
     source = query.from_items[0]
@@ -353,7 +381,7 @@ def _view_destination(state: BindState, view: View, action: str) -> Destination:
     if isinstance(relation, View):
         state.enter_view(view)
         try:
-            inner = _view_destination(state, relation, action)
+            inner = _view_destination(state, relation, action, stop_at)
         finally:
             state.open_views.discard(view.id)
         below = [c.name for c in relation.columns]
@@ -361,7 +389,7 @@ def _view_destination(state: BindState, view: View, action: str) -> Destination:
         inner = Destination(relation, dict(relation.column_by_name), action)
         below = [c.name for c in relation.visible_columns]
     else:
-        raise _not_updatable(view.name, action, NOT_SINGLE)
+        raise not_updatable(view.name, action, NOT_SINGLE)
     renamed = () if source.alias is None else source.alias.columns
     names = (*renamed, *below[len(renamed) :])
     alias = source.name.name if source.alias is None else source.alias.name
@@ -381,7 +409,8 @@ def _view_destination(state: BindState, view: View, action: str) -> Destination:
     return Destination(inner.table, columns, action, (layer, *inner.layers), computed, defaults)
 
 
-def _not_updatable(name: str, action: str, detail: str) -> NotWritable:
+def not_updatable(name: str, action: str, detail: str) -> NotWritable:
+    """Return the refusal of a view that cannot be written (55000)."""
     doing, event = _ENABLING[action]
     return NotWritable(
         ObjectNotInPrerequisiteState(

@@ -12,6 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import SqlError
+from sql.executor.after_queue import after_queue
 from sql.executor.node import (
     BATCH_ROWS,
     HASH_ENTRY_BYTES,
@@ -39,7 +40,7 @@ WORK_TABLE: Final = "executor.work_table"
 
 
 class CteDefinitionPlan:
-    """One WITH query, planned. ``modifies``: run to completion before the body, exactly once."""
+    """One WITH query, planned. ``modifies``: run to completion exactly once, read or not."""
 
     __slots__ = ("cte_id", "modifies", "name", "node")
 
@@ -96,18 +97,35 @@ class WithNode(PlanNode):
                 state = CteState(definition.node.open(context), SpooledRows(context))
                 states.append(state)
                 context.cache[CTE_STATE, definition.cte_id] = state
-            for definition, state in zip(self.definitions, states, strict=True):
-                if definition.modifies:
-                    while await state.extend():
-                        await context.checkpoint()
             operator = self.children[0].open(context)
-            while rows := await operator.next_batch():
+            pairs = zip(self.definitions, states, strict=True)
+            writers = [state for definition, state in pairs if definition.modifies]
+            if not writers:
+                while rows := await operator.next_batch():
+                    yield rows
+                return
+            body = CteState(operator, SpooledRows(context))
+            states.append(body)
+            await _complete([body, *reversed(writers)], context)
+            place = ReadPosition()
+            while rows := body.rows.read(place):
                 yield rows
         finally:
             if operator is not None:
                 operator.close()
             for state in states:
                 state.close()
+
+
+async def _complete(parts: Sequence[CteState], context: ExecutionContext) -> None:
+    """Run the parts of a statement that writes; foreign keys and AFTER triggers wait for all."""
+    queue = after_queue(context)
+    queue.holds += 1
+    for part in parts:
+        while await part.extend():
+            await context.checkpoint()
+    queue.holds -= 1
+    await queue.run(context)
 
 
 class CteScanNode(StagedNode):

@@ -13,6 +13,7 @@ from sql.executor.deparse import Deparser
 from sql.executor.explain_formats import WRITERS, Properties, changed_texts, single_lines
 from sql.executor.explain_space import space_line, space_properties
 from sql.executor.hash_join import HashJoinNode
+from sql.executor.instead import RuleNode
 from sql.executor.join import IndexJoinNode, NestedLoopNode
 from sql.executor.lookup import LookupNode
 from sql.executor.modify import ModifyNode
@@ -111,11 +112,14 @@ class ExplainEntry:
 
 def tree_lines(plan: Any, options: ExplainOptions, context: ExecutionContext | None) -> list[str]:
     """Return the plan tree's lines."""
-    tree = _entry(plan.root, _deparser(plan, options), options, plan)
     measures = None if context is None else context.cache.get(INSTRUMENTATION)
     lines: list[str] = []
-    _write(tree, lines, 0, "", options, measures)
-    return lines
+    for root in plan.root.children if isinstance(plan.root, RuleNode) else (plan.root,):
+        if lines:
+            lines.append("")
+        tree = _entry(root, _deparser(plan, options), options, plan)
+        _write(tree, lines, 0, "", options, measures)
+    return lines or ["Query rewrites to nothing"]
 
 
 def _deparser(plan: Any, options: ExplainOptions) -> Deparser:

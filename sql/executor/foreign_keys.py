@@ -17,20 +17,25 @@ Source: PostgreSQL docs, "Foreign Keys", "CREATE TABLE" (REFERENCES), "SET CONST
 from __future__ import annotations
 
 import weakref
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from functools import partial
+from itertools import groupby
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
-from sql.errors import ForeignKeyViolation, SqlError
+from sql.errors import ForeignKeyViolation
+from sql.executor.after_queue import AFTER
 from sql.executor.node import datum_bytes
 from sql.executor.store import KeySpan, TableAccess
 from sql.executor.violations import describe_key
+from sql.functions.trigger_functions import are_identical
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 
     from sql.catalog.catalog import Catalog
+    from sql.catalog.triggers import Trigger
     from sql.executor.join import LoopCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -40,20 +45,15 @@ Key = tuple[Any, ...]
 
 
 class CascadeTarget(Protocol):
-    """A table whose rows a cascade changes."""
+    """A table whose rows a referential action changes."""
 
-    @property
-    def access(self) -> TableAccess:
-        """How its storage is reached."""
-
-    @property
-    def foreign_keys(self) -> ForeignKeyWork | None:
-        """What changes of it lead to in turn."""
-
-    async def verified(
-        self, rows: Sequence[Row], context: ExecutionContext
-    ) -> tuple[list[Row], SqlError | None]:
-        """Verify rows up to the first refused one; returns them and why that one was refused."""
+    async def cascade(
+        self,
+        find: Callable[[], Awaitable[tuple[list[Row], list[Row]]]],
+        assigned: frozenset[int],
+        context: ExecutionContext,
+    ) -> None:
+        """Replace the locked rows that ``find`` returns; with nothing ``assigned`` delete them."""
 
 
 class TargetSource(Protocol):
@@ -76,79 +76,129 @@ class Constraint:
     child_schema: str
 
 
+class DeferredEvent(Protocol):
+    """Something that a deferred constraint has to do."""
+
+    @property
+    def constraint(self) -> ForeignKey | Trigger:
+        """Whose it is."""
+
+    @property
+    def table_id(self) -> int:
+        """The table whose writing has left it."""
+
+    async def run(self, context: ExecutionContext) -> None:
+        """Do it."""
+
+
+class DeferredMark(NamedTuple):
+    """What waited at a savepoint: the first ``length`` of a list that is only appended to."""
+
+    events: list[DeferredEvent]
+    length: int
+    byte_count: int
+
+
 class DeferredChecks:
-    """Checks that wait for the end of the transaction.
+    """Checks and triggers that wait for the end of the transaction, in the order they arose.
 
     ``is_deferred`` tells whether a constraint waits just now.
     """
 
-    def __init__(self, is_deferred: Callable[[ForeignKey], bool] | None = None) -> None:
+    def __init__(self, is_deferred: Callable[[ForeignKey | Trigger], bool] | None = None) -> None:
         self._is_deferred = is_deferred or (lambda key: key.initially_deferred)
-        self._waiting: dict[
-            tuple[str, int, int], tuple[str, Constraint, TargetSource, set[Key]]
-        ] = {}
+        self._events: list[DeferredEvent] = []
+        self._byte_count = 0
 
-    def defers(self, key: ForeignKey) -> bool:
-        """Tell whether checks of this constraint wait."""
-        return key.deferrable and self._is_deferred(key)
+    def defers(self, constraint: ForeignKey | Trigger) -> bool:
+        """Tell whether the events of this constraint wait."""
+        return constraint.deferrable and self._is_deferred(constraint)
 
-    def add(
-        self, kind: str, constraint: Constraint, source: TargetSource, keys: Iterable[Key]
-    ) -> None:
-        """Queue keys: "child" keys need a parent, "parent" keys must have no child left."""
-        entry = self._waiting.setdefault(
-            (kind, constraint.child.id, constraint.key.id), (kind, constraint, source, set())
-        )
-        entry[3].update(keys)
+    def add(self, event: DeferredEvent, byte_count: int, context: ExecutionContext) -> None:
+        """Queue an event that holds rows; OutOfMemory (53200) beyond what a query may hold."""
+        self._events.append(event)
+        if byte_count:
+            self._byte_count += byte_count
+            context.memory.check(self._byte_count)
 
-    def take(self, chosen: Callable[[ForeignKey], bool] | None = None) -> list[Any]:
-        """Remove and return what waits, of all constraints or of the chosen ones."""
-        taken = [
-            (name, entry)
-            for name, entry in self._waiting.items()
-            if chosen is None or chosen(entry[1].key)
-        ]
-        for name, _ in taken:
-            del self._waiting[name]
-        return [entry for _, entry in taken]
+    def take(self, *, only_immediate: bool) -> list[DeferredEvent]:
+        """Remove and return what waits: all, or what is not deferred any more."""
+        taken: list[DeferredEvent] = []
+        kept: list[DeferredEvent] = []
+        for event in self._events:
+            (kept if only_immediate and self.defers(event.constraint) else taken).append(event)
+        if taken:
+            self._byte_count = self._byte_count * len(kept) // len(self._events)
+            self._events = kept
+        return taken
 
-    def mark(self) -> object:
+    def mark(self) -> DeferredMark:
         """Return what waits now, for ``restore``."""
-        return {name: (*entry[:3], set(entry[3])) for name, entry in self._waiting.items()}
+        return DeferredMark(self._events, len(self._events), self._byte_count)
 
-    def restore(self, mark: Any) -> None:
-        """Go back to a mark, any number of times."""
-        self._waiting = {name: (*entry[:3], set(entry[3])) for name, entry in mark.items()}
+    def restore(self, mark: DeferredMark) -> None:
+        """Go back to a mark, any number of times; later marks are void."""
+        self._events, self._byte_count = mark.events, mark.byte_count
+        del self._events[mark.length :]
 
     def concern(self, table_id: int) -> bool:
-        """Tell whether a check waits that writing this table has left."""
-        return any(
-            (constraint.child if kind == "child" else constraint.parent).id == table_id
-            for kind, constraint, _, _ in self._waiting.values()
-        )
+        """Tell whether something waits that writing this table has left."""
+        return any(event.table_id == table_id for event in self._events)
 
     def __len__(self) -> int:
-        """Return how many constraints wait."""
-        return len(self._waiting)
+        """Return how many events wait."""
+        return len(self._events)
+
+
+@dataclass(frozen=True, slots=True)
+class _DeferredKeys:
+    """Keys of child rows that need a parent, or of parents that must have no child left."""
+
+    noted: Constraint
+    of_children: bool
+    keys: tuple[Key, ...]
+
+    @property
+    def constraint(self) -> ForeignKey:
+        return self.noted.key
+
+    @property
+    def table_id(self) -> int:
+        return (self.noted.child if self.of_children else self.noted.parent).id
+
+    async def run(self, context: ExecutionContext) -> None:
+        """Check the keys; a constraint that is gone by now has nothing to check."""
+        constraint = _as_of_now(self.noted, context)
+        if constraint is None:
+            return
+        if self.of_children:
+            await check_parents(constraint, self.keys, context, only_present=True)
+        else:
+            await check_children(constraint, self.keys, context)
 
 
 async def run_deferred(
-    queue: DeferredChecks,
-    context: ExecutionContext,
-    chosen: Callable[[ForeignKey], bool] | None = None,
+    queue: DeferredChecks, context: ExecutionContext, *, only_immediate: bool = False
 ) -> None:
-    """Run the waiting checks; ForeignKeyViolation (23503).
+    """Run what waits, and what that leaves in turn; ForeignKeyViolation (23503)."""
+    while events := queue.take(only_immediate=only_immediate):
+        for event in _merged(events):
+            await event.run(context)
+            await context.checkpoint()
 
-    A constraint that is gone by now has nothing to check.
-    """
-    for kind, noted, _source, keys in queue.take(chosen):
-        constraint = _as_of_now(noted, context)
-        if constraint is None:
+
+def _merged(events: list[DeferredEvent]) -> Iterator[DeferredEvent]:
+    """Make one check of a constraint's keys where no trigger comes between them."""
+    for are_keys, run in groupby(events, lambda event: isinstance(event, _DeferredKeys)):
+        if not are_keys:
+            yield from run
             continue
-        if kind == "child":
-            await check_parents(constraint, keys, context, only_present=True)
-        else:
-            await check_children(constraint, keys, context)
+        alike: dict[tuple[int, bool], list[_DeferredKeys]] = {}
+        for event in run:
+            assert isinstance(event, _DeferredKeys)
+            alike.setdefault((event.constraint.id, event.of_children), []).append(event)
+        for parts in alike.values():
+            yield replace(parts[0], keys=tuple({key for part in parts for key in part.keys}))
 
 
 def _as_of_now(noted: Constraint, context: ExecutionContext) -> Constraint | None:
@@ -194,7 +244,7 @@ class StatementChanges:
                 gone = self.old_keys.setdefault(number, {})
                 for old, new in zip(olds, news, strict=True):
                     before, after = _pick(old, columns), _pick(new, columns)
-                    if None not in before and not _identical(before, after):
+                    if None not in before and not are_identical(before, after):
                         gone[before] = after
 
     def deleted(self, rows: Sequence[Row]) -> None:
@@ -206,6 +256,13 @@ class StatementChanges:
                 if None not in key:
                     gone[key] = None
 
+    async def end(self, context: ExecutionContext) -> None:
+        """Run actions and checks, in their turn if the statement has a queue."""
+        if AFTER in context.cache:
+            context.cache[AFTER].entries.append(partial(self.work.finish, self))
+        else:
+            await self.work.finish(self, context)
+
     def _note_new(self, number: int, key: ForeignKey, rows: Sequence[Row]) -> None:
         wanted = self.new_keys.setdefault(number, set())
         columns = key.columns
@@ -213,17 +270,6 @@ class StatementChanges:
             value = _pick(row, columns)
             if None not in value or (key.match_full and any(v is not None for v in value)):
                 wanted.add(value)
-
-
-_PLAIN: Final = frozenset((int, str, bytes, bool))
-
-
-def _identical(before: Key, after: Key) -> bool:
-    """Tell whether a key stays as it is: 1.0 and 1.00 are equal, but written otherwise."""
-    return before == after and all(
-        old is new or type(old) in _PLAIN or repr(old) == repr(new)
-        for old, new in zip(before, after, strict=True)
-    )
 
 
 def _pick(row: Row, columns: tuple[int, ...]) -> Key:
@@ -254,11 +300,13 @@ class ForeignKeyWork:
 
     @classmethod
     def of(cls, table: Table, catalog: Catalog, source: TargetSource) -> ForeignKeyWork | None:
-        """Return a table's work, None when it takes part in no foreign key."""
+        """Return a table's work, None when it takes part in no foreign key that is enforced."""
+        if catalog.is_replica:
+            return None
         outgoing = []
         for key in table.foreign_keys:
             parent = catalog.snapshot.table(key.referenced_table_id)
-            if parent is not None:
+            if parent is not None and key.id not in table.disabled_keys:
                 outgoing.append(
                     Constraint(key, table, parent, catalog.schema_name(table.schema_id))
                 )
@@ -268,7 +316,7 @@ class ForeignKeyWork:
             if child is None:
                 continue
             for key in child.foreign_keys:
-                if key.referenced_table_id == table.id:
+                if key.referenced_table_id == table.id and key.id not in table.disabled_keys:
                     incoming.append(  # noqa: PERF401
                         Constraint(key, child, table, catalog.schema_name(child.schema_id))
                     )
@@ -308,36 +356,42 @@ class ForeignKeyWork:
         if action in {"no action", "restrict"}:
             queue = context.cache.get(DEFERRED)
             if action == "no action" and queue is not None and queue.defers(constraint.key):
-                queue.add("parent", constraint, self._targets, keys)
+                queue.add(_DeferredKeys(constraint, of_children=False, keys=(*keys,)), 0, context)
                 return
             await check_children(constraint, keys, context, restrict=action == "restrict")
             return
-        rows = await referencing_rows(constraint, keys, context)
-        if not rows:
-            return
-        is_delete = next(iter(keys.values())) is None
-        target = self._targets.of_table(constraint.child)
-        locked = await _lock(context, constraint.child, rows, "update")
-        rows = [row for row in locked if _pick(row, constraint.key.columns) in keys]
-        if action == "cascade" and is_delete:
-            await _delete_rows(target, rows, context)
-            return
         columns = constraint.key.columns
-        if action == "cascade":
-            news = [_replaced(row, columns, keys[_pick(row, columns)]) for row in rows]
-        else:
-            if is_delete and constraint.key.on_delete_columns:
-                columns = constraint.key.on_delete_columns
-            values: Key = (None,) * len(columns)
-            if action == "set default":
-                defaults = self._targets.defaults(constraint.child, columns)
-                found = defaults.call(context)
-                values = await found if defaults.is_async else found
-            news = [_replaced(row, columns, values) for row in rows]
-        await _update_rows(target, rows, news, frozenset(columns), context)
+        if next(iter(keys.values())) is None:
+            columns = () if action == "cascade" else constraint.key.on_delete_columns or columns
+        find = partial(self._children, constraint, action, keys, columns, context)
+        await self._targets.of_table(constraint.child).cascade(find, frozenset(columns), context)
         if action == "set default":
             # A default equal to the vanished key changed nothing above, and is missing its parent.
             await check_children(constraint, keys, context)
+
+    async def _children(
+        self,
+        constraint: Constraint,
+        action: str,
+        keys: dict[Key, Any],
+        columns: tuple[int, ...],
+        context: ExecutionContext,
+    ) -> tuple[list[Row], list[Row]]:
+        """Lock the children of keys; returns them, and what an action makes of their ``columns``."""
+        rows = await referencing_rows(constraint, keys, context)
+        if rows:
+            locked = await _lock(context, constraint.child, rows, "update")
+            rows = [row for row in locked if _pick(row, constraint.key.columns) in keys]
+        if not rows or not columns:
+            return rows, []
+        if action == "cascade":
+            return rows, [_replaced(row, columns, keys[_pick(row, columns)]) for row in rows]
+        values: Key = (None,) * len(columns)
+        if action == "set default":
+            defaults = self._targets.defaults(constraint.child, columns)
+            found = defaults.call(context)
+            values = await found if defaults.is_async else found
+        return rows, [_replaced(row, columns, values) for row in rows]
 
     async def _check(self, changes: StatementChanges, context: ExecutionContext) -> None:
         queue: DeferredChecks | None = context.cache.get(DEFERRED)
@@ -346,9 +400,10 @@ class ForeignKeyWork:
                 continue
             constraint = self.outgoing[number]
             if queue is not None and queue.defers(constraint.key):
-                queue.add("child", constraint, self._targets, keys)
+                queue.add(_DeferredKeys(constraint, of_children=True, keys=(*keys,)), 0, context)
             else:
-                await check_parents(constraint, keys, context)
+                # Triggers, or other parts of the statement, may have changed the rows again.
+                await check_parents(constraint, keys, context, only_present=AFTER in context.cache)
 
 
 def _replaced(row: Row, columns: tuple[int, ...], values: Key) -> Row:
@@ -365,33 +420,6 @@ async def _lock(
     return [newest for newest, _ in locked if newest is not None]
 
 
-async def _delete_rows(target: CascadeTarget, rows: list[Row], context: ExecutionContext) -> None:
-    await context.store.delete(target.access, rows)
-    work = target.foreign_keys
-    if work is not None and rows:
-        changes = work.begin()
-        changes.deleted(rows)
-        await work.finish(changes, context)
-
-
-async def _update_rows(
-    target: CascadeTarget,
-    olds: list[Row],
-    news: list[Row],
-    changed: frozenset[int],
-    context: ExecutionContext,
-) -> None:
-    news, fault = await target.verified(news, context)
-    if fault is not None:
-        raise fault
-    await context.store.update(target.access, olds, news)
-    work = target.foreign_keys
-    if work is not None and olds:
-        changes = work.begin()
-        changes.updated(olds, news, changed)
-        await work.finish(changes, context)
-
-
 async def check_parents(
     constraint: Constraint,
     keys: Iterable[Key],
@@ -406,21 +434,18 @@ async def check_parents(
     wanted = sorted(
         keys, key=repr
     )  # For determinism: locks in one order, the same key in the error.
-    if only_present and wanted:
-        rows = await referencing_rows(constraint, wanted, context)
-        present = {_pick(row, constraint.key.columns) for row in rows}
-        wanted = [key for key in wanted if key in present]
-    if constraint.key.match_full:
-        for key in wanted:
-            if None in key:
-                raise _violation(
-                    constraint,
-                    constraint.child,
-                    f'insert or update on table "{constraint.child.name}" violates foreign key '
-                    f'constraint "{constraint.key.name}"',
-                    "MATCH FULL does not allow mixing of null and nonnull key values.",
-                )
+    mixed = [key for key in wanted if None in key] if constraint.key.match_full else []
+    if mixed and (not only_present or await _present(constraint, mixed, context)):
+        raise _violation(
+            constraint,
+            constraint.child,
+            f'insert or update on table "{constraint.child.name}" violates foreign key '
+            f'constraint "{constraint.key.name}"',
+            "MATCH FULL does not allow mixing of null and nonnull key values.",
+        )
     missing = await _lock_parents(constraint, wanted, context)
+    if missing and only_present:
+        missing = await _present(constraint, missing, context)
     if missing:
         described = describe_key(constraint.child, constraint.key.columns, missing[0], context)
         raise _violation(
@@ -430,6 +455,13 @@ async def check_parents(
             f'constraint "{constraint.key.name}"',
             f'{described} is not present in table "{constraint.parent.name}".',
         )
+
+
+async def _present(constraint: Constraint, keys: list[Key], context: ExecutionContext) -> list[Key]:
+    """Return the keys that a child row still has."""
+    rows = await referencing_rows(constraint, keys, context)
+    present = {_pick(row, constraint.key.columns) for row in rows}
+    return [key for key in keys if key in present]
 
 
 async def _lock_parents(

@@ -11,14 +11,15 @@ from typing import TYPE_CHECKING
 
 from sql.errors import CardinalityViolation
 from sql.executor.join import LoopCode, run_code
-from sql.executor.modify import ChangeNode, InsertNode, ModifyNode, TargetCode
+from sql.executor.modify import ChangeNode, InsertNode, ModifyNode
 from sql.executor.node import close_generator
+from sql.executor.triggers import refuse_changed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.foreign_keys import StatementChanges
     from sql.executor.node import Batches, PlanNode
+    from sql.executor.target import TargetCode, WrittenRows
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -66,7 +67,19 @@ class MergeNode(ModifyNode):
             close_generator(rows)
 
     async def apply(
-        self, rows: list[Row], context: ExecutionContext, changes: StatementChanges | None
+        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
+    ) -> list[Row]:
+        """Act upon a batch; row by row where triggers can tell the order."""
+        triggers = self.target.triggers
+        if triggers is None or not triggers.has_row_triggers:
+            return await self._merge(rows, context, changes)
+        done: list[Row] = []
+        for row in rows:
+            done += await self._merge([row], context, changes)
+        return done
+
+    async def _merge(
+        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
     ) -> list[Row]:
         """Decide upon every row, then act, one WHEN after the other."""
         done: list[Row] = []
@@ -101,7 +114,7 @@ class MergeNode(ModifyNode):
         node: ChangeNode,
         rows: list[Row],
         context: ExecutionContext,
-        changes: StatementChanges | None,
+        changes: WrittenRows | None,
         done: list[Row],
     ) -> list[Row]:
         """Update or delete; returns the rows that others have changed, as they are now."""
@@ -110,6 +123,9 @@ class MergeNode(ModifyNode):
         olds, joined, again = [], [], []
         for (current, changed), row in zip(locked, rows, strict=True):
             identity = tuple([row[p] for p in self._key])
+            if changed:
+                participle = "updated" if node.before else "updated or deleted"
+                refuse_changed(self.target.table, node.old_row(row), context, participle)
             if identity in touched:
                 raise CardinalityViolation(
                     "MERGE command cannot affect row a second time",
@@ -124,7 +140,10 @@ class MergeNode(ModifyNode):
             olds.append(current)
             joined.append(row)
         if olds:
-            done += await node.write(olds, joined, context, changes)
+            written = await node.write(olds, joined, context, changes)
+            done += written
+            if not written:  # A trigger has skipped the row: another source row may take it.
+                touched.discard(tuple([joined[0][p] for p in self._key]))
         return again
 
     async def _matched_anew(

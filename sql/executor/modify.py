@@ -1,6 +1,6 @@
 """INSERT, UPDATE and DELETE: rows made, verified, locked, checked again, written; RETURNING.
 
-Foreign keys at the end.
+Foreign keys and AFTER triggers at the end (``sql.executor.after_queue``).
 
 A statement never sees its own writes (``sql.executor.store``), so input and writing go batch by
 batch. All work is done before the first RETURNING row goes out. A row that changed between
@@ -15,72 +15,33 @@ from typing import TYPE_CHECKING, Final
 
 from sql.binder.conflict import no_arbiter
 from sql.errors import CardinalityViolation, ObjectNotInPrerequisiteState, SqlError
-from sql.executor.foreign_keys import ForeignKeyWork
+from sql.executor.after_queue import AFTER
 from sql.executor.join import LoopCode, run_code
 from sql.executor.node import Batches, PlanNode, RowMeter, chunks, close_generator
-from sql.executor.store import LockedRow, LockStrength, TableAccess
+from sql.executor.store import LockedRow, LockStrength
+from sql.executor.target import until_fault
+from sql.executor.triggers import decide, refuse_changed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.catalog.descriptor import Table
-    from sql.executor.foreign_keys import StatementChanges
+    from sql.executor.target import TargetCode, WrittenRows
+    from sql.executor.triggers import TriggerCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
 AFFECTED: Final = "executor.affected_rows"
 
 
-@dataclass(frozen=True, slots=True)
-class TargetCode:
-    """A written table: how storage is reached, and ``verify(row, context) -> row``.
+class ModifyNode(PlanNode):
+    """What the three statements share: counting, RETURNING, what is left for the end.
 
-    ``verify`` fills generated columns and raises for NOT NULL (23502) and CHECK (23514).
+    ``operations`` are what it may do to rows, each with the columns that it assigns. ``before``
+    are the triggers that decide upon each row.
     """
 
-    access: TableAccess
-    verify: LoopCode
-    foreign_keys: ForeignKeyWork | None
-
-    @property
-    def table(self) -> Table:
-        """The table."""
-        return self.access.table
-
-    async def verified(
-        self, rows: Sequence[Row], context: ExecutionContext
-    ) -> tuple[list[Row], SqlError | None]:
-        """Verify rows up to the first refused one; returns them and why that one was refused.
-
-        The caller writes them before it raises: rows are checked one after the other, so that
-        a duplicate key of an earlier row is reported rather than a NULL of a later one.
-        """
-        return await until_fault(self.verify, rows, context)
-
-
-async def until_fault(
-    code: LoopCode, rows: Sequence[Row], context: ExecutionContext
-) -> tuple[list[Row], SqlError | None]:
-    """Apply ``code(row, context)`` to rows up to the first error."""
-    call = code.call
-    done: list[Row] = []
-    append = done.append
-    try:
-        if code.is_async:
-            for row in rows:
-                append(await call(row, context))
-        else:
-            for row in rows:
-                append(call(row, context))
-    except SqlError as fault:
-        return done, fault
-    return done, None
-
-
-class ModifyNode(PlanNode):
-    """What the three statements share: counting, RETURNING, foreign keys at the end."""
-
     verb = "Insert"
+    before: Sequence[TriggerCode] = ()
 
     def __init__(
         self, layout: Sequence[int], child: PlanNode, target: TargetCode, returning: LoopCode | None
@@ -88,8 +49,16 @@ class ModifyNode(PlanNode):
         super().__init__(layout, (child,))
         self.target = target
         self.alias = ""
+        self.operations: dict[str, frozenset[int]] = {}
         self.view_check: LoopCode | None = None
         self._returning = returning
+
+    def set_operations(self, operations: dict[str, frozenset[int]]) -> None:
+        """Complete the node, at planning time."""
+        self.operations = operations
+        operation = self.verb.upper()
+        if operation in operations:
+            self.before = self.target.before(operation, operations[operation])
 
     def title(self) -> str:
         """Return EXPLAIN's name."""
@@ -100,8 +69,10 @@ class ModifyNode(PlanNode):
     async def run(self, context: ExecutionContext) -> Batches:
         """Do everything, then yield RETURNING's rows."""
         meter = RowMeter(context)
-        work = self.target.foreign_keys
-        changes = None if work is None else work.begin()
+        target = self.target
+        changes = None
+        if target.foreign_keys is not None or target.triggers is not None:
+            changes = target.begin(self.operations, context)
         returned: list[Row] = []
         count = 0
         operator = self.children[0].open(context)
@@ -116,8 +87,10 @@ class ModifyNode(PlanNode):
                 await context.checkpoint()
             operator.close()
             context.cache[AFFECTED, self] = count
-            if work is not None and changes is not None:
-                await work.finish(changes, context)
+            if changes is not None:
+                await changes.end(context)
+                if AFTER in context.cache:
+                    await context.cache[AFTER].run(context)
             for batch in chunks(returned):
                 yield batch
         finally:
@@ -143,7 +116,7 @@ class ModifyNode(PlanNode):
         self,
         rows: list[Row],  # noqa: ARG002
         context: ExecutionContext,  # noqa: ARG002
-        changes: StatementChanges | None,  # noqa: ARG002
+        changes: WrittenRows | None,  # noqa: ARG002
     ) -> list[Row]:
         """Write a batch; returns what RETURNING is computed from, one per affected row."""
         raise AssertionError("abstract")
@@ -198,9 +171,20 @@ class InsertNode(ModifyNode):
         self._conflict = conflict
 
     async def apply(
-        self, rows: list[Row], context: ExecutionContext, changes: StatementChanges | None
+        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
     ) -> list[Row]:
         """Verify and insert; conflicting rows are skipped or updated."""
+        if not self.before:
+            return await self._insert(rows, context, changes)
+        done: list[Row] = []
+        for _, decided in self.target.decided(self.before, None, rows, context):
+            done += await self._insert(decided, context, changes)
+            await context.checkpoint()
+        return done
+
+    async def _insert(
+        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
+    ) -> list[Row]:
         target = self.target
         if self._conflict is not None:
             return await self._insert_each(rows, self._conflict, context, changes)
@@ -217,7 +201,7 @@ class InsertNode(ModifyNode):
         rows: list[Row],
         conflict: ConflictCode,
         context: ExecutionContext,
-        changes: StatementChanges | None,
+        changes: WrittenRows | None,
     ) -> list[Row]:
         if conflict.tests:
             conflict = replace(conflict, arbiters=await conflict.chosen(context), tests={})
@@ -236,7 +220,7 @@ class InsertNode(ModifyNode):
         row: Row,
         conflict: ConflictCode,
         context: ExecutionContext,
-        changes: StatementChanges | None,
+        changes: WrittenRows | None,
     ) -> Row | None:
         target = self.target
         store = context.store
@@ -266,6 +250,10 @@ class InsertNode(ModifyNode):
         if conflict.where is not None and not await run_code(conflict.where, both, context):
             return None
         new = await run_code(conflict.assign, both, context)
+        if target.triggers is not None:
+            new = await self._decide_update(existing, new, context)
+            if new is None:
+                return None
         new = await run_code(target.verify, new, context)
         await store.update(target.access, [existing], [new])
         if self.view_check is not None:
@@ -274,6 +262,18 @@ class InsertNode(ModifyNode):
             changes.updated([existing], [new], conflict.changed)
         result: Row = new
         return result
+
+    async def _decide_update(self, old: Row, new: Row, context: ExecutionContext) -> Row | None:
+        """Fire the BEFORE triggers of DO UPDATE."""
+        target = self.target
+        # The row was read just now: what programs did to it before is no surprise.
+        was_written = context.store.written_by_nested(target.table, old)
+        decided = decide(target.before("UPDATE", self.operations["UPDATE"]), old, new, context)
+        if decided is not None:
+            if not was_written or await target.newest(old, context) != old:
+                refuse_changed(target.table, old, context, "updated")
+            await target.lock_moved([old], [decided], context)
+        return decided
 
 
 class ChangeNode(ModifyNode):
@@ -329,7 +329,7 @@ class ChangeNode(ModifyNode):
         results = await self.lock(olds, joined, context)
         newest, final = [], []
         for (current, changed), row in zip(results, joined, strict=True):
-            if current is None:
+            if (changed and self._is_done(self.old_row(row), context)) or current is None:
                 continue
             if changed:
                 row = self.renewed(row, current)  # noqa: PLW2901
@@ -340,6 +340,12 @@ class ChangeNode(ModifyNode):
             newest.append(current)
             final.append(row)
         return newest, final
+
+    def _is_done(self, old: Row, context: ExecutionContext) -> bool:
+        """Tell whether another part of the statement has changed a row; 27000 if a program has."""
+        participle = "updated" if self.before else f"{self.verb.lower()}d"
+        refuse_changed(self.target.table, old, context, participle)
+        return bool(context.store.written_by_command(self.target.table, old))
 
     def old_row(self, joined: Row) -> Row:
         """Return the target's part of a joined row."""
@@ -357,13 +363,13 @@ class ChangeNode(ModifyNode):
         olds: list[Row],  # noqa: ARG002
         joined: list[Row],  # noqa: ARG002
         context: ExecutionContext,  # noqa: ARG002
-        changes: StatementChanges | None,  # noqa: ARG002
+        changes: WrittenRows | None,  # noqa: ARG002
     ) -> list[Row]:
         """Change locked rows; returns what RETURNING is computed from."""
         raise AssertionError("abstract")
 
     async def apply(
-        self, rows: list[Row], context: ExecutionContext, changes: StatementChanges | None
+        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
     ) -> list[Row]:
         """Lock, then change."""
         olds, joined = await self.locked(rows, context)
@@ -392,6 +398,8 @@ class UpdateNode(ChangeNode):
 
     verb = "Update"
     keys: tuple[tuple[int, ...], LoopCode] | None = None
+    runs_programs = False
+    """Whether the assignments call a routine that may write."""
 
     def set_assignments(self, assign: LoopCode, changed: frozenset[int]) -> None:
         """Complete the node, at planning time."""
@@ -435,12 +443,34 @@ class UpdateNode(ChangeNode):
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
-        changes: StatementChanges | None,
+        changes: WrittenRows | None,
     ) -> list[Row]:
         """Compute, verify, write."""
-        assigned, late_fault = await until_fault(self._assign, joined, context)
+        assigned, fault = await until_fault(self._assign, joined, context)
+        if fault is not None:
+            olds, joined = olds[: len(assigned)], joined[: len(assigned)]
+        if self.before or self.runs_programs:
+            done = []
+            for places, news in self.target.decided(self.before, olds, assigned, context):
+                kept, rows = [olds[at] for at in places], [joined[at] for at in places]
+                await self.target.lock_moved(kept, news, context)
+                done += await self._update(kept, news, rows, context, changes)
+                await context.checkpoint()
+        else:
+            done = await self._update(olds, assigned, joined, context, changes)
+        if fault is not None:
+            raise fault
+        return done
+
+    async def _update(
+        self,
+        olds: list[Row],
+        assigned: list[Row],
+        joined: list[Row],
+        context: ExecutionContext,
+        changes: WrittenRows | None,
+    ) -> list[Row]:
         news, fault = await self.accepted(assigned, context)
-        fault = fault or late_fault
         if fault is not None:
             olds = olds[: len(news)]
         await context.store.update(self.target.access, olds, news)
@@ -462,9 +492,12 @@ class DeleteNode(ChangeNode):
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
-        changes: StatementChanges | None,
+        changes: WrittenRows | None,
     ) -> list[Row]:
         """Delete."""
+        if self.before:
+            places = await self.target.delete_each(self.before, olds, context, changes)
+            return [joined[at] for at in places]
         await context.store.delete(self.target.access, olds)
         if changes is not None:
             changes.deleted(olds)

@@ -1,5 +1,7 @@
 """Which views can be written: those that select plain columns from one table or such a view.
 
+Also those with an unconditional INSTEAD rule, or an INSTEAD OF trigger.
+
 Source: PostgreSQL docs, "CREATE VIEW", "Updatable Views".
 """
 
@@ -22,6 +24,15 @@ if TYPE_CHECKING:
 NOT_SINGLE: Final = (
     "Views that do not select from a single table or view are not automatically updatable."
 )
+EVENT_BITS: Final = {"update": 4, "insert": 8, "delete": 16}
+"""As pg_relation_is_updatable returns them."""
+UPDATABLE: Final = EVENT_BITS["update"] | EVENT_BITS["delete"]
+"""What the standard calls so."""
+
+
+def has_instead_trigger(relation: Table | View, event: str) -> bool:
+    """Tell whether a trigger does a view's "insert", "update" or "delete"."""
+    return any(each.timing == "instead of" and event in each.events for each in relation.triggers)
 
 
 def view_obstacle(registry: Registry, query: Query, *, with_columns: bool) -> str:
@@ -117,33 +128,82 @@ def writable_columns(
     )
 
 
+def writable_events(
+    find: Callable[[int], object],
+    registry: Registry,
+    relation: object,
+    *,
+    with_triggers: bool,
+    columns: frozenset[str] | None = None,
+    above: frozenset[int] = frozenset(),
+) -> int:
+    """Return the ``EVENT_BITS`` of what can be done to a relation, or to any of its ``columns``.
+
+    ``find`` returns the object of an OID. ``above`` are the views that led here: one that selects
+    from itself has no table.
+    """
+    if is_plain_table(relation):
+        return sum(EVENT_BITS.values())
+    if not isinstance(relation, View) or relation.id in above:
+        return 0
+    replaced = {rule.event for rule in relation.rules if rule.is_instead and rule.condition is None}
+    events = sum(
+        bit
+        for event, bit in EVENT_BITS.items()
+        if event in replaced or (with_triggers and has_instead_trigger(relation, event))
+    )
+    query = relation.query
+    if view_obstacle(registry, query, with_columns=False):
+        return events
+    assert isinstance(query, Select)
+    source = query.from_items[0]
+    assert isinstance(source, TableRef)
+    below = find(source.relation_id)
+    if not isinstance(below, Table | View):
+        return events
+    names = [c.name for c in (below.visible_columns if isinstance(below, Table) else below.columns)]
+    renamed = () if source.alias is None else source.alias.columns
+    inner = dict(zip((*renamed, *names[len(renamed) :]), names, strict=True))
+    plain = frozenset(
+        inner[target.expression.parts[-1]]
+        for column, target in zip(relation.columns, query.targets, strict=True)
+        if isinstance(target.expression, ColumnRef)
+        and target.expression.parts[-1] in inner
+        and (columns is None or column.name in columns)
+    )
+    through = writable_events(
+        find,
+        registry,
+        below,
+        with_triggers=with_triggers,
+        columns=plain,
+        above=above | {relation.id},
+    )
+    return events | (through if plain else through & EVENT_BITS["delete"])
+
+
 def register_updatability(registry: Registry) -> None:
     """Register the functions that tell what can be written.
 
     They ask the registry that they become part of which of a view's calls aggregate or return sets.
     """
 
-    def columns_of(context: ExecutionContext, oid: int) -> frozenset[str] | None:
-        find = context.catalog.relation_by_id
-        return writable_columns(find, registry, find(oid))
-
     @implements("pg_relation_is_updatable(regclass,bool)", context=True)
-    def relation_events(context: ExecutionContext, oid: int, _triggers: bool) -> int:  # noqa: FBT001
-        """Return the bits of INSERT, UPDATE and DELETE events."""
-        columns = columns_of(context, oid)
-        return 0 if columns is None else 28 if columns else 16
+    def relation_events(context: ExecutionContext, oid: int, triggers: bool) -> int:  # noqa: FBT001
+        find = context.catalog.relation_by_id
+        return writable_events(find, registry, find(oid), with_triggers=triggers)
 
     @implements("pg_column_is_updatable(regclass,int2,bool)", context=True)
     def is_column_updatable(
         context: ExecutionContext,
         oid: int,
         number: int,
-        _triggers: bool,  # noqa: FBT001
+        triggers: bool,  # noqa: FBT001
     ) -> bool:
-        relation = context.catalog.relation_by_id(oid)
-        columns = columns_of(context, oid)
-        if columns is None or not isinstance(relation, Table | View) or number < 1:
-            return False
-        if isinstance(relation, Table):
-            return any(c.number == number for c in relation.visible_columns)
-        return number <= len(relation.columns) and relation.columns[number - 1].name in columns
+        find = context.catalog.relation_by_id
+        relation = find(oid)
+        if not isinstance(relation, View):
+            return number > 0 and is_plain_table(relation)
+        names = frozenset(column.name for column in relation.columns[number - 1 : number])
+        events = writable_events(find, registry, relation, with_triggers=triggers, columns=names)
+        return number > 0 and events & UPDATABLE == UPDATABLE

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.executor.merge import MergeAction, MergeNode
-from sql.executor.modify import InsertNode
+from sql.executor.modify import InsertNode, ModifyNode
+from sql.executor.triggers import NO_COLUMNS
 from sql.planner.codegen import condition_function, positions, row_function
 from sql.planner.modify import TargetCodes, change_node
 from sql.planner.plan import NOTHING, Planner, Want, code
@@ -30,19 +31,30 @@ def plan_merge(
     child = planner.sealed(planner.plan(plan.input, [], used & produced, NOTHING))
     codes = TargetCodes(planner.catalog)
     at = {column: number for number, column in enumerate(child.layout)}
+    actions = tuple(_action(planner, clause, codes, child) for clause in plan.clauses)
     node = MergeNode(
         child,
         codes.of(plan.target),
         _test(planner, plan.condition, child),
         [at[c] for c in scan_ids],
-        tuple(_action(planner, clause, codes, child) for clause in plan.clauses),
+        actions,
     )
+    _share_operations(node, [action.node for action in actions if action.node is not None])
     node.alias = plan.scan.alias
     node.kept = codes
     planner.nodes += (node, child)
     node.total_cost, node.startup_cost = child.total_cost, child.startup_cost
     node.width = child.width
     return planner.finish(node, conditions)
+
+
+def _share_operations(merge: MergeNode, nodes: list[ModifyNode]) -> None:
+    """Tell all nodes what the statement does: UPDATE OF goes by the columns of every WHEN."""
+    assigned = NO_COLUMNS.union(*(node.operations.get("UPDATE", ()) for node in nodes))
+    verbs = {node.verb.upper() for node in nodes}
+    operations = {verb: assigned for verb in ("INSERT", "UPDATE", "DELETE") if verb in verbs}
+    for node in (merge, *nodes):
+        node.set_operations(operations)
 
 
 def _used_by(change: Any) -> set[int]:

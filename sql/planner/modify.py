@@ -11,17 +11,21 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
+from sql.binder.view_target import stands_for_view
 from sql.catalog.keys import key_positions
 from sql.executor.foreign_keys import ForeignKeyWork
+from sql.executor.instead import InsteadNode
 from sql.executor.modify import (
     ChangeNode,
     ConflictCode,
     DeleteNode,
     InsertNode,
-    TargetCode,
+    ModifyNode,
     UpdateNode,
 )
 from sql.executor.scan import TableScanNode
+from sql.executor.target import TargetCode
+from sql.executor.triggers import NO_COLUMNS
 from sql.executor.violations import RowFaults, ViewFaults
 from sql.planner.codegen import (
     Compiled,
@@ -35,7 +39,8 @@ from sql.planner.codegen import (
 )
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.tables import bind_defaults, bind_target, target_access
-from sql.planner.walk import used_columns
+from sql.planner.triggers import plan_triggers
+from sql.planner.walk import called_functions, used_columns
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
@@ -58,7 +63,8 @@ class TargetCodes:
         if known is None:
             verify = verify_function(target, self._catalog)
             work = ForeignKeyWork.of(target.table, self._catalog, self)
-            known = TargetCode(target_access(target), code(verify), work)
+            triggers = plan_triggers(target.table, self._catalog) if target.table.triggers else None
+            known = TargetCode(target_access(target), code(verify), work, triggers)
             self._known[target.table.id] = known
         return known
 
@@ -157,7 +163,16 @@ def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> PlanNod
     if plan.columns:
         returning = code(batch_function([], plan.returning, row_ids, planner.plan_subquery))
     conflict = None if plan.conflict is None else _conflict(planner, plan, plan.conflict)
-    node = InsertNode([c.id for c in plan.columns], child, target, returning, conflict)
+    layout = [c.id for c in plan.columns]
+    node: ModifyNode
+    if stands_for_view(target.table):
+        node = InsteadNode(layout, child, target, returning)
+    else:
+        node = InsertNode(layout, child, target, returning, conflict)
+    operations = {"INSERT": NO_COLUMNS}
+    if conflict is not None and conflict.assign is not None:
+        operations["UPDATE"] = conflict.changed
+    node.set_operations(operations)
     node.view_check = view_check_function(planner, plan.target)
     _costs(planner, node, child)
     if plan.conflict is not None:
@@ -175,14 +190,11 @@ def _conflict(planner: Planner, plan: b.InsertPlan, conflict: b.ConflictPlan) ->
     layout = [c.id for c in (*conflict.existing_columns, *conflict.excluded_columns)]
     columns = positions(layout, "row")
     assigned = dict(conflict.assignments)
-    items: list[Any] = [
-        assigned.get(p, b.ColumnVar(c.id, c.type, c.typmod))
-        for p, c in enumerate(conflict.existing_columns)
-    ]
+    items = new_row(plan.target, conflict.existing_columns, assigned)
     where = None
     if conflict.where is not None:
         where = code(condition_function(conflict.where, columns, planner.plan_subquery))
-    changed = frozenset(assigned) | {p for p, _ in plan.target.generated}
+    changed = changed_columns(plan.target, assigned)
     assign = code(row_function(items, columns, planner.plan_subquery))
     is_strong = bool(changed & key_positions(plan.target.table))
     strength: LockStrength = "update" if is_strong else "no key update"
@@ -204,7 +216,56 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> PlanNode:
     needed |= used_columns(plan.returning) - row_ids if is_update else used_columns(plan.returning)
     produced = {c.id for c in plan.input.columns}
     child = planner.sealed(planner.plan(plan.input, [], needed & produced, NOTHING))
-    return change_node(planner, plan, codes, child)
+    make = _instead_node if stands_for_view(plan.target.table) else change_node
+    return make(planner, plan, codes, child)
+
+
+def _instead_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode) -> ModifyNode:
+    """Make the node of an UPDATE or DELETE that a view's triggers carry out."""
+    layout = [c.id for c in plan.columns]
+    node = InsteadNode(layout, child, codes.of(plan.target), _returning(planner, plan, child))
+    node.verb, node.alias = "Delete", plan.scan.alias
+    node.positions = [child.layout.index(c.id) for c in plan.scan.columns]
+    assignments = {}
+    if isinstance(plan, b.UpdatePlan):
+        node.verb, assignments = "Update", dict(plan.assignments)
+        items = new_row(plan.target, plan.scan.columns, assignments)
+        columns = positions(child.layout, "row")
+        node.assign = code(row_function(items, columns, planner.plan_subquery))
+        node.view_check = view_check_function(planner, plan.target)
+    node.set_operations({node.verb.upper(): frozenset(assignments)})
+    _costs(planner, node, child)
+    return node
+
+
+def _returning(planner: Planner, plan: Any, child: PlanNode) -> LoopCode | None:
+    """Compile the RETURNING of an UPDATE or DELETE."""
+    if not plan.columns:
+        return None
+    layout = [c.id for c in plan.target.row_columns] if isinstance(plan, b.UpdatePlan) else []
+    seen = set(layout)
+    # Ids of the new row win over the same ids of the old one, should the binder share them.
+    full = [*layout, *(c if c not in seen else -1 - n for n, c in enumerate(child.layout))]
+    return code(batch_function([], plan.returning, full, planner.plan_subquery))
+
+
+def new_row(
+    target: b.TargetTable, old: tuple[b.OutputColumn, ...], assignments: dict[int, Any]
+) -> list[Any]:
+    """Return the values of an updated row; generated columns are NULL until it is verified."""
+    values = {p: b.Const(None, old[p].type) for p, _ in target.generated} | assignments
+    return [values.get(p, b.ColumnVar(c.id, c.type, c.typmod)) for p, c in enumerate(old)]
+
+
+def changed_columns(target: b.TargetTable, assignments: dict[int, Any]) -> frozenset[int]:
+    """Return the assigned columns and those generated from them, or from what a trigger sets."""
+    assigned = {target.row_columns[position].id for position in assignments}
+    has_trigger = any(
+        each.timing == "before" and each.for_each_row and "update" in each.events
+        for each in target.table.triggers
+    )
+    generated = (p for p, e in target.generated if has_trigger or used_columns(e) & assigned)
+    return frozenset((*assignments, *generated))
 
 
 def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode) -> ChangeNode:
@@ -218,14 +279,8 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
     condition = None
     if plan.condition is not None:
         condition = code(condition_function(plan.condition, columns, planner.plan_subquery))
-    returning = None
-    if plan.columns:
-        layout = [c.id for c in plan.target.row_columns] if is_update else []
-        seen = set(layout)
-        # Ids of the new row win over the same ids of the old one, should the binder share them.
-        full = [*layout, *(c if c not in seen else -1 - n for n, c in enumerate(child.layout))]
-        returning = code(batch_function([], plan.returning, full, planner.plan_subquery))
-    changed = frozenset(assignments) | {p for p, _ in plan.target.generated}
+    returning = _returning(planner, plan, child)
+    changed = changed_columns(plan.target, assignments)
     keys, made = assigned_keys(plan.target.table, changed, assignments, columns)
     strong = not is_update or bool(keys)
     strength: LockStrength = "update" if strong else "no key update"
@@ -242,11 +297,13 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
         strength=strength,
     )
     node.alias = plan.scan.alias
+    node.set_operations({node.verb.upper(): changed})
     if isinstance(node, UpdateNode):
-        items = [
-            assignments.get(p, b.ColumnVar(c.id, c.type, c.typmod))
-            for p, c in enumerate(plan.scan.columns)
-        ]
+        items = new_row(plan.target, plan.scan.columns, assignments)
+        node.runs_programs = any(
+            function.call is not None and function.volatility == "volatile"
+            for function in called_functions(tuple(assignments.values()))
+        )
         node.set_assignments(code(row_function(items, columns, planner.plan_subquery)), changed)
         node.keys = None if made is None else (keys, code(made))
         node.view_check = view_check_function(planner, plan.target)
@@ -271,6 +328,9 @@ def assigned_keys(
 def _is_plain(expression: Any) -> bool:
     """Tell whether an expression gives the same however often it is computed, and does no work."""
     while isinstance(expression, b.CastExpr):
+        function = expression.cast and expression.cast.function
+        if function is not None and function.call is not None:
+            return False
         expression = expression.operand
     return isinstance(expression, (b.Const, b.ParameterRef, b.ColumnVar))
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from sql.executor.cte import WithNode
 from sql.executor.explain import ExplainOptions, tree_lines
+from sql.executor.instead import RuleNode
 from sql.executor.modify import AFFECTED, ModifyNode
 from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode
 from sql.executor.pace import Pace, paced
@@ -187,6 +188,8 @@ def _modifying_node(node: PlanNode) -> PlanNode | None:
     while True:
         if isinstance(node, ModifyNode):
             return node
+        if isinstance(node, RuleNode):
+            return node.counted and _modifying_node(node.counted)
         if isinstance(node, WithNode) or (node.name == "Result" and len(node.children) == 1):
             node = node.children[0]
         else:

@@ -3,19 +3,27 @@
 A statement qualifies when its input is one table (or one VALUES row), every key column is
 compared by ``=`` with a constant or parameter, and nothing in it awaits, except the values of
 an INSERT (nextval of a serial column), or hangs on what a constant means at its time ('now').
+Of triggers it may fire BEFORE ROW ones only, and gives up where these do more than set columns.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.view_target import stands_for_view
+from sql.catalog.keys import key_positions
+from sql.catalog.triggers import is_active
+from sql.executor.triggers import NO_COLUMNS, decide
+from sql.functions.long_calls import TakesLong
 from sql.planner.access import Sargable, sargables
 from sql.planner.codegen import Compiled, Writer, condition_function, positions, row_function, seal
-from sql.planner.modify import assigned_keys, verify_function
+from sql.planner.modify import assigned_keys, changed_columns, new_row, verify_function
 from sql.planner.physical import PointPlan
 from sql.planner.spans import INT_BOUNDS
 from sql.planner.tables import table_access, target_access
+from sql.planner.triggers import plan_triggers
 from sql.planner.walk import (
     called_functions,
     conjuncts,
@@ -27,11 +35,15 @@ from sql.planner.walk import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
-    from sql.types.base import SqlType
+    from sql.executor.triggers import TriggerCode
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row, SqlType
+
+_EVENTS: Final = {b.InsertPlan: "insert", b.UpdatePlan: "update", b.DeletePlan: "delete"}
 
 
 def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
@@ -46,6 +58,8 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
         return None
     if isinstance(plan, b.InsertPlan | b.UpdatePlan) and plan.target.view_checks:
         return None
+    if not isinstance(plan, b.ProjectPlan) and _needs_operators(plan, catalog):
+        return None
     if isinstance(plan, b.InsertPlan):
         return None if _awaits(plan.returning) else _insert(plan, catalog)
     if _awaits(plan):
@@ -55,6 +69,16 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
     if isinstance(plan, b.ProjectPlan):
         return _get(plan, catalog)
     return None
+
+
+def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: Catalog) -> bool:
+    """Tell whether a statement fires triggers that cannot be part of making its row."""
+    table, event = plan.target.table, _EVENTS[type(plan)]
+    return stands_for_view(table) or any(
+        event == "delete" or trigger.timing != "before" or not trigger.for_each_row
+        for trigger in table.triggers
+        if event in trigger.events and is_active(trigger, is_replica=catalog.is_replica)
+    )
 
 
 def _is_late_constant(node: Any) -> bool:
@@ -171,10 +195,8 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
             **common,
         )
     assignments = dict(plan.assignments)
-    changed = frozenset(assignments) | {p for p, _ in plan.target.generated}
-    expressions = [
-        assignments.get(p, b.ColumnVar(c.id, c.type)) for p, c in enumerate(scan.columns)
-    ]
+    changed = changed_columns(plan.target, assignments)
+    expressions = new_row(plan.target, scan.columns, assignments)
     project = None
     if plan.columns:
         new_ids = [c.id for c in plan.target.row_columns]
@@ -187,7 +209,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
     return PointPlan(
         "update",
         access,
-        make_row=_row_maker(plan.target, catalog, expressions, layout).call,
+        make_row=_row_maker(plan.target, catalog, expressions, layout, changed).call,
         project=project,
         needs_foreign_keys=referenced or refers,
         changes_key=bool(changed.intersection(table.clustering_key)),
@@ -199,12 +221,20 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
 
 
 def _row_maker(
-    target: b.TargetTable, catalog: Catalog, expressions: list[Any], layout: list[int]
+    target: b.TargetTable,
+    catalog: Catalog,
+    expressions: list[Any],
+    layout: list[int],
+    changed: frozenset[int],
 ) -> Compiled:
-    """Compile assignment and, unless the table has nothing to verify, verification after it."""
+    """Compile assignment, triggers and verification; an INSERT has no ``layout`` of an old row."""
     verify = verify_function(target, catalog)
     writer = Writer(None, columns=positions(layout, "row"))
     display = writer.emit_tuple(expressions)
+    triggers = plan_triggers(target.table, catalog)
+    operation = "UPDATE" if layout else "INSERT"
+    if triggers is not None and (codes := triggers.of("BEFORE", "ROW", operation, changed)):
+        display = f"{writer.constant(_firing(target.table, codes))}(row, {display}, context)"
     trivial = (
         not target.generated
         and not target.checks
@@ -215,6 +245,25 @@ def _row_maker(
     else:
         writer.line(f"return {writer.constant(verify.call)}({display}, context)")
     return seal(writer, "make_row(row, context)")
+
+
+def _firing(table: Table, codes: Sequence[TriggerCode]) -> Callable[..., Row]:
+    """Return what fires BEFORE triggers for the one row.
+
+    The plan has settled that there is a row, and which of its keys change. Where triggers say
+    otherwise it gives up, which it can because they have had no effect yet.
+    """
+    referring = (position for key in table.foreign_keys for position in key.columns)
+    keys = itemgetter(*key_positions(table), *table.clustering_key, *referring)
+    are_conditions_pure = all(code.is_condition_pure for code in codes)
+
+    def fire(old: Row | None, new: Row, context: ExecutionContext) -> Row:
+        row = decide(codes, old, new, context) if are_conditions_pure else None
+        if row is None or (old is not None and keys(row) != keys(new)):
+            raise TakesLong
+        return row
+
+    return fire
 
 
 def _has_deferrable_key(table: Table) -> bool:
@@ -235,7 +284,7 @@ def _insert(plan: b.InsertPlan, catalog: Catalog) -> PointPlan | None:
     expressions = [null if v is None else substitute(v, mapping) for v in plan.values]
     layout = [c.id for c in plan.target.row_columns]
     table = plan.target.table
-    made = _row_maker(plan.target, catalog, expressions, [])
+    made = _row_maker(plan.target, catalog, expressions, [], NO_COLUMNS)
     return PointPlan(
         "insert",
         target_access(plan.target),

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sql.binder.bound import RulePlan
 from sql.errors import StatementTooComplex
+from sql.executor.instead import RuleNode
 from sql.planner.physical import PhysicalPlan
 from sql.planner.plan import Planner
 from sql.planner.point import point_plan
@@ -30,6 +33,8 @@ def plan_statement(
     """
     planner = Planner(catalog, HANDLERS, apply_semi_joins, values, avoided)
     try:
+        if isinstance(bound.plan, RulePlan):
+            return _plan_steps(bound, bound.plan, catalog, avoided)
         root = planner.plan_root(bound.plan)
         planner.compile_stages()
         point = point_plan(bound, catalog)
@@ -38,3 +43,16 @@ def plan_statement(
     plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
     plan.guesses, plan.avoided = planner.guesses(), avoided
     return plan
+
+
+def _plan_steps(
+    bound: BoundStatement, rules: RulePlan, catalog: Catalog, avoided: frozenset[str]
+) -> PhysicalPlan:
+    """Plan what rules have made, each command by itself: they may have parts in common."""
+    steps = [plan_statement(replace(bound, plan=s), catalog, None, avoided) for s in rules.steps]
+    roots = dict(enumerate(step.root for step in steps))
+    root = RuleNode(
+        list(roots.values()), counted=roots.get(rules.counted), returned=roots.get(rules.returned)
+    )
+    names = {column: name for step in steps for column, name in step.names.items()}
+    return PhysicalPlan(bound.kind, bound.columns, root, None, names)

@@ -1,0 +1,78 @@
+"""Any query or data-modifying statement made fit to be stored, as the query of a view is.
+
+For the actions of rules and the standard bodies of routines.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
+
+from sql.ast.query import Delete, Insert, Update, Values
+from sql.ast.walk import strip_spans
+from sql.binder.bound import InsertPlan, UpdatePlan
+from sql.binder.collation import assign_collations
+from sql.binder.rule_events import bind_unruled, columns_used
+from sql.binder.state import Recorder
+from sql.binder.tree import walk
+from sql.binder.view import Qualifier, dependencies_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sql.ast.query import DmlStatement
+    from sql.binder.bound_items import BoundItems
+    from sql.binder.state import BindState, BoundQuery
+    from sql.binder.view import Analyze, Dependencies
+
+
+def qualify_statement(
+    state: BindState, node: DmlStatement, analyze: Analyze, event: BoundItems | None = None
+) -> tuple[DmlStatement, BoundQuery, Dependencies]:
+    """Bind a statement in a new state; returns it as it is stored, bound, and what it depends on.
+
+    Whether its target can be written is decided when it runs.
+    """
+    state.fixed_parameters = state.any_target = True
+    recorder = state.recorder = Recorder()
+    for item in () if event is None else event.items:
+        recorder.relations[id(item)] = item.relation_id
+    bound = bind_unruled(state, node, None, event)
+    if state.collated:
+        assign_collations(bound.plan)
+    stored = strip_spans(_DmlQualifier(recorder, state.catalog, analyze).node(node))
+    needed = (*dependencies_of(bound, recorder), *_target_columns(bound, state))
+    return stored, bound, tuple(dict.fromkeys(needed))
+
+
+def _target_columns(bound: BoundQuery, state: BindState) -> Iterator[tuple[int, int]]:
+    """Yield the columns that are written, or read of the rows that are written."""
+    for plan in walk(bound.plan):
+        if isinstance(plan, InsertPlan | UpdatePlan):
+            conflict = plan.conflict if isinstance(plan, InsertPlan) else None
+            read = set(map(state.origins.get, columns_used(conflict, *plan.returning)))
+            table = plan.target.table
+            for column in table.visible_columns:
+                if column.position in plan.target.written or (table.id, column.number) in read:
+                    yield table.id, column.position
+
+
+class _DmlQualifier(Qualifier):
+    """Also pins the targets of INSERT, and spells out their columns and the stars of RETURNING."""
+
+    def node(self, node: Any) -> Any:
+        if isinstance(node, Values):
+            rows = tuple(tuple(e for i in row for e in self._expand_item(i)) for row in node.rows)
+            return replace(super().node(replace(node, rows=())), rows=rows)
+        if not isinstance(node, Insert | Update | Delete):
+            return super().node(node)
+        returning = tuple(each for target in node.returning for each in self._expand(target))
+        made = replace(super().node(replace(node, returning=())), returning=returning)
+        relation_id = self._recorder.relations.get(id(node), 0)
+        relation = self._catalog.relation_by_id(relation_id)
+        if not isinstance(node, Insert) or relation is None:
+            return made
+        name = replace(node.table, schema=self._catalog.schema_name(relation.schema_id))
+        columns = self._recorder.column_names[id(node)]
+        return replace(made, table=name, relation_id=relation_id, columns=columns)

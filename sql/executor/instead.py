@@ -1,0 +1,91 @@
+"""What runs in place of writing: a view's INSTEAD OF triggers, and the commands made by rules.
+
+Source: PostgreSQL docs, "Overview of Trigger Behavior", "Rules and Command Status".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.executor.join import run_code
+from sql.executor.modify import ModifyNode
+from sql.executor.node import PlanNode
+from sql.executor.spill import ReadPosition, SpooledRows
+from sql.executor.triggers import decide
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sql.executor.join import LoopCode
+    from sql.executor.node import Batches
+    from sql.executor.target import WrittenRows
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+
+class InsteadNode(ModifyNode):
+    """INSERT, UPDATE or DELETE on a view; its input and RETURNING are as on a table.
+
+    ``positions`` are those of the old row in the input, ``assign`` makes an UPDATE's new one.
+    """
+
+    positions: Sequence[int] | None = None
+    assign: LoopCode | None = None
+
+    async def apply(
+        self,
+        rows: list[Row],
+        context: ExecutionContext,
+        changes: WrittenRows | None,  # noqa: ARG002
+    ) -> list[Row]:
+        """Hand each row to the triggers."""
+        triggers = self.target.triggers
+        codes = () if triggers is None else triggers.of("INSTEAD OF", "ROW", self.verb.upper())
+        done = []
+        for row in rows:
+            old: Row | None = None
+            new: Row | None = row
+            if self.positions is not None:
+                old = tuple([row[position] for position in self.positions])
+                new = None if self.assign is None else await run_code(self.assign, row, context)
+            result = decide(codes, old, new, context)
+            if result is not None:
+                if self.view_check is not None:
+                    await run_code(self.view_check, result, context)
+                done.append((() if new is None else result) + (() if old is None else row))
+            await context.checkpoint()
+        return done
+
+
+class RuleNode(PlanNode):
+    """Commands one after the other, each seeing what the last has written.
+
+    The statement's count is that of ``counted``, its rows are those of ``returned``.
+    """
+
+    def __init__(
+        self, steps: Sequence[PlanNode], *, counted: PlanNode | None, returned: PlanNode | None
+    ) -> None:
+        super().__init__(() if returned is None else returned.layout, steps)
+        self.counted = counted
+        self._returned = returned
+
+    async def run(self, context: ExecutionContext) -> Batches:
+        """Do everything, then yield RETURNING's rows."""
+        kept = SpooledRows(context)
+        try:
+            for number, step in enumerate(self.children):
+                if number:
+                    context.store = context.store.following()
+                operator = step.open(context)
+                try:
+                    while rows := await operator.next_batch():
+                        if step is self._returned:
+                            kept.append(rows)
+                finally:
+                    operator.close()
+            place = ReadPosition()
+            while rows := kept.read(place):
+                yield rows
+        finally:
+            kept.close()

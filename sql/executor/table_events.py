@@ -1,0 +1,219 @@
+"""What one statement does to a table with triggers: noted as it writes, fired when it has.
+
+Events fire row by row, and for each row by the triggers' names. Foreign keys take the place that
+PostgreSQL's internal triggers have among these.
+
+Source: PostgreSQL docs, "Overview of Trigger Behavior", "CREATE TRIGGER".
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import zip_longest
+from typing import TYPE_CHECKING, Final
+
+from sql.executor.after_queue import after_queue
+from sql.executor.foreign_keys import DEFERRED
+from sql.executor.node import row_bytes
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sql.catalog.descriptor import Table
+    from sql.catalog.triggers import Trigger
+    from sql.executor.after_queue import Transition
+    from sql.executor.foreign_keys import DeferredChecks, ForeignKeyWork, StatementChanges
+    from sql.executor.triggers import TableTriggers, TriggerCode
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+    _RowEvent = tuple[Row | None, Row | None, Sequence[TriggerCode]]
+    """OLD, NEW, and the triggers whose WHEN held."""
+
+_FOREIGN_KEYS_NAME: Final = "RI_ConstraintTrigger"
+_EVENT_BYTES: Final = 80
+"""Of a waiting event, without its rows."""
+
+
+class TableEvents:
+    """Implements ``sql.executor.modify.WrittenRows``.
+
+    ``operations`` are what the statement may do, each with the columns that it assigns.
+    """
+
+    __slots__ = ("_context", "_keys", "_operations", "_queue", "_table", "_triggers", "_work")
+
+    def __init__(
+        self,
+        table: Table,
+        triggers: TableTriggers,
+        work: ForeignKeyWork | None,
+        operations: Mapping[str, frozenset[int]],
+        context: ExecutionContext,
+    ) -> None:
+        self._table = table
+        self._triggers = triggers
+        self._work = work
+        self._operations = operations
+        self._context = context
+        self._queue = after_queue(context)
+        self._keys = None if work is None else work.begin()
+        """Of rows that fire no trigger: their foreign keys are seen to all at once."""
+
+    def begin(self) -> None:
+        """Fire the BEFORE STATEMENT triggers."""
+        for operation, assigned in self._operations.items():
+            transition = self._queue.transition(self._table.id, operation)
+            if not transition.has_begun:
+                transition.has_begun = True
+                for code in self._triggers.of("BEFORE", "STATEMENT", operation, assigned):
+                    if code.holds(None, None, self._context):
+                        code.fire(None, None, self._context)
+
+    def inserted(self, rows: Sequence[Row]) -> None:
+        """Note inserted rows."""
+        self._note("INSERT", (), rows)
+
+    def updated(self, olds: Sequence[Row], news: Sequence[Row], _changed: frozenset[int]) -> None:
+        """Note updated rows; triggers may have changed any column."""
+        self._note("UPDATE", olds, news)
+
+    def deleted(self, rows: Sequence[Row]) -> None:
+        """Note deleted rows."""
+        self._note("DELETE", rows, ())
+
+    async def end(self, context: ExecutionContext) -> None:
+        """Queue what follows the last row."""
+        entries = self._queue.entries
+        if self._keys is not None:
+            entries.append(partial(self._keys.work.finish, self._keys))
+        for operation, assigned in reversed(list(self._operations.items())):
+            codes = self._triggers.of("AFTER", "STATEMENT", operation, assigned)
+            if codes:
+                transition = self._queue.transition(self._table.id, operation)
+                transition.end_count += 1
+                codes = [code for code in codes if code.holds(None, None, context)]
+                entries.append(partial(_fire_statement, codes, transition, transition.end_count))
+
+    def _note(self, operation: str, olds: Sequence[Row], news: Sequence[Row]) -> None:
+        queue, assigned = self._queue, self._operations[operation]
+        transition = queue.transition(self._table.id, operation)
+        codes = self._triggers.of("AFTER", "ROW", operation, assigned)
+        readers = (*codes, *self._triggers.of("AFTER", "STATEMENT", operation, assigned))
+        if any(code.call.old_table for code in readers):
+            queue.meter.add(olds)
+            transition.old_rows += self._triggers.shape.narrow_all(olds)
+        if any(code.call.new_table for code in readers):
+            queue.meter.add(news)
+            transition.new_rows += self._triggers.shape.narrow_all(news)
+        if codes:
+            events = self._row_events(codes, olds, news)
+            event_bytes = _EVENT_BYTES + row_bytes(olds) + row_bytes(news)
+            queue.meter.add_bytes(len(events) * event_bytes)
+            queue.entries.append(partial(self._fire_rows, events, transition, event_bytes))
+        elif self._keys is not None:
+            _note_keys(self._keys, olds, news)
+
+    def _row_events(
+        self, codes: Sequence[TriggerCode], olds: Sequence[Row], news: Sequence[Row]
+    ) -> list[_RowEvent]:
+        """Evaluate WHEN as the rows are written: what it does not hold for need not wait."""
+        if all(code.condition is None for code in codes):
+            return [(old, new, codes) for old, new in zip_longest(olds, news)]
+        events: list[_RowEvent] = []
+        for old, new in zip_longest(olds, news):
+            held = tuple(code for code in codes if code.holds(old, new, self._context))
+            if held or self._work is not None:
+                events.append((old, new, held))
+        return events
+
+    async def _fire_rows(
+        self,
+        events: list[_RowEvent],
+        transition: Transition,
+        event_bytes: int,
+        context: ExecutionContext,
+    ) -> None:
+        deferred: DeferredChecks = context.cache[DEFERRED]
+        for old, new, codes in events:
+            work = self._work
+            for code in codes:
+                if work is not None and code.trigger.name > _FOREIGN_KEYS_NAME:
+                    await _finish_keys(work, old, new, context)
+                    work = None
+                if deferred.defers(code.trigger):
+                    deferred.add(DeferredTrigger(code, old, new), event_bytes, context)
+                else:
+                    _fire(code, old, new, transition, context)
+            if work is not None:
+                await _finish_keys(work, old, new, context)
+            await context.checkpoint()
+
+
+def _note_keys(keys: StatementChanges, olds: Sequence[Row], news: Sequence[Row]) -> None:
+    if not olds:
+        keys.inserted(news)
+    elif not news:
+        keys.deleted(olds)
+    else:
+        keys.updated(olds, news, frozenset(range(len(news[0]))))
+
+
+async def _finish_keys(
+    work: ForeignKeyWork, old: Row | None, new: Row | None, context: ExecutionContext
+) -> None:
+    keys = work.begin()
+    _note_keys(keys, () if old is None else (old,), () if new is None else (new,))
+    await work.finish(keys, context)
+
+
+async def _fire_statement(
+    codes: Sequence[TriggerCode], transition: Transition, end_count: int, context: ExecutionContext
+) -> None:
+    """Fire AFTER STATEMENT triggers, unless they are queued again behind more rows."""
+    if transition.end_count == end_count:
+        for code in codes:
+            _fire(code, None, None, transition, context)
+
+
+def _fire(
+    code: TriggerCode,
+    old: Row | None,
+    new: Row | None,
+    transition: Transition,
+    context: ExecutionContext,
+) -> None:
+    if code.call.old_table or code.call.new_table:
+        transition.is_closed = True
+    code.fire(old, new, context, transition.old_rows, transition.new_rows)
+
+
+@dataclass(frozen=True, slots=True)
+class DeferredTrigger:
+    """The event of a constraint trigger. Implements ``sql.executor.foreign_keys.DeferredEvent``."""
+
+    code: TriggerCode
+    old: Row | None
+    new: Row | None
+
+    @property
+    def constraint(self) -> Trigger:
+        """The trigger."""
+        return self.code.trigger
+
+    @property
+    def table_id(self) -> int:
+        """The table that was written."""
+        return self.code.call.relation.id
+
+    async def run(self, context: ExecutionContext) -> None:
+        """Fire the trigger under the names of now, unless it has been dropped."""
+        code, table = self.code, context.catalog.snapshot.table(self.table_id)
+        if table is None:
+            return
+        for trigger in table.triggers:
+            if trigger.id == code.trigger.id:
+                if (trigger.name, table.name) != (code.call.name, code.call.relation.name):
+                    code = replace(code, call=replace(code.call, name=trigger.name, relation=table))
+                code.fire(self.old, self.new, context)

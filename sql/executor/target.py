@@ -1,0 +1,230 @@
+"""A table that a statement writes: its compiled checks, foreign keys and triggers.
+
+Statements, COPY and referential actions all write through this, so that the same holds for a row
+however it is changed.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from operator import itemgetter
+from typing import TYPE_CHECKING, Protocol, cast
+
+from sql.catalog.keys import key_positions
+from sql.errors import SqlError
+from sql.executor.table_events import TableEvents
+from sql.executor.triggers import decide, decide_ahead, refuse_changed
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+
+    from sql.catalog.descriptor import Table
+    from sql.executor.foreign_keys import ForeignKeyWork
+    from sql.executor.join import LoopCode
+    from sql.executor.store import TableAccess
+    from sql.executor.triggers import TableTriggers, TriggerCode
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+
+class WrittenRows(Protocol):
+    """Takes note of what a statement writes, for foreign keys and AFTER triggers."""
+
+    def inserted(self, rows: Sequence[Row]) -> None:
+        """Note inserted rows."""
+
+    def updated(self, olds: Sequence[Row], news: Sequence[Row], changed: frozenset[int], /) -> None:
+        """Note updated rows, and the columns that the statement has changed."""
+
+    def deleted(self, rows: Sequence[Row]) -> None:
+        """Note deleted rows."""
+
+    async def end(self, context: ExecutionContext) -> None:
+        """Do what follows the last row, or leave it to the statement's queue."""
+
+
+@dataclass(frozen=True, slots=True)
+class TargetCode:
+    """A written table: how storage is reached, and ``verify(row, context) -> row``.
+
+    ``verify`` fills generated columns and raises for NOT NULL (23502) and CHECK (23514).
+    """
+
+    access: TableAccess
+    verify: LoopCode
+    foreign_keys: ForeignKeyWork | None
+    triggers: TableTriggers | None
+
+    @property
+    def table(self) -> Table:
+        """The table."""
+        return self.access.table
+
+    async def verified(
+        self, rows: Sequence[Row], context: ExecutionContext
+    ) -> tuple[list[Row], SqlError | None]:
+        """Verify rows up to the first refused one; returns them and why that one was refused.
+
+        The caller writes them before it raises: rows are checked one after the other, so that
+        a duplicate key of an earlier row is reported rather than a NULL of a later one.
+        """
+        return await until_fault(self.verify, rows, context)
+
+    def begin(
+        self, operations: Mapping[str, frozenset[int]], context: ExecutionContext
+    ) -> WrittenRows | None:
+        """Begin a statement, with its BEFORE triggers; None if nobody cares what it writes."""
+        if self.triggers is None:
+            return None if self.foreign_keys is None else self.foreign_keys.begin()
+        events = TableEvents(self.table, self.triggers, self.foreign_keys, operations, context)
+        events.begin()
+        return events
+
+    def before(self, operation: str, assigned: frozenset[int]) -> Sequence[TriggerCode]:
+        """Return the BEFORE ROW triggers of an operation."""
+        if self.triggers is None:
+            return ()
+        return self.triggers.of("BEFORE", "ROW", operation, assigned)
+
+    def decided(
+        self,
+        codes: Sequence[TriggerCode],
+        olds: Sequence[Row] | None,
+        news: Sequence[Row],
+        context: ExecutionContext,
+    ) -> Iterator[tuple[Sequence[int], list[Row]]]:
+        """Fire the BEFORE triggers of rows to insert, or to put in place of the locked ``olds``.
+
+        Yields rows to write, with their places in ``news``. The caller writes them before it asks
+        for more, since a trigger sees the rows before its own.
+        """
+        ahead = decide_ahead(codes, olds, news, context) if len(news) > 1 else ()
+        for old in (olds or ())[: len(ahead)]:
+            refuse_changed(self.table, old, context, "updated")
+        if ahead and all(ahead):
+            yield range(len(ahead)), cast("list[Row]", ahead)
+        elif any(ahead):
+            yield [at for at, row in enumerate(ahead) if row], list(filter(None, ahead))
+        for at in range(len(ahead), len(news)):
+            if olds is None:
+                row = decide(codes, None, news[at], context)
+            else:
+                row = self._decide_upon(codes, olds[at], news[at], context)
+            if row is not None:
+                yield (at,), [row]
+
+    def _decide_upon(
+        self, codes: Sequence[TriggerCode], old: Row, new: Row | None, context: ExecutionContext
+    ) -> Row | None:
+        """Fire BEFORE triggers for a stored row, which neither they nor earlier ones may change."""
+        refuse_changed(self.table, old, context, "updated")
+        row = decide(codes, old, new, context)
+        if row is not None:
+            refuse_changed(self.table, old, context, "deleted" if new is None else "updated")
+        return row
+
+    async def newest(self, row: Row, context: ExecutionContext) -> Row | None:
+        """Return a locked row as it is now."""
+        key = tuple([row[position] for position in self.table.clustering_key])
+        found: Row | None = await context.store.current().get(self.table, key)
+        return found
+
+    async def lock_moved(
+        self, olds: Sequence[Row], news: Sequence[Row], context: ExecutionContext
+    ) -> None:
+        """Take the strong lock on rows whose keys change: triggers may have decided so."""
+        keys = itemgetter(*key_positions(self.table), *self.table.clustering_key)
+        moved = [old for old, new in zip(olds, news, strict=True) if keys(old) != keys(new)]
+        if moved:
+            await context.store.lock(self.table, moved, "update", "wait", "updating")
+
+    async def delete_each(
+        self,
+        codes: Sequence[TriggerCode],
+        rows: Sequence[Row],
+        context: ExecutionContext,
+        changes: WrittenRows | None,
+    ) -> list[int]:
+        """Delete the locked rows that BEFORE triggers agree to; returns their places."""
+        places = []
+        for at, row in enumerate(rows):
+            if self._decide_upon(codes, row, None, context) is not None:
+                await context.store.delete(self.access, (row,))
+                places.append(at)
+            await context.checkpoint()
+        if changes is not None:
+            changes.deleted([rows[at] for at in places])
+        return places
+
+    async def cascade(
+        self,
+        find: Callable[[], Awaitable[tuple[list[Row], list[Row]]]],
+        assigned: frozenset[int],
+        context: ExecutionContext,
+    ) -> None:
+        """Carry out a referential action (``sql.executor.foreign_keys.CascadeTarget``)."""
+        if self.triggers is None:
+            await self._cascade(find, assigned, context)
+            return
+        # A command of its own: what triggers have done to the rows so far is in its past.
+        context.store = context.store.following()
+        with context.session.programs.referential_action(self.table.owner):
+            await self._cascade(find, assigned, context)
+
+    async def _cascade(
+        self,
+        find: Callable[[], Awaitable[tuple[list[Row], list[Row]]]],
+        assigned: frozenset[int],
+        context: ExecutionContext,
+    ) -> None:
+        operation = "UPDATE" if assigned else "DELETE"
+        changes = self.begin({operation: assigned}, context)
+        codes = self.before(operation, assigned)
+        olds, news = await find()
+        if assigned and codes:
+            for places, rows in self.decided(codes, olds, news, context):
+                await self._update([olds[at] for at in places], rows, assigned, context, changes)
+        elif codes:
+            await self.delete_each(codes, olds, context, changes)
+        elif news:
+            await self._update(olds, news, assigned, context, changes)
+        elif olds:
+            await context.store.delete(self.access, olds)
+            if changes is not None:
+                changes.deleted(olds)
+        if changes is not None:
+            await changes.end(context)
+
+    async def _update(
+        self,
+        olds: list[Row],
+        news: list[Row],
+        assigned: frozenset[int],
+        context: ExecutionContext,
+        changes: WrittenRows | None,
+    ) -> None:
+        news, fault = await self.verified(news, context)
+        if fault is not None:
+            raise fault
+        await context.store.update(self.access, olds, news)
+        if changes is not None:
+            changes.updated(olds, news, assigned)
+
+
+async def until_fault(
+    code: LoopCode, rows: Sequence[Row], context: ExecutionContext
+) -> tuple[list[Row], SqlError | None]:
+    """Apply ``code(row, context)`` to rows up to the first error."""
+    call = code.call
+    done: list[Row] = []
+    append = done.append
+    try:
+        if code.is_async:
+            for row in rows:
+                append(await call(row, context))
+        else:
+            for row in rows:
+                append(call(row, context))
+    except SqlError as fault:
+        return done, fault
+    return done, None

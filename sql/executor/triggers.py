@@ -1,0 +1,210 @@
+"""A relation's triggers as a plan has them, and the firing of those that decide upon a row.
+
+Rows here are the table's own, with hidden and dropped columns; a trigger's function sees the
+visible ones only (``RowShape``). What fires after the rows are written is in
+``sql.executor.table_events``.
+
+Source: PostgreSQL docs, "Overview of Trigger Behavior".
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from operator import add, itemgetter
+from typing import TYPE_CHECKING, Any, Final
+
+from sql.errors import SqlError, TriggeredDataChangeViolation
+from sql.functions.trigger_functions import BUILT_IN_TRIGGERS
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sql.catalog.descriptor import Table
+    from sql.catalog.triggers import Trigger
+    from sql.executor.join import LoopCode
+    from sql.functions.context import ExecutionContext
+    from sql.functions.programs import TriggerCall
+    from sql.types.base import Row
+
+NO_COLUMNS: Final[frozenset[int]] = frozenset()
+_DATA_EXCEPTIONS: Final = "22"
+
+
+class RowShape:
+    """Converts between a table's rows and rows of its visible columns."""
+
+    __slots__ = ("_merge", "is_whole", "narrow")
+
+    def __init__(self, table: Table) -> None:
+        visible = [column.position for column in table.visible_columns]
+        width = len(table.columns)
+        self.is_whole = len(visible) == width
+        self.narrow = _picker(visible)
+        places = {position: number for number, position in enumerate(visible)}
+        self._merge = _picker([places.get(p, len(visible) + p) for p in range(width)])
+
+    def widen(self, visible: Row, row: Row) -> Row:
+        """Return a table's row with other values in its visible columns."""
+        return visible if self.is_whole else self._merge(visible + row)
+
+    def narrow_all(self, rows: Sequence[Row]) -> Sequence[Row]:
+        """Do ``narrow`` for many."""
+        return rows if self.is_whole else list(map(self.narrow, rows))
+
+    def widen_all(self, visible: list[Row], rows: Sequence[Row]) -> list[Row]:
+        """Do ``widen`` for as many rows as there are in ``visible``."""
+        return visible if self.is_whole else list(map(self._merge, map(add, visible, rows)))
+
+
+def _picker(positions: list[int]) -> Callable[[Row], Row]:
+    start = positions[0] if positions else 0
+    end = start + len(positions)
+    if positions == list(range(start, end)):
+        return itemgetter(slice(start, end))
+    return itemgetter(*positions)
+
+
+@dataclass(frozen=True, slots=True)
+class TriggerCode:
+    """One trigger for one operation. ``condition`` is its WHEN, over ``(old, new)``."""
+
+    trigger: Trigger
+    call: TriggerCall
+    shape: RowShape
+    condition: LoopCode | None
+    is_condition_pure: bool
+    """Whether WHEN may be evaluated ahead of its time, and again."""
+
+    def holds(self, old: Row | None, new: Row | None, context: ExecutionContext) -> bool:
+        """Evaluate WHEN."""
+        if self.condition is None:
+            return True
+        result = self.condition.call((old, new), context)
+        return bool(context.session.programs.wait(result) if self.condition.is_async else result)
+
+    def fire(
+        self,
+        old: Row | None,
+        new: Row | None,
+        context: ExecutionContext,
+        old_rows: Sequence[Row] = (),
+        new_rows: Sequence[Row] = (),
+    ) -> Row | None:
+        """Call the function; the transition tables and the result have visible columns only."""
+        call, shape = self.call, self.shape
+        if not shape.is_whole:
+            old, new = old and shape.narrow(old), new and shape.narrow(new)
+        if call.routine_id in BUILT_IN_TRIGGERS:
+            return BUILT_IN_TRIGGERS[call.routine_id](call, old, new)
+        return context.session.programs.fire(call, context, old, new, old_rows, new_rows)
+
+
+@dataclass(frozen=True, slots=True)
+class TableTriggers:
+    """The triggers of a table or view that fire in the plan's session, in firing order."""
+
+    shape: RowShape
+    codes: dict[tuple[str, str, str], list[TriggerCode]]
+    """By timing, level and operation, in the words of ``TriggerCall``."""
+
+    def of(
+        self, timing: str, level: str, operation: str, assigned: frozenset[int] = NO_COLUMNS
+    ) -> Sequence[TriggerCode]:
+        """Return those of one kind; an UPDATE's ``assigned`` columns decide upon UPDATE OF."""
+        found = self.codes.get((timing, level, operation), ())
+        if operation != "UPDATE" or not found:
+            return found
+        return [
+            code
+            for code in found
+            if not code.trigger.columns or not assigned.isdisjoint(code.trigger.columns)
+        ]
+
+    @property
+    def has_row_triggers(self) -> bool:
+        """Whether any fires for each row."""
+        return any(level == "ROW" for _, level, _ in self.codes)
+
+
+def decide(
+    codes: Sequence[TriggerCode], old: Row | None, new: Row | None, context: ExecutionContext
+) -> Row | None:
+    """Fire BEFORE or INSTEAD OF triggers for a row; returns it as they leave it, None to skip it."""
+    for code in codes:
+        if code.condition is None or code.holds(old, new, context):
+            result = code.fire(old, new, context)
+            if result is None:
+                return None
+            if new is not None:
+                new = code.shape.widen(result, new)
+    return old if new is None else new
+
+
+def decide_ahead(
+    codes: Sequence[TriggerCode],
+    olds: Sequence[Row] | None,
+    news: Sequence[Row],
+    context: ExecutionContext,
+) -> Sequence[Row | None]:
+    """Do ``decide`` for the first rows, for as long as triggers do nothing but compute.
+
+    Nobody can tell then that the earlier rows have not been written yet, so they may go to storage
+    as one batch. The row at which this stops has to be decided upon in its turn.
+    """
+    rows: Sequence[Any] = news
+    for code in codes:
+        if not code.is_condition_pure:
+            return []
+        if code.condition is None and all(rows):
+            rows = _fire_ahead(code, olds and olds[: len(rows)], rows, context)
+        else:
+            rows = _fire_some_ahead(code, olds, list(rows), context)
+    return rows
+
+
+def _fire_some_ahead(
+    code: TriggerCode, olds: Sequence[Row] | None, rows: list[Any], context: ExecutionContext
+) -> list[Row | None]:
+    """Fire a trigger for the rows that others have left and its WHEN lets through."""
+    chosen = []
+    for at, row in enumerate(rows):
+        try:
+            if row is not None and code.holds(olds[at] if olds else None, row, context):
+                chosen.append(at)
+        except SqlError as error:
+            if not error.sqlstate.startswith(_DATA_EXCEPTIONS):
+                raise
+            del rows[at:]  # It fails again in its turn.
+    olds = olds and [olds[at] for at in chosen]
+    results = _fire_ahead(code, olds, [rows[at] for at in chosen], context)
+    for at, result in zip(chosen, results, strict=False):
+        rows[at] = result
+    return rows if len(results) == len(chosen) else rows[: chosen[len(results)]]
+
+
+def _fire_ahead(
+    code: TriggerCode, olds: Sequence[Row] | None, news: Sequence[Row], context: ExecutionContext
+) -> Sequence[Row | None]:
+    shape = code.shape
+    results: list[Any] = []
+    if code.call.routine_id not in BUILT_IN_TRIGGERS:
+        results = context.session.programs.fire_without_effects(
+            code.call, context, olds and shape.narrow_all(olds), shape.narrow_all(news)
+        )
+    elif olds is not None:
+        results = [code.fire(old, new, context) for old, new in zip(olds, news, strict=True)]
+    if all(results):
+        return shape.widen_all(results, news)
+    pairs = zip(results, news, strict=False)
+    return [None if result is None else shape.widen(result, row) for result, row in pairs]
+
+
+def refuse_changed(table: Table, row: Row, context: ExecutionContext, participle: str) -> None:
+    """Raise 27000 if a program that the statement has called changed a row ahead of it."""
+    if context.store.written_by_nested(table, row):
+        raise TriggeredDataChangeViolation(
+            f"tuple to be {participle} was already modified by an operation triggered by the "
+            "current command",
+            hint="Consider using an AFTER trigger instead of a BEFORE trigger to propagate "
+            "changes to other rows.",
+        )

@@ -1,0 +1,48 @@
+"""Built-in trigger functions.
+
+Source: PostgreSQL docs, "Trigger Functions".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from sql.errors import TriggerProtocolViolated
+from sql.functions.implementation import implements
+
+if TYPE_CHECKING:
+    from sql.functions.programs import TriggerCall
+    from sql.types.base import Row
+
+_PLAIN: Final = frozenset((int, str, bytes, bool))
+
+
+def are_identical(before: Row, after: Row) -> bool:
+    """Tell whether values stay as they are: 1.0 and 1.00 are equal, but written otherwise."""
+    return before == after and all(
+        old is new or type(old) in _PLAIN or repr(old) == repr(new)
+        for old, new in zip(before, after, strict=True)
+    )
+
+
+def _misused(how: str) -> TriggerProtocolViolated:
+    return TriggerProtocolViolated(f"suppress_redundant_updates_trigger: must be called {how}")
+
+
+def _suppress_redundant_updates(call: TriggerCall, old: Row | None, new: Row | None) -> Row | None:
+    if call.operation != "UPDATE":
+        raise _misused("on update")
+    if call.timing != "BEFORE":
+        raise _misused("before update")
+    if old is None or new is None:
+        raise _misused("for each row")
+    return None if are_identical(old, new) else new
+
+
+@implements("suppress_redundant_updates_trigger()")
+def _called_directly() -> None:
+    raise _misused("as trigger")
+
+
+BUILT_IN_TRIGGERS: Final = {1291: _suppress_redundant_updates}
+"""By their OIDs in pg_proc."""
