@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from sql.catalog.descriptor import Column, Table
     from sql.executor.target import WrittenRows
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
 BATCH_ROWS_MAX: Final = 1000
@@ -104,7 +105,7 @@ class RowSink:
         self._batch_bytes = 0
         self.count = 0
 
-    async def begin(self, plan: Any) -> None:
+    async def begin(self, plan: Any) -> ExecutionContext:
         """Check privileges and take the table lock before any data flows."""
         context = self._context = await admission.new_context(self._session, (), plan)
         if self._constants:
@@ -114,6 +115,8 @@ class RowSink:
                 await compute.call(context)
             else:
                 compute.call(context)
+        context.relations = (self._table.id,)
+        return context
 
     def fire_first(self) -> None:
         """Fire the BEFORE STATEMENT triggers: the data is about to flow."""

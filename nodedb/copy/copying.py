@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from nodedb.context.context import SessionContext
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
 
 
@@ -191,14 +192,14 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
         plan.check_privileges(session.catalog())
     if not table.temporary_session:
         session.check_writable("COPY FROM")
-    await sink.begin(plan)
+    context = await sink.begin(plan)
     parsed = _options(session, statement).for_columns(names, table.name, _names(table))
     _refuse_files(statement)
     if parsed.freeze:
         _check_freeze(session, table)
     sink.fire_first()
     result = Result("COPY 0")
-    result.copy_in = _CopyIn(session, sink, columns, parsed)
+    result.copy_in = _CopyIn(session, sink, columns, parsed, context)
     return result
 
 
@@ -231,6 +232,7 @@ class _CopyIn(CopyIn):
         sink: RowSink,
         columns: Sequence[Column],
         parsed: ParsedOptions,
+        context: ExecutionContext,
     ) -> None:
         self._session = session
         self._sink = sink
@@ -249,6 +251,7 @@ class _CopyIn(CopyIn):
         self._reader = FieldReader(
             columns, relation, session.settings.format, binary=self.format_binary
         )
+        self._reader.check_domains(context)
 
     async def data(self, chunk: bytes) -> None:
         """Take some data."""

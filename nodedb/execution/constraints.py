@@ -33,7 +33,7 @@ _KEYS_PER_SLICE: Final = 512
 
 async def set_constraints(session: SessionContext, statement: u.SetConstraints) -> Result:
     """SET CONSTRAINTS: what becomes immediate is checked right away."""
-    if session.block.state != "open":
+    if not session.is_in_block:
         session.notice("WARNING", "25P01", "SET CONSTRAINTS can only be used in transaction blocks")
     ids = [
         constraint_id

@@ -1,7 +1,5 @@
 """Statements about triggers and rules. Syntax only: nothing here is resolved or checked."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from sql.ast.node import Node, ObjectDdl

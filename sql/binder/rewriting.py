@@ -33,9 +33,11 @@ from sql.binder.bound import (
     BoolExpr,
     ColumnVar,
     Const,
+    CteDefinition,
     DeletePlan,
     FilterPlan,
     InsertPlan,
+    LogicalPlan,
     RulePlan,
     UpdatePlan,
     WithPlan,
@@ -62,7 +64,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sql.ast.query import DmlStatement
-    from sql.binder.bound import BoundExpr, CteDefinition, LogicalPlan
+    from sql.binder.bound import BoundExpr
     from sql.binder.scope import Scope
     from sql.binder.state import BindState
 
@@ -386,6 +388,6 @@ def _returning(action: WritePlan, statement: WritePlan) -> WritePlan:
     joined = {column.id for column in statement.input.columns}
     if isinstance(action, InsertPlan) and joined & columns_used(*returning):
         raise FeatureNotSupported(
-            "RETURNING cannot refer to other tables where a rule replaces the statement by an INSERT"
+            "RETURNING cannot refer to other tables where a rule makes the statement an INSERT"
         )
     return replace(action, returning=returning, columns=statement.columns)

@@ -20,6 +20,7 @@ from sql.binder.bound import (
 )
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
 from sql.binder.dispatch import bind
+from sql.binder.domains import type_default
 from sql.binder.scope import Item, Scope
 from sql.functions.builtin import REGISTRY
 from sql.functions.system import next_identity
@@ -148,4 +149,6 @@ def default_value(state: BindState, column: Column, span: Span = NO_SPAN) -> Bou
         state.volatile = True
         call = CallExpr(_own_nextval(), (sequence,), INT8, span=span)
         return coerce_assignment(state, call, column.type, NO_TYPMOD, column.name)
-    return Const(None, column.type, column.typmod)
+    if column.dropped or column.generated is not None:
+        return Const(None, column.type, column.typmod)
+    return type_default(state, column.type, column.typmod)

@@ -1,8 +1,8 @@
 """Views as the target of INSERT, UPDATE and DELETE: the simple ones are written through.
 
 A view is automatically updatable when it selects from one table without anything that groups,
-limits or repeats its rows; its columns that are plain columns of the table can be written. A view with
-an INSTEAD OF trigger, or as its rules see it, is not written through: a table stands for it.
+limits or repeats its rows; its columns that are plain columns of the table can be written.
+A view with an INSTEAD OF trigger, or as its rules see it, is not: a table stands for it.
 
 Source: PostgreSQL docs, "CREATE VIEW", "Updatable Views".
 """

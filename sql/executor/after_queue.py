@@ -14,12 +14,12 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from sql.executor.node import RowMeter
+from sql.types.base import Row
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
 
 AFTER: Final = "executor.after"
 

@@ -377,7 +377,7 @@ class ForeignKeyWork:
         columns: tuple[int, ...],
         context: ExecutionContext,
     ) -> tuple[list[Row], list[Row]]:
-        """Lock the children of keys; returns them, and what an action makes of their ``columns``."""
+        """Lock the children of keys; returns them, and what an action makes of ``columns``."""
         rows = await referencing_rows(constraint, keys, context)
         if rows:
             locked = await _lock(context, constraint.child, rows, "update")
@@ -542,7 +542,7 @@ def _index_columns(table: Table, index_id: int) -> tuple[int, ...]:
 
 def _converted(table: Table, column: int, value: Any) -> Any:
     """Give a key the type of the other side's column where the datums differ."""
-    name = table.columns[column].type.name
+    name = table.columns[column].type.base.name
     if name == "numeric" and isinstance(value, int):
         return Decimal(value)
     if name in {"float4", "float8"} and isinstance(value, (int, Decimal)):

@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Final
 from sql.executor.after_queue import after_queue
 from sql.executor.foreign_keys import DEFERRED
 from sql.executor.node import row_bytes
+from sql.executor.triggers import TriggerCode
+from sql.types.base import Row
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -24,9 +26,8 @@ if TYPE_CHECKING:
     from sql.catalog.triggers import Trigger
     from sql.executor.after_queue import Transition
     from sql.executor.foreign_keys import DeferredChecks, ForeignKeyWork, StatementChanges
-    from sql.executor.triggers import TableTriggers, TriggerCode
+    from sql.executor.triggers import TableTriggers
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
 
     _RowEvent = tuple[Row | None, Row | None, Sequence[TriggerCode]]
     """OLD, NEW, and the triggers whose WHEN held."""

@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from sql.catalog.keys import key_positions
 from sql.errors import SqlError
+from sql.executor.foreign_keys import ForeignKeyWork
+from sql.executor.join import LoopCode
+from sql.executor.store import TableAccess
 from sql.executor.table_events import TableEvents
-from sql.executor.triggers import decide, decide_ahead, refuse_changed
+from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_changed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
-    from sql.executor.foreign_keys import ForeignKeyWork
-    from sql.executor.join import LoopCode
-    from sql.executor.store import TableAccess
-    from sql.executor.triggers import TableTriggers, TriggerCode
+    from sql.executor.triggers import TriggerCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 

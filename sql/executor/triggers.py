@@ -13,17 +13,17 @@ from dataclasses import dataclass
 from operator import add, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.catalog.triggers import Trigger
 from sql.errors import SqlError, TriggeredDataChangeViolation
+from sql.executor.join import LoopCode
+from sql.functions.programs import TriggerCall
 from sql.functions.trigger_functions import BUILT_IN_TRIGGERS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sql.catalog.descriptor import Table
-    from sql.catalog.triggers import Trigger
-    from sql.executor.join import LoopCode
     from sql.functions.context import ExecutionContext
-    from sql.functions.programs import TriggerCall
     from sql.types.base import Row
 
 NO_COLUMNS: Final[frozenset[int]] = frozenset()
@@ -129,7 +129,7 @@ class TableTriggers:
 def decide(
     codes: Sequence[TriggerCode], old: Row | None, new: Row | None, context: ExecutionContext
 ) -> Row | None:
-    """Fire BEFORE or INSTEAD OF triggers for a row; returns it as they leave it, None to skip it."""
+    """Fire BEFORE or INSTEAD OF triggers for a row; returns it as they leave it, None to skip."""
     for code in codes:
         if code.condition is None or code.holds(old, new, context):
             result = code.fire(old, new, context)

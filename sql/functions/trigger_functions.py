@@ -8,7 +8,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import TriggerProtocolViolated
-from sql.functions.implementation import implements
 
 if TYPE_CHECKING:
     from sql.functions.programs import TriggerCall
@@ -39,8 +38,8 @@ def _suppress_redundant_updates(call: TriggerCall, old: Row | None, new: Row | N
     return None if are_identical(old, new) else new
 
 
-@implements("suppress_redundant_updates_trigger()")
-def _called_directly() -> None:
+def called_directly() -> None:
+    """Refuse suppress_redundant_updates_trigger() in an expression (39P01)."""
     raise _misused("as trigger")
 
 

@@ -128,7 +128,7 @@ def _key_function(scan: b.TableScan, chosen: list[Sargable]) -> Callable[..., An
 
 
 def _unusable(code: str, value_type: SqlType, column_type: SqlType) -> str:
-    bounds = INT_BOUNDS.get(column_type.name)
+    bounds = INT_BOUNDS.get(column_type.base.name)
     if bounds is None or value_type is column_type:
         return ""
     return f"not {bounds[0]:d} <= {code} <= {bounds[1]:d}"

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from sql.binder.bound import RulePlan
 from sql.errors import StatementTooComplex
 from sql.executor.instead import RuleNode
+from sql.planner.effects import CallRules
 from sql.planner.physical import PhysicalPlan
 from sql.planner.plan import Planner
 from sql.planner.point import point_plan
@@ -32,6 +33,7 @@ def plan_statement(
     take only where nothing else will do.
     """
     planner = Planner(catalog, HANDLERS, apply_semi_joins, values, avoided)
+    planner.calls = CallRules(bound)
     try:
         if isinstance(bound.plan, RulePlan):
             return _plan_steps(bound, bound.plan, catalog, avoided)

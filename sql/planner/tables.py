@@ -13,12 +13,14 @@ from msgspec.structs import replace
 
 from sql.binder.bound import ColumnVar
 from sql.binder.collation import assign_to_target
+from sql.binder.inlining import Inliner
 from sql.binder.statement import new_state
 from sql.binder.table_target import default_value, target_table
 from sql.catalog.descriptor import Index
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
 from sql.functions.context import MemoryBudget
+from sql.functions.programs import IndexSession
 from sql.planner.codegen import Writer, positions, seal
 from sql.planner.walk import substitute
 from sql.types.io import DEFAULT_CONTEXT
@@ -39,6 +41,16 @@ class _EntryContext:
 
     format: Final = DEFAULT_CONTEXT
     memory: Final = MemoryBudget(_ENTRY_BYTES_MAX)
+    store: Final = None
+    may_wait: Final = True
+
+    def __init__(self, table: Table) -> None:
+        self.session = IndexSession(table)
+        self.relations = (table.id,)
+
+    @property
+    def catalog(self) -> Catalog:
+        return self.session.programs.catalog
 
 
 def target_access(target: b.TargetTable) -> TableAccess:
@@ -74,7 +86,7 @@ def _maker(
             codes.append(writer.emit(expression).code)
     writer.line(f"return ({', '.join(codes)},)")
     compiled = seal(writer, "make(r, context)")
-    make, context = compiled.call, _EntryContext()
+    make, context = compiled.call, _EntryContext(target.table)
     return lambda row: make(row, context)
 
 
@@ -136,6 +148,8 @@ def bind_target(table: Table, catalog: Catalog) -> b.TargetTable:
     """Bind a table's checks, generated columns and index expressions without a statement."""
     state = new_state(catalog, REGISTRY, ())
     target = target_table(state, table, writes_row=True)
+    if state.routines:
+        target = Inliner(state).rewrite(target)
     return assign_to_target(target) if state.collated else target
 
 

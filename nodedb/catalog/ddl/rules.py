@@ -137,7 +137,8 @@ def _stored_action(
     if isinstance(action, RuleNotify):
         if statement.condition is not None:
             raise InvalidObjectDefinition(
-                "rules with WHERE conditions can only have SELECT, INSERT, UPDATE, or DELETE actions"
+                "rules with WHERE conditions can only have SELECT, INSERT, UPDATE, or DELETE "
+                "actions"
             )
         return _StoredAction(action)
     query = action.source if isinstance(action, Insert) and action.source else action

@@ -1,0 +1,151 @@
+"""Rules, conditions of triggers and standard bodies of routines follow their relations' names.
+
+What they read is dealt with as in views (``nodedb.catalog.ddl.view_queries``). Here is what views
+have not: relations that are written, EXCLUDED, OLD and NEW.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
+
+from nodedb.catalog.ddl.rewrite import rename_column
+from nodedb.catalog.ddl.view_queries import column_renamed, columns_dropped, relation_renamed
+from sql.ast.node import Node
+from sql.ast.query import ColumnRef, Delete, Insert, JoinRef, Select, TableRef, Target, Update
+from sql.ast.walk import transform
+from sql.catalog.descriptor import Table, View
+from sql.catalog.routines import Routine
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from nodedb.catalog.ddl.view_queries import Columns
+    from sql.ast.query import Assignment, FromItem
+
+
+def follow_relation_rename(env: DdlEnvironment, relation_id: int, old: str, new: str) -> None:
+    """Have stored statements name a relation anew."""
+
+    def visit(node: Node) -> Node:
+        if not isinstance(node, Insert) or node.relation_id != relation_id:
+            return node
+        alias = node.alias or (old if node.returning or node.on_conflict else "")
+        return replace(node, table=replace(node.table, name=new), alias=alias)
+
+    def change(tree: Any, _owner_id: int) -> Any:
+        return transform(relation_renamed(tree, relation_id, old, new), visit)
+
+    _follow(env, relation_id, change)
+
+
+def follow_column_rename(
+    env: DdlEnvironment, relation_id: int, columns: Columns, old: str, new: str
+) -> None:
+    """Have stored statements name a column anew; ``columns`` are the relation's so far."""
+
+    def hide(node: Node) -> Node:
+        # What is written cannot keep old names as aliases, as ``column_renamed`` may decide.
+        if not isinstance(node, Update | Delete):
+            return node
+        return replace(node, table=replace(node.table, relation_id=-node.table.relation_id))
+
+    def change(tree: Any, owner_id: int) -> Any:
+        rows = frozenset(("old", "new") if owner_id == relation_id else ())
+        hidden: Any = transform(_ColumnRenaming(relation_id, old, new).node(tree, rows), hide)
+        return transform(column_renamed(hidden, relation_id, columns, old, new), hide)
+
+    _follow(env, relation_id, change)
+
+
+def follow_column_drop(
+    env: DdlEnvironment, relation_id: int, columns: Columns, gone: set[str]
+) -> None:
+    """Have stored statements forget columns that they do not use."""
+    _follow(env, relation_id, lambda tree, _: columns_dropped(tree, relation_id, columns, gone))
+
+
+def _follow(env: DdlEnvironment, relation_id: int, change: Callable[[Any, int], Any]) -> None:
+    """Change the trees that may name a relation; ``change`` also gets the id of their owner."""
+    snapshot = env.overlay.snapshot
+    users = (*snapshot.users(relation_id, Table), *snapshot.users(relation_id, View))
+    for owner in map(snapshot.get, sorted({relation_id, *(user.id for user in users)})):
+        if isinstance(owner, Table | View) and (changed := _changed(owner, change)) != owner:
+            env.overlay.put(changed)
+    for routine in snapshot.users(relation_id, Routine):
+        if routine.body is not None:
+            statements = tuple(change(each, routine.id) for each in routine.body.statements)
+            if statements != routine.body.statements:
+                env.overlay.put(replace(routine, body=replace(routine.body, statements=statements)))
+
+
+def _changed(owner: Table | View, change: Callable[[Any, int], Any]) -> Table | View:
+    def tree(node: Node | None) -> Any:
+        return None if node is None else change(node, owner.id)
+
+    return replace(
+        owner,
+        triggers=tuple(replace(each, condition=tree(each.condition)) for each in owner.triggers),
+        rules=tuple(
+            replace(rule, condition=tree(rule.condition), actions=tuple(map(tree, rule.actions)))
+            for rule in owner.rules
+        ),
+    )
+
+
+class _ColumnRenaming:
+    """Renames a column where it is written, and where one of some ``rows`` qualifies it."""
+
+    def __init__(self, relation_id: int, old: str, new: str) -> None:
+        self._relation_id = relation_id
+        self._old = old
+        self._new = new
+
+    def node(self, node: Any, rows: frozenset[str]) -> Any:
+        if isinstance(node, tuple):
+            return tuple(self.node(item, rows) for item in node)
+        if not isinstance(node, Node):
+            return node
+        if isinstance(node, ColumnRef):
+            is_meant = node.parts[0] in rows and node.parts[1:] == (self._old,)
+            return ColumnRef((node.parts[0], self._new)) if is_meant else node
+        if isinstance(node, Target) and isinstance(node.expression, ColumnRef):
+            renamed = self.node(node.expression, rows)
+            return node if renamed is node.expression else Target(renamed, node.label or self._old)
+        if isinstance(node, Select):
+            rows = rows.difference(*map(_entry_names, node.from_items))
+        elif isinstance(node, Insert) and node.relation_id == self._relation_id:
+            rows |= {node.alias or node.table.name, "excluded"}
+            node = self._insert(node)
+        elif isinstance(node, Update | Delete) and node.table.relation_id == self._relation_id:
+            rows = rows.union(_entry_names(node.table))
+            if isinstance(node, Update):
+                node = replace(node, assignments=self._assignments(node.assignments))
+        return type(node)(*(self.node(getattr(node, f), rows) for f in node.__struct_fields__))
+
+    def _names(self, names: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(self._new if name == self._old else name for name in names)
+
+    def _assignments(self, assignments: tuple[Assignment, ...]) -> tuple[Assignment, ...]:
+        return tuple(replace(each, columns=self._names(each.columns)) for each in assignments)
+
+    def _insert(self, node: Insert) -> Insert:
+        conflict = node.on_conflict
+        if conflict is not None:
+            target = conflict.target and rename_column(conflict.target, self._old, self._new)
+            assignments = self._assignments(conflict.assignments)
+            conflict = replace(conflict, target=target, assignments=assignments)
+        return replace(node, columns=self._names(node.columns), on_conflict=conflict)
+
+
+def _entry_names(item: FromItem) -> Iterator[str]:
+    """Yield the names that an item of FROM brings into scope."""
+    if item.alias is not None:
+        yield item.alias.name
+    elif isinstance(item, TableRef):
+        yield item.name.name
+    elif isinstance(item, JoinRef):
+        yield from _entry_names(item.left)
+        yield from _entry_names(item.right)
