@@ -276,6 +276,9 @@ class DictStore:
         self.put(access, [row])
         return None
 
+    def written_by_nested(self, table: Table, row: Row) -> bool:
+        return False
+
     def written_by_command(self, table: Table, row: Row) -> bool:
         return (table.id, key_of(table, row)) in self.written
 

@@ -75,10 +75,12 @@ def _follow(env: DdlEnvironment, relation_id: int, change: Callable[[Any, int], 
         if isinstance(owner, Table | View) and (changed := _changed(owner, change)) != owner:
             env.overlay.put(changed)
     for routine in snapshot.users(relation_id, Routine):
-        if routine.body is not None:
-            statements = tuple(change(each, routine.id) for each in routine.body.statements)
-            if statements != routine.body.statements:
-                env.overlay.put(replace(routine, body=replace(routine.body, statements=statements)))
+        if (body := routine.standard_body) is not None:
+            statements = tuple(change(each, routine.id) for each in body.statements)
+            if statements != body.statements:
+                env.overlay.put(
+                    replace(routine, standard_body=replace(body, statements=statements))
+                )
 
 
 def _changed(owner: Table | View, change: Callable[[Any, int], Any]) -> Table | View:

@@ -152,7 +152,7 @@ def test_deferred_check_waits_until_told() -> None:
     queue = runner.cache["deferred"] = DeferredChecks()
     runner.execute("insert into c values (20, 9)")
     runner.execute("insert into c values (21, 8)")
-    assert len(queue) == 1
+    assert len(queue) == 2
     runner.execute("insert into p values (9, 'late')")
     runner.execute("delete from c where k = 21")
     finish(run_deferred(queue, runner.context()))
