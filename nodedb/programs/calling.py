@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from sql.ast.utility import Do
     from sql.catalog.catalog import Catalog
     from sql.catalog.routines import Routine
+    from sql.functions.ddl_event import DdlEvent
     from sql.functions.programs import RoutineCall, TriggerCall
     from sql.types.base import Datum, Row
 
@@ -49,6 +50,7 @@ class SessionPrograms:
         self.host = SessionHost(session, run)
         self._cache = ProgramCache(self.host)
         self._action_depth = 0
+        self.ddl_event: DdlEvent | None = None
 
     @property
     def catalog(self) -> Catalog:
@@ -218,8 +220,10 @@ class SessionPrograms:
             return host.run(Activation(host.context, is_volatile=True), read, ())
         except SqlError as error:
             place_in_query(error, body, query)
-            if error.position and error.where.startswith("SQL function"):
-                error.where = ""  # The position says it all.
+            if (error.position or error.internal_position) and error.where.startswith(
+                "SQL function"
+            ):
+                error.where = error.where.partition("\n")[2]  # The position says where.
             raise
         finally:
             for notice in session.notices:

@@ -9,6 +9,7 @@ from nodedb.plpython.language import PythonLanguage
 from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import FeatureNotSupported, UndefinedFunction
 from sql.functions.programs import RoutineCall, TriggerCall
+from sql.plpgsql import language as plpgsql
 from sql.programs import sql_language
 from sql.programs.result_set import SpooledSet
 from sql.programs.source import routine_source
@@ -65,7 +66,7 @@ class ProgramCache:
         self._current: dict[ProgramCall, CompiledProgram] = {}
         """What is known to be good for that catalog."""
         self._compiled: dict[object, CompiledProgram] = {}
-        self._languages: dict[str, Language] = {}
+        self._languages: dict[str, Language] = {"plpgsql": plpgsql}
 
     def find(self, call: ProgramCall, caller: ExecutionContext) -> CompiledProgram:
         """Return the program for a call, by the newest definition."""

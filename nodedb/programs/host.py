@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from sql.ast.utility import Statement
     from sql.binder.names import VariableResolver
     from sql.functions.programs import RowFields
+    from sql.parser.rules import Rules
     from sql.types.base import SqlType
 
 NOTICE_BYTES_MAX: Final = 64 * 1024
@@ -47,6 +48,11 @@ class SessionHost(CallStack):
         self._notice_bytes = 0
 
     # Statements
+
+    @property
+    def rules(self) -> Rules:
+        """How the session reads SQL."""
+        return self.session.settings.rules
 
     def parse(self, text: str) -> Sequence[Statement]:
         """Parse dynamic SQL."""

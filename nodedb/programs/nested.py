@@ -32,11 +32,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Sequence
 
     from nodedb.programs.call_stack import CallStack
-    from nodedb.programs.nested_plans import RowTaker
     from nodedb.programs.nested_utility import RunStatement
     from sql.binder.bound import BoundStatement
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
+    from sql.programs.host import RowReceiver
     from sql.types.base import Datum, Row
 
 _PLANS_MAX: Final = 4
@@ -86,7 +86,7 @@ class NestedStatement:
         self._session = stack.session
         self._run = run
         self._prepared = prepared
-        self._text = text
+        self.text = text
         self._label = label
         self._is_dynamic = is_dynamic
         self._is_planned = is_dml(self.statement)
@@ -115,11 +115,13 @@ class NestedStatement:
         """Run it; with a limit a query stops after so many rows."""
         return self._in_frame(self._execute, values, limit, None)
 
-    def perform(
-        self, values: tuple[Datum, ...] = (), take: RowTaker | None = None
-    ) -> StatementOutcome:
-        """Run it to its end, and keep no rows."""
-        return self._in_frame(self._execute, values, 0, take or _discard)
+    def perform(self, values: tuple[Datum, ...] = ()) -> StatementOutcome:
+        """Run it to its end, and only count its rows."""
+        return self._in_frame(self._execute, values, 0, _discard)
+
+    def stream(self, values: tuple[Datum, ...], receive: RowReceiver) -> StatementOutcome:
+        """Run it to its end, and hand its rows over as they come."""
+        return self._in_frame(self._execute, values, 0, receive)
 
     def open(
         self,
@@ -149,7 +151,7 @@ class NestedStatement:
         self.check_allowed()
         is_anonymous = is_pinned and not name
         portal = Portal(name or session.portals.new_name(), self._prepared, values, ())
-        portal.created_at, portal.query_text = session.query_start, self._text
+        portal.created_at, portal.query_text = session.query_start, self.text
         self._in_frame(as_command, stack, self._open, portal, scroll, is_anonymous)
         portal.formats = (0,) * len(columns)
         portal.is_pinned, portal.is_of_program = is_pinned, True
@@ -182,7 +184,7 @@ class NestedStatement:
             del frames[count:]
 
     def _line(self) -> str:
-        return self._label and f'{self._label} "{self._text}"'
+        return self._label and f'{self._label} "{self.text}"'
 
     def _complete(self, error: SqlError, frame_count: int) -> None:
         if isinstance(error, UniqueViolation):
@@ -190,8 +192,8 @@ class NestedStatement:
             hide_key(self._session.catalog(), error)
             if not error.schema and self._prepared.plan is not None:
                 error.schema = self._prepared.plan.schema_of(self._session.catalog(), error.table)
-        if error.position and self._text:
-            error.within(self._text)
+        if error.position and self.text:
+            error.within(self.text)
             del self._stack.frames[frame_count:]
         error.position = 0
         self._stack.locate(error)
@@ -226,7 +228,7 @@ class NestedStatement:
                 return found
 
     def _execute(
-        self, values: tuple[Datum, ...], limit: int, take: RowTaker | None
+        self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
         stack = self._stack
         found = self._plan() if self._is_planned else None
@@ -243,12 +245,12 @@ class NestedStatement:
         finally:
             context.parameters = before
         if take is not None:
-            take(rows)
+            take(found.fields or (), rows)
             rows = ()
         return StatementOutcome("SELECT", 1, found.fields, rows)
 
     async def _run_planned(
-        self, values: tuple[Datum, ...], limit: int, take: RowTaker | None
+        self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
         found = await self._locked_plan()
         return await found.run(await self._admit(found, values), limit, take)
@@ -260,13 +262,13 @@ class NestedStatement:
         return context
 
     async def _run_utility(
-        self, values: tuple[Datum, ...], limit: int, take: RowTaker | None
+        self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
         portal = Portal("", self._prepared, values, ())
         may_commit = self._stack.activations[-1].may_commit and not self._is_dynamic
         outcome = await run_utility(self._stack, self._run, portal, may_commit=may_commit)
-        if take is not None:
-            take(outcome.rows)
+        if take is not None and outcome.fields is not None:
+            take(outcome.fields, outcome.rows)
             return outcome._replace(rows=())
         return outcome._replace(rows=outcome.rows[:limit]) if limit else outcome
 
@@ -328,5 +330,5 @@ class NestedCursor:
             portals.close(self.name)
 
 
-def _discard(_rows: Sequence[Row]) -> None:
+def _discard(_fields: RowFields, _rows: Sequence[Row]) -> None:
     pass

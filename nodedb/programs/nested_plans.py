@@ -20,7 +20,7 @@ from sql.planner.physical import Execution
 from sql.programs.host import StatementOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
 
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
@@ -29,9 +29,8 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
     from sql.planner.physical import PhysicalPlan
+    from sql.programs.host import RowReceiver
     from sql.types.base import Row
-
-    RowTaker = Callable[[Sequence[Row]], None]
 
 
 class NestedPlan:
@@ -55,7 +54,7 @@ class NestedPlan:
         self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
 
     async def run(
-        self, context: ExecutionContext, limit: int, take: RowTaker | None
+        self, context: ExecutionContext, limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
         """Run it in an admitted context; rows go to ``take``, or else into the outcome."""
         session = self._session
@@ -70,7 +69,7 @@ class NestedPlan:
         return outcome
 
     async def _run_point(
-        self, context: ExecutionContext, take: RowTaker | None
+        self, context: ExecutionContext, take: RowReceiver | None
     ) -> StatementOutcome | None:
         """Read or write one row; None if it takes operators, and nothing is written."""
         plan, store = self._point, context.store
@@ -92,13 +91,13 @@ class NestedPlan:
             finally:
                 context.may_wait = True
         rows = () if row is None or self.fields is None else (plan.project(row, context),)
-        if take is not None:
-            take(rows)
+        if take is not None and self.fields is not None:
+            take(self.fields, rows)
             rows = ()
         return StatementOutcome(self.command, int(row is not None), self.fields, rows)
 
     async def _run_operators(
-        self, context: ExecutionContext, limit: int, take: RowTaker | None
+        self, context: ExecutionContext, limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
         suited = preparing.suited_plan(self._session, self.plan, context)
         stops = limit > 0 and not self.plan.is_writing
@@ -110,7 +109,7 @@ class NestedPlan:
             while not (stops and count >= limit) and (batch := await execution.next_batch()):
                 count += len(batch)
                 if take is not None:
-                    take(batch)
+                    take(self.fields or (), batch)
                 elif limit:
                     rows += batch[: limit - len(rows)]
                 else:
@@ -118,6 +117,8 @@ class NestedPlan:
                     rows += batch
         finally:
             execution.close()
+        if not count and take is not None and self.fields is not None:
+            take(self.fields, ())
         if self.plan.bound.kind != "select":
             count = execution.affected_rows
         elif limit:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
     from sql.catalog.catalog import Catalog
+    from sql.functions.ddl_event import DdlEvent
 
 RowFields = tuple[tuple[str, SqlType, int], ...]
 """Name, type and modifier of each field of a row."""
@@ -77,6 +78,9 @@ class RoutineCaller(Protocol):
 
 class Programs(RoutineCaller, Protocol):
     """One session's stored programs. ``context`` is the caller's ``ExecutionContext``."""
+
+    ddl_event: DdlEvent | None
+    """What the running event trigger may ask about."""
 
     def fire(
         self,

@@ -16,7 +16,10 @@ if TYPE_CHECKING:
     from sql.errors import SqlError
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
+    from sql.parser.rules import Rules
     from sql.types.base import Datum, Row, SqlType
+
+    RowReceiver = Callable[[RowFields, Sequence[Row]], None]
 
 _Value = TypeVar("_Value")
 
@@ -60,6 +63,10 @@ class ProgramStatement(Protocol):
     def statement(self) -> Statement:
         """Its syntax tree."""
 
+    @property
+    def text(self) -> str:
+        """What it was prepared from."""
+
     def bound(self) -> BoundStatement | None:
         """Return a query or DML statement as it is bound now, None for other kinds."""
 
@@ -72,10 +79,11 @@ class ProgramStatement(Protocol):
     def execute(self, values: tuple[Datum, ...] = (), limit: int = 0) -> StatementOutcome:
         """Run it. With a limit a query stops after so many rows; DML always runs to its end."""
 
-    def perform(
-        self, values: tuple[Datum, ...] = (), take: Callable[[Sequence[Row]], None] | None = None
-    ) -> StatementOutcome:
-        """Run it to its end, and keep no rows: they are counted, and given to ``take``."""
+    def perform(self, values: tuple[Datum, ...] = ()) -> StatementOutcome:
+        """Run it to its end, and only count its rows."""
+
+    def stream(self, values: tuple[Datum, ...], receive: RowReceiver) -> StatementOutcome:
+        """Run it to its end; if it has fields, ``receive`` gets each batch, an empty one too."""
 
     def check_allowed(self) -> None:
         """Raise what running it would if the program is not volatile and it may write (0A000)."""
@@ -115,6 +123,10 @@ class ProgramHost(Protocol):
     frames: list[Callable[[], str]]
     """Each gives a line of an error's CONTEXT, the innermost last. A program appends its own and
     need not remove it: the list is cut back when it returns, or an error is caught."""
+
+    @property
+    def rules(self) -> Rules:
+        """How the session reads SQL."""
 
     def parse(self, text: str) -> Sequence[Statement]:
         """Parse dynamic SQL; a syntax error has the text as its internal query."""

@@ -105,11 +105,11 @@ class _SqlRoutine:
     ) -> Iterable[Datum]:
         results, context = self._host.new_result_set(), self._host.context
 
-        def take(rows: Sequence[Row]) -> None:
+        def take(_fields: object, rows: Sequence[Row]) -> None:
             for row in rows:
                 results.append(make(row, context))
 
-        last.perform(arguments, take)
+        last.stream(arguments, take)
         return results
 
 
