@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from sql.catalog.descriptor import AnyDescriptor, Enum, Relation, Sequence, StoredQuery, Table, View
+from sql.catalog.descriptor import AnyDescriptor, Relation, Sequence, StoredQuery, Table, View
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Iterator
@@ -52,12 +52,6 @@ def relations(snapshot: CatalogSnapshot) -> Iterator[Relation]:
     yield from snapshot.all(Table)
     yield from snapshot.all(View)
     yield from snapshot.all(Sequence)
-
-
-def schema_objects(snapshot: CatalogSnapshot) -> Iterator[Relation | Enum]:
-    """Yield everything that is in a schema: types first, for relations need them."""
-    yield from snapshot.all(Enum)
-    yield from relations(snapshot)
 
 
 def contents(snapshot: CatalogSnapshot, *database_ids: int) -> list[AnyDescriptor]:

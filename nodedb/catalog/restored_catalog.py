@@ -5,6 +5,7 @@ clients, with one bare table for each table to come: its columns, key and indexe
 be loaded, and nothing that could refuse or change them. The second, one entry of the log, gives
 those tables their names, schemas, constraints and owners, makes everything else, and drops the
 staging database. Until then nothing of the restore can be seen, and DROP DATABASE undoes it.
+Indexes that run users' programs are built with the second: a program may need anything else.
 
 Ids of the backup mean something else in the target, so every object gets a new one, also where a
 stored expression names a relation by its id. What every cluster comes with keeps its id: predefined
@@ -13,48 +14,47 @@ roles, and databases and schemas ``public`` that the target has already and that
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
-import msgspec
+from msgspec.structs import replace
 
 from nodedb.catalog.acl import columns_of
-from nodedb.catalog.ddl.rewrite import transformed
-from nodedb.catalog.derived import schema_objects
+from nodedb.catalog.derived import contents
+from nodedb.catalog.renumber import renumbered
 from nodedb.catalog.saved import STAGING_DATABASE
-from sql.ast.query import StringLiteral, TableRef, TypeCast, TypeName
+from sql.ast.query import Select
+from sql.catalog.base import SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     SUPERUSER_ID,
     AclItem,
     AnyDescriptor,
-    Column,
     Database,
     Enum,
     Index,
-    IndexKey,
     Role,
     Schema,
     Sequence,
-    StoredQuery,
     Table,
     View,
 )
+from sql.catalog.routines import UserCast
+from sql.catalog.trees import tree_needs
+from sql.catalog.user_types import Domain, Range
 from sql.errors import (
     DuplicateDatabase,
     InvalidCatalogName,
     ObjectInUse,
     ObjectNotInPrerequisiteState,
 )
+from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
-    from sql.ast.node import Node
-    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
 
 _STAGING_SCHEMA: Final = "tables"
-DescriptorT = TypeVar("DescriptorT", Database, Schema, Role, Table, View, Sequence, Enum)
-NodeT = TypeVar("NodeT", bound="Node")
 
 
 class RestoredCatalog:
@@ -136,71 +136,75 @@ class RestoredCatalog:
             id=self._allocate(), name=STAGING_DATABASE, comment=name, allow_connections=False
         )
         schema = Schema(id=self._allocate(), name=_STAGING_SCHEMA, database_id=database.id)
-        # Types come too: rows are ordered by them, and conditions of indexes name them.
-        enums = [
-            msgspec.structs.replace(
-                self._moved(enum),
-                schema_id=schema.id,
-                name=str(enum.id),
-                owner=SUPERUSER_ID,
-                acl=None,
-            )
-            for enum in self._enums()
-        ]
-        tables = [
-            self._with_types(_bare(table, schema.id, self._allocate)) for table in self.tables()
-        ]
-        return [database, schema, *enums, *tables]
+        saved = self._staged_objects()
+        for old in saved:
+            self.id_of(old.id)  # In this order: a type has a higher id than those it is over.
+        return [database, schema, *(self._staged(old, schema.id) for old in saved)]
 
-    def _enums(self) -> list[Enum]:
-        return [enum for enum in self._saved.all(Enum) if enum.schema_id in self._schemas]
+    def _staged_objects(self) -> list[AnyDescriptor]:
+        """Return the tables, and all that defines a type: rows are stored and ordered by them."""
+        found = contents(self._saved, *self._databases)
+        return [item for item in found if isinstance(item, Table | View | TypeDescriptor)]
 
-    def _with_types(self, table: Table) -> Table:
-        """Return a staging table with the types that this restore makes."""
-        return msgspec.structs.replace(
-            table,
-            columns=tuple(
-                msgspec.structs.replace(column, type_oid=self.id_of(column.type_oid))
-                for column in table.columns
-            ),
-            indexes=tuple(
-                msgspec.structs.replace(
-                    index,
-                    keys=self._keys(index),
-                    predicate=index.predicate and self._tree(index.predicate),
-                )
-                for index in table.indexes
-            ),
-        )
+    def _staged(self, old: AnyDescriptor, schema_id: int) -> AnyDescriptor:
+        match old:
+            case Table():
+                late = self._late_indexes(old)
+                indexes = (index for index in old.indexes if index.index_id not in late)
+                old = _bare(old, indexes, self._allocate())
+            case View():
+                columns = tuple(replace(c, default=None, acl=None) for c in old.columns)
+                old = View(id=old.id, name="", schema_id=0, columns=columns, query=Select(()))
+            case Domain():
+                old = replace(old, default=None, checks=())
+            case Range():
+                old = replace(old, difference_oid=0)
+            case _:
+                pass
+        new = renumbered(replace(old, owner=SUPERUSER_ID, acl=None), self.id_of)
+        return replace(new, name=str(old.id), schema_id=schema_id)
+
+    def _late_indexes(self, table: Table) -> set[int]:
+        """Return the ``index_id`` of those that may run a program; stored casts do not say."""
+        has_casts = self._saved.has_any(UserCast)
+        return {
+            index.index_id
+            for index in table.indexes
+            for tree in filter(None, (index.predicate, *(key.expression for key in index.keys)))
+            if has_casts
+            or any(not isinstance(self._saved.get(n.on), Enum) for n in tree_needs(tree))
+        }
 
     # The second one
 
-    def adopt(self, staged: Mapping[int, Table]) -> None:
+    def adopt(self) -> None:
         """Have tables and types keep the ids, and storages, under which rows were loaded."""
-        types = {
-            int(t.name): t
-            for t in self._target.all(Enum)
-            if t.schema_id == _staging_schema(self._target)
-        }
-        for enum in self._enums():
-            there = types[enum.id]
-            self._ids |= {enum.id: there.id, enum.array_id: there.array_id}
-            self._ids |= {
-                old.id: new.id for old, new in zip(enum.labels, there.labels, strict=True)
-            }
-        for table in self.tables():
-            self._ids[table.id] = staged[table.id].id
-            self._storages[table.id] = staged[table.id].storage_id
+        schema_id = _staging_schema(self._target)
+        for there in self._target.all(SchemaObject):
+            old = self._saved.get(int(there.name)) if there.schema_id == schema_id else None
+            if old is None:
+                continue
+            self._ids[old.id] = there.id
+            if isinstance(there, Table):
+                self._storages[old.id] = there.storage_id
+            elif isinstance(there, TypeDescriptor) and isinstance(old, TypeDescriptor):
+                self._ids[old.array_id] = there.array_id
 
     def descriptors(self) -> list[AnyDescriptor]:
         """Return everything as it is to be in the target, roles first."""
-        saved = self._saved
-        chosen: list[AnyDescriptor] = [
-            *(database for database in saved.all(Database) if database.id in self._databases),
-            *(schema for schema in saved.all(Schema) if schema.id in self._schemas),
-            *(item for item in schema_objects(saved) if item.schema_id in self._schemas),
-        ]
+        chosen = self._objects()
+        for old in chosen:
+            self.id_of(old.id)  # Messages list objects in the order in which they were made.
+        for table in self.tables():
+            if table.primary_id:
+                # The constraint's id is the one behind its index's.
+                self._ids[table.primary_id] = self._allocate()
+                self._ids[table.primary_id + 1] = self._allocate()
         return [*self._roles(), *map(self._moved, chosen)]
+
+    def _objects(self) -> list[AnyDescriptor]:
+        databases = (each for each in self._saved.all(Database) if each.id in self._databases)
+        return [*databases, *contents(self._saved, *self._databases)]
 
     def surplus(self) -> list[int]:
         """Return the ids of empty schemas of the target that the backup's databases lack."""
@@ -216,6 +220,8 @@ class RestoredCatalog:
 
     def id_of(self, old: int) -> int:
         """Return the target's id of an object of the backup, a new one if it has none yet."""
+        if old >= ROW_ARRAY_OFFSET:
+            return self.id_of(old - ROW_ARRAY_OFFSET) + ROW_ARRAY_OFFSET
         known = self._ids.get(old)
         if known is None:
             if old < FIRST_USER_ID:
@@ -227,159 +233,18 @@ class RestoredCatalog:
         match old:
             case Database():
                 return self._placed(old, name=self._databases[old.id])
-            case Schema():
-                return self._placed(old, database_id=self.id_of(old.database_id))
             case Table():
-                return self._table(old)
-            case View():
-                return self._placed(
-                    old,
-                    schema_id=self.id_of(old.schema_id),
-                    query=self._tree(old.query),
-                    columns=tuple(
-                        msgspec.structs.replace(
-                            c,
-                            type_oid=self.id_of(c.type_oid),
-                            default=c.default and self._tree(c.default),
-                            acl=self._acl(c.acl),
-                        )
-                        for c in old.columns
-                    ),
-                    depends_on=self._dependencies(old.depends_on),
-                )
+                return self._placed(old, storage_id=self._storages[old.id])
             case Sequence():
-                return self._placed(
-                    old,
-                    schema_id=self.id_of(old.schema_id),
-                    storage_id=self._allocate(),
-                    owned_by=old.owned_by and (self.id_of(old.owned_by[0]), old.owned_by[1]),
-                )
-            case Enum():
-                return self._placed(
-                    old,
-                    schema_id=self.id_of(old.schema_id),
-                    array_id=self.id_of(old.array_id),
-                    labels=tuple(
-                        msgspec.structs.replace(label, id=self.id_of(label.id))
-                        for label in old.labels
-                    ),
-                )
-            case Role():
-                raise AssertionError(old)
+                return self._placed(old, storage_id=self._allocate())
+            case _:
+                return self._placed(old)
 
     def _placed(self, old: DescriptorT, **changes: object) -> DescriptorT:
-        """Return a descriptor with the ids that all have, and others, changed."""
-        new_id = self.id_of(old.id)
-        there = self._target.get(new_id)
-        return msgspec.structs.replace(
-            old,
-            id=new_id,
-            owner=self.id_of(old.owner),
-            acl=self._acl(old.acl),
-            version=1 if there is None else there.version,
-            **changes,
-        )
-
-    def _acl(self, items: tuple[AclItem, ...] | None) -> tuple[AclItem, ...] | None:
-        if items is None:
-            return None
-        return tuple(
-            msgspec.structs.replace(
-                item, grantee=self.id_of(item.grantee), grantor=self.id_of(item.grantor)
-            )
-            for item in items
-        )
-
-    def _table(self, old: Table) -> Table:
-        if old.primary_id:
-            # The constraint's id is the one behind its index's.
-            self._ids[old.primary_id] = self._allocate()
-            self._ids[old.primary_id + 1] = self._allocate()
-        return self._placed(
-            old,
-            schema_id=self.id_of(old.schema_id),
-            storage_id=self._storages[old.id],
-            columns=tuple(map(self._column, old.columns)),
-            primary_id=self.id_of(old.primary_id),
-            indexes=tuple(map(self._index, old.indexes)),
-            checks=tuple(
-                msgspec.structs.replace(
-                    check, id=self.id_of(check.id), expression=self._tree(check.expression)
-                )
-                for check in old.checks
-            ),
-            foreign_keys=tuple(
-                msgspec.structs.replace(
-                    key,
-                    id=self.id_of(key.id),
-                    referenced_table_id=self.id_of(key.referenced_table_id),
-                )
-                for key in old.foreign_keys
-            ),
-            referenced_by=tuple(map(self.id_of, old.referenced_by)),
-            statistics_objects=tuple(
-                msgspec.structs.replace(each, id=self.id_of(each.id))
-                for each in old.statistics_objects
-            ),
-            stored_query=old.stored_query and self._stored_query(old.stored_query),
-        )
-
-    def _stored_query(self, old: StoredQuery) -> StoredQuery:
-        return msgspec.structs.replace(
-            old, query=self._tree(old.query), depends_on=self._dependencies(old.depends_on)
-        )
-
-    def _dependencies(self, old: tuple[tuple[int, int], ...]) -> tuple[tuple[int, int], ...]:
-        return tuple((self.id_of(on), column) for on, column in old)
-
-    def _column(self, old: Column) -> Column:
-        return msgspec.structs.replace(
-            old,
-            type_oid=self.id_of(old.type_oid),
-            default=old.default and self._tree(old.default),
-            generated=old.generated and self._tree(old.generated),
-            sequence_id=self.id_of(old.sequence_id),
-            acl=self._acl(old.acl),
-        )
-
-    def _index(self, old: Index) -> Index:
-        return msgspec.structs.replace(
-            old,
-            id=self.id_of(old.id),
-            owner=self.id_of(old.owner),
-            constraint_id=self.id_of(old.constraint_id),
-            keys=self._keys(old),
-            predicate=old.predicate and self._tree(old.predicate),
-        )
-
-    def _keys(self, index: Index) -> tuple[IndexKey, ...]:
-        return tuple(
-            msgspec.structs.replace(
-                key,
-                type_oid=self.id_of(key.type_oid),
-                expression=key.expression and self._tree(key.expression),
-            )
-            for key in index.keys
-        )
-
-    def _tree(self, tree: NodeT) -> NodeT:
-        """Change the ids of relations in a stored expression or query."""
-        return transformed(tree, self._node)
-
-    def _node(self, node: Node) -> Node:
-        if isinstance(node, TableRef) and node.relation_id:
-            return msgspec.structs.replace(node, relation_id=self.id_of(node.relation_id))
-        if isinstance(node, TypeName) and node.type_id:
-            return msgspec.structs.replace(node, type_id=self.id_of(node.type_id))
-        if (
-            isinstance(node, TypeCast)
-            and node.type_name.name == "regclass"
-            and isinstance(node.operand, StringLiteral)
-            and node.operand.value.isdecimal()
-        ):
-            new_id = self.id_of(int(node.operand.value))
-            return msgspec.structs.replace(node, operand=StringLiteral(str(new_id)))
-        return node
+        """Return a descriptor with the target's ids, and other fields changed."""
+        new = renumbered(old, self.id_of)
+        there = self._target.get(new.id)
+        return replace(new, version=1 if there is None else there.version, **changes)
 
     # Roles
 
@@ -404,18 +269,12 @@ class RestoredCatalog:
             if database_id in self._databases or (not database_id and self._is_whole)
         )
         defaults = tuple(
-            msgspec.structs.replace(
-                default,
-                id=self.id_of(default.id),
-                database_id=self.id_of(default.database_id),
-                schema_id=self.id_of(default.schema_id),
-                acl=self._acl(default.acl) or (),
-            )
+            renumbered(default, self.id_of)
             for default in old.default_acls
             if default.database_id in self._databases
         )
         if there is not None and not self._is_whole:
-            return msgspec.structs.replace(
+            return replace(
                 there,
                 settings=there.settings + settings,
                 default_acls=there.default_acls + defaults,
@@ -442,16 +301,8 @@ class RestoredCatalog:
             for items in lists:
                 found.update(role for item in items or () for role in (item.grantee, item.grantor))
 
-        for database in self._saved.all(Database):
-            if database.id in self._databases:
-                note(database.owner, database.acl)
-        for schema in self._saved.all(Schema):
-            if schema.id in self._schemas:
-                note(schema.owner, schema.acl)
-        for relation in schema_objects(self._saved):
-            if relation.schema_id in self._schemas:
-                columns = columns_of(relation)
-                note(relation.owner, relation.acl, *(column.acl for column in columns))
+        for item in self._objects():
+            note(item.owner, item.acl, *(column.acl for column in columns_of(item)))
         for role in self._saved.all(Role):
             for default in role.default_acls:
                 if default.database_id in self._databases:
@@ -498,10 +349,10 @@ def staging_ids(target: CatalogSnapshot) -> list[int]:
     return [*schemas, database.id]
 
 
-def _bare(table: Table, schema_id: int, allocate: Callable[[], int]) -> Table:
+def _bare(table: Table, indexes: Iterable[Index], storage_id: int) -> Table:
     """Return a table that takes the same rows under the same keys, and knows nothing else."""
     columns = tuple(
-        msgspec.structs.replace(
+        replace(
             column,
             default=None,
             generated=None,
@@ -511,20 +362,14 @@ def _bare(table: Table, schema_id: int, allocate: Callable[[], int]) -> Table:
         )
         for column in table.columns
     )
-    indexes = []
-    for index in table.indexes:
-        number = allocate()
-        indexes.append(
-            msgspec.structs.replace(index, id=number, name=f"index {number}", owner=SUPERUSER_ID)
-        )
     return Table(
-        id=allocate(),
-        name=str(table.id),
-        schema_id=schema_id,
-        storage_id=allocate(),
+        id=table.id,
+        name="",
+        schema_id=0,
+        storage_id=storage_id,
         columns=columns,
         clustering_key=table.clustering_key,
-        indexes=tuple(indexes),
+        indexes=tuple(replace(i, name=f"index {i.id}", owner=SUPERUSER_ID) for i in indexes),
         next_index_id=table.next_index_id,
         distribute_by=table.distribute_by,
     )
@@ -536,9 +381,9 @@ def _contents(target: CatalogSnapshot, database: Database) -> str:
     for name in schemas.values():
         if name != "public" and not name.startswith("pg_temp_"):
             return f'schema "{name}"'
-    for item in schema_objects(target):
-        if schemas.get(item.schema_id) == "public":
-            return f'{"type" if isinstance(item, Enum) else "relation"} "{item.name}"'
+    for item in contents(target, database.id):
+        if item.id not in schemas and schemas.get(item.parent_id, "public") == "public":
+            return f'{item.NAMES} "{item.name}"'
     return ""
 
 

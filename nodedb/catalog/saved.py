@@ -1,7 +1,7 @@
 """The catalog as a backup keeps it: descriptors in the encoding of catalog changes, and sequences.
 
-Left out are temporary objects, indexes that are not finished (or never will be), and a restore that
-is under way.
+Left out are temporary objects and what will go with them, indexes that are not finished (or never
+will be), and a restore that is under way.
 
 Shape: MessagePack of ``[payload of a catalog change, [[sequence id, value, is called], ...]]``. A
 format on disk (``nodedb.copy.backup_message.FORMAT_VERSION``).
@@ -14,8 +14,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 from nodedb.catalog.changes import CatalogChange, decode_change
-from nodedb.catalog.derived import schema_objects
-from sql.catalog.descriptor import AnyDescriptor, Database, Index, Role, Schema, Table
+from nodedb.catalog.ddl.address import ObjectAddress
+from nodedb.catalog.ddl.dependency import dependents
+from nodedb.catalog.ddl.parts import without_parts
+from sql.catalog.descriptor import Schema, Table
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import InvalidParameterValue
 
@@ -49,38 +51,37 @@ class SavedCatalog(NamedTuple):
 def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
     """Return a catalog without what a backup leaves out."""
     staging = snapshot.database(STAGING_DATABASE)
-    gone = set() if staging is None else {staging.id}
-    gone |= {
+    left_out = [] if staging is None else [staging.id]
+    left_out += [
         schema.id
         for schema in snapshot.all(Schema)
-        if schema.database_id in gone or schema.name.startswith("pg_temp_")
-    }
-    gone |= {item.id for item in schema_objects(snapshot) if item.schema_id in gone}
-    unfinished = [
-        msgspec.structs.replace(table, indexes=tuple(i for i in table.indexes if _is_whole(i)))
-        for table in snapshot.all(Table)
-        if table.id not in gone and not all(map(_is_whole, table.indexes))
+        if schema.database_id in left_out or schema.name.startswith("pg_temp_")
     ]
-    if not gone and not unfinished:
+    pending = [ObjectAddress("object", number) for number in left_out]
+    for table in snapshot.all(Table):
+        unfinished = (index for index in table.indexes if index.state != "public")
+        pending += (ObjectAddress("index", table.id, index.index_id) for index in unfinished)
+    if not pending:
         return snapshot
+    parts: dict[int, list[ObjectAddress]] = {}
+    while pending:
+        address = pending.pop()
+        if address not in parts.setdefault(address.id, []):
+            parts[address.id].append(address)
+            pending += (dependent.address for dependent in dependents(snapshot, address))
+    changed = [
+        without_parts(found, addresses)
+        for number, addresses in parts.items()
+        if ObjectAddress("object", number) not in addresses and (found := snapshot.get(number))
+    ]
     return snapshot.with_changes(
-        unfinished, gone, schema_version=snapshot.schema_version, next_id=snapshot.next_id
+        changed, parts, schema_version=snapshot.schema_version, next_id=snapshot.next_id
     )
-
-
-def _is_whole(index: Index) -> bool:
-    return index.state == "public"
 
 
 def encode_saved(snapshot: CatalogSnapshot, sequences: Iterable[SequenceValue]) -> bytes:
     """Return the catalog as a backup holds it."""
-    puts: tuple[AnyDescriptor, ...] = (
-        *snapshot.all(Role),
-        *snapshot.all(Database),
-        *snapshot.all(Schema),
-        *schema_objects(snapshot),
-    )
-    change = CatalogChange(puts=puts, next_id=snapshot.next_id)
+    change = CatalogChange(puts=tuple(snapshot.everything()), next_id=snapshot.next_id)
     return msgspec.msgpack.encode(_Saved(change.encode(), tuple(sequences)))
 
 

@@ -31,7 +31,8 @@ from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_EXCLUSIVE
 from nodedb.transaction_control import committing
 from nodedb.txn.loading import put_stored
-from sql.catalog.descriptor import Sequence
+from sql.catalog.descriptor import Sequence, Table, View
+from sql.catalog.row_types import row_type
 from sql.errors import (
     BadCopyFileFormat,
     ObjectNotInPrerequisiteState,
@@ -89,7 +90,9 @@ class _RequestIn(CopyIn):
             case LoadRows():
                 await _load(session, request)
             case FinishRestore():
-                await change_catalog(session, lambda env: _finish(env, request), in_block=True)
+                await change_catalog(
+                    session, lambda env: _finish(session, env, request), in_block=True
+                )
         session.end_command()
         await committing.end_copy(session)
         return "COPY"
@@ -108,6 +111,8 @@ async def _begin(env: SessionDdlEnvironment, request: BeginRestore) -> str:
             saved.snapshot, overlay.snapshot, request.databases, overlay.allocate_id
         )
         for descriptor in plan.staging(request.name):
+            if isinstance(descriptor, Table | View):
+                row_type(descriptor)  # Types may be over it.
             overlay.put(descriptor)
         overlay.statements.append("BEGIN RESTORE")
     return "COPY"
@@ -137,7 +142,9 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         await session.checkpoint()
 
 
-async def _finish(env: SessionDdlEnvironment, request: FinishRestore) -> str:
+async def _finish(
+    session: SessionContext, env: SessionDdlEnvironment, request: FinishRestore
+) -> str:
     """Make everything of what was loaded. Errors as of ``_begin``, 55000 without a restore."""
     overlay = env.overlay
     target = overlay.snapshot
@@ -146,7 +153,7 @@ async def _finish(env: SessionDdlEnvironment, request: FinishRestore) -> str:
         raise _not_begun()
     saved = decode_saved(request.catalog)
     plan = RestoredCatalog(saved.snapshot, target, request.databases, overlay.allocate_id)
-    plan.adopt(staged)
+    plan.adopt()
     for gone in (*restored_catalog.staging_ids(target), *plan.surplus()):
         overlay.delete(gone)
     values = {plan.id_of(value.id): value for value in saved.sequences}
@@ -155,8 +162,29 @@ async def _finish(env: SessionDdlEnvironment, request: FinishRestore) -> str:
         if isinstance(descriptor, Sequence):
             value = values[descriptor.id]
             await env.begin_sequence(descriptor, value.last_value, is_called=value.is_called)
+    for loaded in staged.values():
+        await _build_indexes(session, env, loaded)
     overlay.statements.append("RESTORE")
     return "COPY"
+
+
+async def _build_indexes(
+    session: SessionContext, env: SessionDdlEnvironment, loaded: Table
+) -> None:
+    """Build the indexes that a table was loaded without, in the database of their programs."""
+    table = env.overlay.snapshot.table(loaded.id)
+    assert table is not None, loaded.id
+    filled = {index.index_id for index in loaded.indexes}
+    for index in table.indexes:
+        if index.index_id in filled:
+            continue
+        own, session.database_id = session.database_id, env.overlay.snapshot.database_of(table)
+        try:
+            env.overlay.put(table)  # The session's catalog is made anew with each snapshot.
+            await env.backfill_index(table, index)
+        finally:
+            session.database_id = own
+            env.overlay.put(table)
 
 
 def _not_begun() -> ObjectNotInPrerequisiteState:

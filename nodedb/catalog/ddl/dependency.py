@@ -11,20 +11,19 @@ Source: PostgreSQL docs, "Dependency Tracking", "DROP TABLE".
 
 from __future__ import annotations
 
-from functools import reduce
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.objects import describe, programs_of, qualified, shown_name
+from nodedb.catalog.ddl.parts import without_parts
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.ddl.view_queries import columns_dropped, follow_in_views, places_of
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.base import Descriptor, Need, SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import (
-    FIRST_USER_ID,
     PRIMARY_INDEX_ID,
     PRIMARY_KEY_PLACE,
     Check,
@@ -360,27 +359,35 @@ class DropPlan:
         for address in self._targets:
             if address.kind != "object" and address.id not in whole:
                 parts.setdefault(address.id, []).append(address)
-        for table_id, addresses in parts.items():
-            table = self.env.overlay.snapshot.get(table_id)
-            if isinstance(table, Domain | Composite):
-                self.env.overlay.put(_type_without(table, {a.part for a in addresses}))
-                continue
-            assert isinstance(table, Table | View), table_id
-            await self.env.lock_table(table_id, "access exclusive")
-            table = _without_programs(table, addresses)
-            if isinstance(table, View):
-                defaults = {a.part for a in addresses if a.kind == "default"}
-                self.env.overlay.put(_without_defaults(table, defaults))
-                continue
-            changed = await remove_parts(self.env, table, addresses)
-            await _unlink(self.env, table, changed)
-            self.env.overlay.put(changed)
-            self._tell_views(table, addresses)
-            if changed.storage_id != table.storage_id:
-                await self.env.rewrite_table(table, changed, {})
-                await self.env.clear_storage(table.storage_id)
+        for descriptor_id, addresses in parts.items():
+            await self._remove_parts(descriptor_id, addresses)
         for descriptor_id in whole:
             await self._remove(descriptor_id)
+
+    async def _remove_parts(self, descriptor_id: int, addresses: list[ObjectAddress]) -> None:
+        env = self.env
+        old = env.overlay.snapshot.get(descriptor_id)
+        assert old is not None, descriptor_id
+        if isinstance(old, Table | View):
+            await env.lock_table(descriptor_id, "access exclusive")
+        new = without_parts(old, addresses)
+        if not isinstance(old, Table) or not isinstance(new, Table):
+            env.overlay.put(new)
+            return
+        for index in old.indexes:
+            if index not in new.indexes:
+                await env.drop_index_entries(old, index)
+        if (
+            old.primary_name
+            and ObjectAddress("constraint", old.id, old.primary_id + 1) in addresses
+        ):
+            new = _unclustered(env, new)
+        await _unlink(env, old, new)
+        env.overlay.put(new)
+        self._tell_views(old, addresses)
+        if new.storage_id != old.storage_id:
+            await env.rewrite_table(old, new, {})
+            await env.clear_storage(old.storage_id)
 
     def _tell_views(self, table: Table, addresses: list[ObjectAddress]) -> None:
         """Take dropped columns out of the lists of names by which views know the table's."""
@@ -423,31 +430,6 @@ def _unlink_operator(env: DdlEnvironment, gone: UserOperator) -> None:
             env.overlay.put(msgspec.structs.replace(other, **links))
 
 
-def _type_without(found: Domain | Composite, parts: set[int]) -> Domain | Composite:
-    if isinstance(found, Composite):
-        return reduce(Composite.without_attribute, parts, found)
-    return msgspec.structs.replace(
-        found, checks=tuple(c for c in found.checks if c.id not in parts)
-    )
-
-
-def _without_programs(relation: Table | View, addresses: list[ObjectAddress]) -> Table | View:
-    gone = {a.part for a in addresses if a.kind in ("trigger", "rule")}
-    return msgspec.structs.replace(
-        relation,
-        triggers=tuple(trigger for trigger in relation.triggers if trigger.id not in gone),
-        rules=tuple(rule for rule in relation.rules if rule.id not in gone),
-    )
-
-
-def _without_defaults(view: View, positions: set[int]) -> View:
-    columns = tuple(
-        msgspec.structs.replace(column, default=None) if position in positions else column
-        for position, column in enumerate(view.columns)
-    )
-    return msgspec.structs.replace(view, columns=columns)
-
-
 def _lines(lines: list[str]) -> str:
     if len(lines) <= DETAIL_LINES_MAX:
         return "\n".join(lines)
@@ -473,64 +455,6 @@ async def _unlink(env: DdlEnvironment, old: Table, new: Table) -> None:
             env.overlay.put(msgspec.structs.replace(target, referenced_by=ids))
 
 
-async def remove_parts(env: DdlEnvironment, table: Table, addresses: list[ObjectAddress]) -> Table:
-    """Return the table without the given columns, defaults, constraints and indexes."""
-    columns = list(table.columns)
-    gone_constraints = {a.part for a in addresses if a.kind == "constraint"}
-    gone_indexes = {a.part for a in addresses if a.kind == "index"}
-    for address in addresses:
-        column = columns[address.part] if address.kind in ("column", "default") else None
-        if column is None:
-            continue
-        if address.kind == "default":
-            columns[address.part] = msgspec.structs.replace(column, default=None)
-        else:
-            columns[address.part] = msgspec.structs.replace(
-                column,
-                name=f"........pg.dropped.{column.number}........",
-                dropped=True,
-                not_null=False,
-                default=None,
-                generated=None,
-                identity="",
-                type_oid=column.type_oid if column.type_oid < FIRST_USER_ID else INT8.oid,
-                sequence_id=0,
-                missing_value=b"",
-                comment="",
-                acl=None,
-            )
-    kept: list[Index] = []
-    for index in table.indexes:
-        if index.index_id in gone_indexes or (
-            index.constraint and index.constraint_id in gone_constraints
-        ):
-            await env.drop_index_entries(table, index)
-        else:
-            kept.append(index)
-    gone_columns = {a.part for a in addresses if a.kind == "column"}
-    gone_names = {table.columns[position].name for position in gone_columns}
-    changed = msgspec.structs.replace(
-        table,
-        statistics_objects=tuple(
-            each
-            for each in table.statistics_objects
-            if ObjectAddress("statistics", table.id, each.id) not in addresses
-            and not any(
-                key.position in gone_columns
-                or (key.expression is not None and gone_names & set(columns_in(key.expression)))
-                for key in each.keys
-            )
-        ),
-        columns=tuple(columns),
-        indexes=tuple(kept),
-        checks=tuple(c for c in table.checks if c.id not in gone_constraints),
-        foreign_keys=tuple(k for k in table.foreign_keys if k.id not in gone_constraints),
-    )
-    if table.primary_name and table.primary_id + 1 in gone_constraints:
-        changed = _unclustered(env, changed)
-    return _without_self_reference(changed)
-
-
 def _unclustered(env: DdlEnvironment, table: Table) -> Table:
     """Give a table that loses its primary key the hidden one; its rows move to a new storage."""
     position = len(table.columns)
@@ -550,15 +474,6 @@ def _unclustered(env: DdlEnvironment, table: Table) -> Table:
         distribute_by=(),
         options=tuple(o for o in table.options if o[0] != "distribute_by"),
     )
-
-
-def _without_self_reference(table: Table) -> Table:
-    if table.id in table.referenced_by and not any(
-        key.referenced_table_id == table.id for key in table.foreign_keys
-    ):
-        ids = tuple(i for i in table.referenced_by if i != table.id)
-        return msgspec.structs.replace(table, referenced_by=ids)
-    return table
 
 
 def relation_address(relation: Relation) -> ObjectAddress:
