@@ -16,6 +16,7 @@ from nodedb.context.assignment import check_stored
 from nodedb.context.roles import acting_as
 from nodedb.ddl import materialized, schema_rows
 from nodedb.ddl.lock_modes import LOCK_MODES
+from nodedb.ddl.truncate_triggers import fire_truncate
 from nodedb.execution import admission, constraints, preparing
 from nodedb.kv.keys import index_prefix, storage_prefix
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
@@ -27,7 +28,7 @@ from sql.catalog.descriptor import Sequence
 from sql.errors import ObjectInUse
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Callable, Collection, Iterator, Mapping
 
     from nodedb.catalog.changes import CatalogOverlay
     from nodedb.catalog.ddl.environment import PendingBuild
@@ -283,6 +284,10 @@ class SessionDdlEnvironment:
         plan = preparing.defining_query(self._session, query).prepared.plan
         assert plan is not None
         return plan.bound.columns
+
+    async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:
+        """Fire the "BEFORE" or "AFTER" TRUNCATE triggers of tables."""
+        await fire_truncate(self._session, tables, timing)
 
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created."""

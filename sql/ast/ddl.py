@@ -11,6 +11,7 @@ from sql.ast.drops import DropDetail, ForeignKind, ObjectKind
 from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
+from sql.ast.triggers import SetFiring
 from sql.span import NO_SPAN, Span
 
 ReferentialAction = Literal["no action", "restrict", "cascade", "set null", "set default"]
@@ -338,6 +339,7 @@ class RowSecurity(Node, frozen=True):
 
 
 AlterTableAction = Union[
+    SetFiring,
     AddColumn,
     DropColumn,
     AlterColumnType,

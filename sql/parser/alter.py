@@ -36,6 +36,7 @@ from sql.ast.ddl import (
 )
 from sql.ast.query import QualifiedName
 from sql.ast.sequences import SequenceOptions
+from sql.ast.triggers import Firing, SetFiring
 from sql.ast.user_types import SetTableType
 from sql.errors import SqlError
 from sql.parser.tables import CONSTRAINT_STARTS, TableParser
@@ -304,10 +305,14 @@ class AlterParser(TableParser):
         verb = self.kinds[self.pos - 1]
         if self.accept_words("row", "level", "security"):
             return RowSecurity(verb)
+        firing: Firing = "D"
         if verb == "enable":
-            self.accept_any(("always", "replica"))
-        self.expect_any(("trigger", "rule"))
-        raise self.not_supported(f"ALTER TABLE {verb.upper()} TRIGGER", self.pos - 1)
+            firing = "A" if self.accept("always") else "R" if self.accept("replica") else "O"
+        if self.expect_any(("trigger", "rule")) == "rule":
+            return SetFiring("rule", firing, self.parse_name())
+        if firing in "OD" and (word := self.accept_any(("all", "user"))):
+            return SetFiring("trigger", firing, group="all" if word == "all" else "user")
+        return SetFiring("trigger", firing, self.parse_name())
 
     def _force(self) -> AlterTableAction:
         self.expect_all("row", "level", "security")

@@ -10,7 +10,7 @@ from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation,
 from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser import collections, definitions, enums, routines, schedules
+from sql.parser import collections, definitions, enums, routines, schedules, triggers
 from sql.parser.cursor import Productions, too_deep
 from sql.parser.null_tests import with_null_tests
 from sql.parser.objects import ObjectParser
@@ -32,6 +32,7 @@ class Parser(
     collections.CollectionParser,
     routines.RoutineParser,
     definitions.DefinitionParser,
+    triggers.TriggerParser,
 ):
     """Every statement."""
 
@@ -179,6 +180,7 @@ _PRODUCTIONS: Final[Productions] = {
     **collections.PRODUCTIONS,
     **enums.PRODUCTIONS,
     **definitions.PRODUCTIONS,
+    **triggers.PRODUCTIONS,
 }
 _BEGINNINGS: Final = frozenset(
     words.rsplit(" ", cut)[0] for words in _PRODUCTIONS for cut in range(words.count(" ") + 1)

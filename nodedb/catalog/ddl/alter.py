@@ -30,6 +30,7 @@ from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.sequence import change_sequence
+from nodedb.catalog.ddl.triggers import set_firing
 from nodedb.catalog.ddl.view import alter_view
 from sql.ast.ddl import (
     AddColumn,
@@ -57,6 +58,7 @@ from sql.ast.ddl import (
     UniqueConstraint,
     ValidateConstraint,
 )
+from sql.ast.triggers import SetFiring
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.descriptor import (
     Check,
@@ -102,6 +104,8 @@ def _action_name(action: AlterTableAction) -> str:
     """Return what PostgreSQL calls an action where a relation does not take it."""
     if isinstance(action, AlterColumnNotNull):
         return f"ALTER COLUMN ... {'SET' if action.not_null else 'DROP'} NOT NULL"
+    if isinstance(action, SetFiring):
+        return action.words
     return _ACTION_NAMES.get(type(action), "ALTER COLUMN")
 
 
@@ -175,7 +179,8 @@ def _lock_mode(actions: tuple[AlterTableAction, ...]) -> str:
     if all(isinstance(action, ValidateConstraint) or _is_statistics(action) for action in actions):
         return "share update exclusive"
     if all(
-        isinstance(action, AddConstraint) and isinstance(action.constraint, ForeignKeyConstraint)
+        (isinstance(action, AddConstraint) and isinstance(action.constraint, ForeignKeyConstraint))
+        or (isinstance(action, SetFiring) and action.kind == "trigger")
         for action in actions
     ):
         return "share row exclusive"
@@ -257,6 +262,9 @@ class _Alteration:
         return ObjectAddress("column", table.id, column.position)
 
     def _constraint_to_drop(self, table: Table, action: DropConstraint) -> ObjectAddress | None:
+        for trigger in table.triggers:
+            if trigger.constraint_id and trigger.name == action.name:
+                return ObjectAddress("trigger", table.id, trigger.id)
         found = constraint_id(table, action.name)
         if found is None:
             what = f'constraint "{action.name}" of relation "{table.name}" does not exist'
@@ -271,6 +279,8 @@ class _Alteration:
         match action:
             case AddColumn():
                 await self._add_column(action)
+            case SetFiring():
+                editor.table = set_firing(self.env, editor.table, action)
             case AlterColumnType():
                 await alter_type(self.editor, action)
             case AlterColumnDefault():

@@ -11,9 +11,9 @@ from nodedb.catalog.ddl.analyzed import analyzed
 from sql.ast.query import DmlStatement, NullLiteral, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import strip_spans
 from sql.binder.bound import OutputColumn
-from sql.binder.state import Recorder
 from sql.binder.statement import bind_expression, new_state
-from sql.binder.view import Dependencies, Qualifier, dependencies_of, qualify_view_query
+from sql.binder.stored_dml import qualify_statement
+from sql.binder.view import Dependencies, qualify_view_query
 from sql.catalog.descriptor import Column, ViewColumn
 from sql.functions.builtin import REGISTRY
 from sql.types.base import NO_TYPMOD
@@ -91,10 +91,8 @@ def bind_stored(
     """Bind a statement of a routine's body and make it fit for storing, as a view's query."""
     state = new_state(env.catalog, REGISTRY, ())
     state.fixed_parameters, state.variables = True, variables
-    recorder = state.recorder = Recorder()
-    bound = state.bind_query(state, statement, None)
-    stored = Qualifier(recorder, env.catalog, _analyzed).node(statement)
-    return strip_spans(stored), dependencies_of(bound, recorder)
+    stored, _, depends_on = qualify_statement(state, statement, _analyzed)
+    return strip_spans(stored), depends_on
 
 
 def query_columns(env: DdlEnvironment, query: Query) -> tuple[ViewColumn, ...]:

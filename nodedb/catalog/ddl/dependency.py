@@ -20,6 +20,7 @@ from nodedb.catalog.ddl.objects import describe, programs_of, qualified, shown_n
 from nodedb.catalog.ddl.parts import without_parts
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.routine_names import shown_types
+from nodedb.catalog.ddl.stored_statements import follow_column_drop
 from nodedb.catalog.ddl.view_queries import columns_dropped, follow_in_views, places_of
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.base import Descriptor, Need, SchemaObject, TypeDescriptor
@@ -397,6 +398,7 @@ class DropPlan:
             follow_in_views(
                 self.env, table.id, lambda query: columns_dropped(query, table.id, places, gone)
             )
+            follow_column_drop(self.env, table.id, places, gone)
 
     async def _remove(self, descriptor_id: int) -> None:
         found = self.env.overlay.snapshot.get(descriptor_id)

@@ -202,6 +202,9 @@ async def truncate(env: DdlEnvironment, statement: Truncate) -> str:
         await env.lock_table(table.id, "access exclusive")
     for table in tables.values():
         env.require_unused(table, "TRUNCATE")
+    await env.fire_truncate(tables.values(), "BEFORE")
+    # As the triggers have left them.
+    for table in filter(None, map(env.overlay.snapshot.table, tables)):
         new = msgspec.structs.replace(table, storage_id=env.overlay.allocate_id(), statistics=None)
         env.overlay.put(new)
         await env.clear_storage(table.storage_id)
@@ -209,6 +212,7 @@ async def truncate(env: DdlEnvironment, statement: Truncate) -> str:
             for sequence in env.overlay.snapshot.users(table.id, Sequence):
                 await env.lock_table(sequence.id, "access exclusive")
                 await restart_sequence(env, sequence, sequence.start, is_called=False)
+    await env.fire_truncate(tables.values(), "AFTER")
     return "TRUNCATE TABLE"
 
 

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
     from contextlib import AbstractContextManager
 
     from nodedb.catalog.changes import CatalogOverlay
@@ -177,6 +177,9 @@ class DdlEnvironment(Protocol):
 
     def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
         """Return the columns of the statement's query, which may use a program's variables."""
+
+    async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:
+        """Fire the "BEFORE" or "AFTER" TRUNCATE triggers of tables."""
 
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created; returns their number."""

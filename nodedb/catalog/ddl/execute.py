@@ -17,7 +17,9 @@ from nodedb.catalog.ddl import (
     operators,
     ranges,
     routines,
+    rules,
     schedules,
+    triggers,
 )
 from nodedb.catalog.ddl.alter import alter_table
 from nodedb.catalog.ddl.alter_object import ALTERED_KINDS, alter_object
@@ -98,6 +100,8 @@ _HANDLERS: Final[Handlers] = {
     **composites.HANDLERS,
     **ranges.HANDLERS,
     **routines.HANDLERS,
+    **triggers.HANDLERS,
+    **rules.HANDLERS,
     **aggregates.HANDLERS,
     **operators.HANDLERS,
     **casts.HANDLERS,

@@ -28,6 +28,7 @@ from nodedb.catalog.ddl.objects import (
 from nodedb.catalog.ddl.rewrite import rename_column, rename_row
 from nodedb.catalog.ddl.roles import check_role_name, current_role
 from nodedb.catalog.ddl.schema import check_schema_name
+from nodedb.catalog.ddl.stored_statements import follow_column_rename, follow_relation_rename
 from nodedb.catalog.ddl.type_use import map_trees
 from nodedb.catalog.ddl.view_queries import (
     column_renamed,
@@ -160,6 +161,7 @@ async def _rename_relation(env: DdlEnvironment, statement: Rename) -> None:
         renamed = map_trees(renamed, lambda node: rename_row(node, found.name, new))
     env.overlay.put(renamed)
     follow_in_views(env, found.id, lambda q: relation_renamed(q, found.id, found.name, new))
+    follow_relation_rename(env, found.id, found.name, new)
 
 
 async def _rename_index(env: DdlEnvironment, place: IndexPlace, new: str) -> None:
@@ -216,6 +218,7 @@ def _rename_view_column(env: DdlEnvironment, view: View, statement: Rename) -> N
     env.overlay.put(msgspec.structs.replace(view, columns=columns))
     places = tuple(enumerate(names))
     follow_in_views(env, view.id, lambda q: column_renamed(q, view.id, places, old, new))
+    follow_column_rename(env, view.id, places, old, new)
 
 
 def _check_new_name(relation: Relation, names: list[str], old: str, new: str) -> None:
@@ -282,6 +285,7 @@ def _rename_table_column(env: DdlEnvironment, table: Table, statement: Rename) -
     )
     places = places_of(table)
     follow_in_views(env, table.id, lambda q: column_renamed(q, table.id, places, old, new))
+    follow_column_rename(env, table.id, places, old, new)
 
 
 def _renamed_list(text: str, old: str, new: str) -> str:

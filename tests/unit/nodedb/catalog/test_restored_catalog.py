@@ -59,7 +59,7 @@ def restored(saved, target, databases=None):
     between = apply_change(target, first.changes(), 2)
     second = CatalogOverlay(between)
     plan = RestoredCatalog(saved, between, databases, second.allocate_id)
-    plan.adopt(restored_catalog.staged_tables(between, "a restore"))
+    plan.adopt()
     for gone in (*restored_catalog.staging_ids(between), *plan.surplus()):
         second.delete(gone)
     for descriptor in plan.descriptors():
