@@ -48,13 +48,14 @@ class Const:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ParameterRef:
-    """``$n``; ``index`` counts from 0. ``fields``: of a program's variable of type record."""
+    """``$n``; ``index`` counts from 0. A program's variable may have the last two."""
 
     index: int
     type: SqlType
     typmod: int = NO_TYPMOD
     span: Span = NO_SPAN
     fields: tuple[tuple[str, SqlType, int], ...] | None = None
+    collation: str = ""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

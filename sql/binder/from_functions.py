@@ -66,7 +66,6 @@ def bind_functions(state: BindState, node: FunctionRef, scope: Scope) -> tuple[F
             item.row_type = calls[0].type.base
             item.row = [c.name for c in made[0]], [var_of(c, shown) for c in columns]
     if state.recorder is not None:
-        note_bound(state.recorder, [syntax for syntax, _ in written], calls)
         _record(state, node, scan, names, is_lateral=node.lateral or bool(scope.lateral_refs))
     return scan, item
 
@@ -76,6 +75,8 @@ def _record(
 ) -> None:
     """Note for a query that will be stored which columns its functions have now."""
     assert state.recorder is not None
+    written, definitions = zip(*_calls_of(node), strict=True)
+    note_bound(state.recorder, written, scan.calls)
     has_row_type = False
     for call in scan.calls:
         has_row_type |= call.type.category == "C"
@@ -87,6 +88,9 @@ def _record(
     if node.alias is None or not node.alias.column_types:
         state.recorder.functions[id(node)] = msgspec.structs.replace(
             node,
+            calls=written,
+            rows_from=node.rows_from or len(written) > 1,
+            definitions=definitions if any(definitions) else (),
             alias=Alias(scan.alias, tuple(names)),
             lateral=is_lateral,
             widths=node.widths or (scan.widths if has_row_type else ()),

@@ -24,6 +24,7 @@ class ProgramVariable:
     typmod: int = NO_TYPMOD
     fields: tuple[tuple[str, SqlType, int], ...] | None = None
     record_name: str = ""
+    collation: str = ""
 
 
 class VariableResolver(Protocol):
@@ -50,6 +51,7 @@ class ArgumentNames:
     routine_name: str
     names: tuple[str, ...]
     types: tuple[SqlType, ...]
+    collation: str = ""
     conflict: Conflict = "use_column"
 
     def named(self, parts: tuple[str, ...]) -> tuple[ProgramVariable, int] | None:
@@ -58,10 +60,10 @@ class ArgumentNames:
         if parts[is_qualified] not in self.names:
             return None
         index = self.names.index(parts[is_qualified])
-        return ProgramVariable(index, self.types[index]), 1 + is_qualified
+        return ProgramVariable(index, self.types[index], collation=self.collation), 1 + is_qualified
 
     def numbered(self, number: int) -> ProgramVariable | None:
         """Find ``$number``."""
         if not 0 < number <= len(self.types):
             return None
-        return ProgramVariable(number - 1, self.types[number - 1])
+        return ProgramVariable(number - 1, self.types[number - 1], collation=self.collation)

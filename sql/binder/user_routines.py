@@ -161,6 +161,14 @@ def _function(routine: Routine, schema: str, call: RoutineCall) -> Function:
     )
 
 
+@lru_cache(FORMS_MAX)
+def routine_under_c(function: Function) -> Function:
+    """Return a routine for arguments of collation "C", which its parameters then have."""
+    assert function.call is not None
+    call = function.call._replace(collation="C")
+    return replace(function, implementation=routine_implementation(call), call=call)
+
+
 def _builtin(oid: int) -> Function:
     found = REGISTRY.by_oid.get(oid)
     if not isinstance(found, Function):

@@ -12,6 +12,7 @@ from sql.binder.bound import BoundExpr, FieldExpr, ParameterRef
 from sql.binder.row_shapes import record_shape
 from sql.binder.scope import find_column, find_item
 from sql.errors import AmbiguousColumn, SqlError, UndefinedColumn, UndefinedParameter
+from sql.functions.collated import collatable
 
 if TYPE_CHECKING:
     from sql.ast.query import Parameter, Star
@@ -43,7 +44,7 @@ def bind_variable(
     if found is None or len(parts) > found[1] + 1:
         return None
     variable, count = found
-    bound: BoundExpr | None = _reference(variable, span)
+    bound: BoundExpr | None = _reference(state, variable, span)
     if count < len(parts):
         bound = _field(state, variable, parts[-1], span)
     if bound is None and variable.record_name and not _is_column(parts, span, scope):
@@ -65,7 +66,7 @@ def bind_numbered(state: BindState, node: Parameter) -> BoundExpr:
     variable = state.variables.numbered(node.number)
     if variable is None:
         raise UndefinedParameter(f"there is no parameter ${node.number}", span=node.span)
-    return _reference(variable, node.span)
+    return _reference(state, variable, node.span)
 
 
 def variable_fields(
@@ -81,12 +82,16 @@ def variable_fields(
     ]
 
 
-def _reference(variable: ProgramVariable, span: Span) -> ParameterRef:
-    return ParameterRef(variable.index, variable.type, variable.typmod, span, variable.fields)
+def _reference(state: BindState, variable: ProgramVariable, span: Span) -> ParameterRef:
+    collation = variable.collation if collatable(variable.type) else ""
+    state.collated |= bool(collation)
+    return ParameterRef(
+        variable.index, variable.type, variable.typmod, span, variable.fields, collation
+    )
 
 
 def _field(state: BindState, variable: ProgramVariable, name: str, span: Span) -> BoundExpr | None:
-    row = _reference(variable, span)
+    row = _reference(state, variable, span)
     shape = record_shape(state, row)
     if name == "*":
         return row if shape is not None or variable.record_name else None

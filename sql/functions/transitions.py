@@ -15,6 +15,7 @@ from sql.errors import InvalidParameterValue
 from sql.functions.implementation import AGGREGATES, FUNCTIONS, implements, register
 from sql.types import numeric
 from sql.types.array import ArrayValue
+from sql.types.compare import sort_key
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -126,10 +127,16 @@ def _combining(size: int, products: dict[int, tuple[int, int]]) -> Callable[...,
     return combine
 
 
+def _choosing(pick: Callable[..., ArrayValue]) -> Callable[..., ArrayValue]:
+    return lambda one, other, types: pick(other, one, key=sort_key(types[0]))
+
+
 def _finishing(aggregate: str, size: int) -> Callable[[ArrayValue], Any]:
     return lambda state: AGGREGATES[aggregate].finish(_counted(state, size))
 
 
+register("array_larger(anyarray,anyarray)", _choosing(max), types=True)
+register("array_smaller(anyarray,anyarray)", _choosing(min), types=True)
 register("booland_statefunc(bool,bool)", and_)
 register("boolor_statefunc(bool,bool)", or_)
 register("float8_combine(_float8,_float8)", _combining(3, {2: (1, 1)}))
