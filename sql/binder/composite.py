@@ -61,7 +61,7 @@ def resolve_path(
     for _, group in groupby(path, type):
         parts = list(group)
         if subscripts := tuple(part for part in parts if isinstance(part, Subscript)):
-            steps.append(_by_subscripts(steps[-1], subscripts, span))
+            steps.append(_by_subscripts(steps[-1], subscripts, NO_SPAN if steps[1:] else span))
         for field in (part for part in parts if isinstance(part, str)):
             fields = fields_of(state.catalog, steps[-1].type)
             if len(steps) == 1 and container.type is RECORD:

@@ -138,7 +138,7 @@ def _expand_fields(state: BindState, node: FieldSelect, scope: Scope) -> list[Ta
         raise WrongObjectType("record type has not been registered")
     if shape is None:
         raise WrongObjectType(
-            f"type {operand.type.display_name} is not composite", span=node.operand.span
+            f"type {operand.type.display_name} is not composite"
         )
     if isinstance(operand, RowExpr):
         return [

@@ -1,4 +1,4 @@
-"""Where relations use the types that users have made."""
+"""What uses a type that a user has made: by naming it, or by holding its values."""
 
 from __future__ import annotations
 
@@ -26,14 +26,6 @@ if TYPE_CHECKING:
     from sql.types.base import SqlType
 
 
-class TypeUse(NamedTuple):
-    """A part of a relation that needs a type; ``kind`` and ``part`` as in ``ObjectAddress``."""
-
-    type_id: int
-    kind: PartKind
-    part: int
-
-
 def types_in(*trees: Node | None) -> set[int]:
     """Return the ids of the types that stored expressions and queries name."""
     return {
@@ -43,40 +35,6 @@ def types_in(*trees: Node | None) -> set[int]:
         for node in walk(tree)
         if isinstance(node, TypeName) and node.type_id
     }
-
-
-def type_uses(relation: Relation) -> Iterator[TypeUse]:
-    """Yield what in a relation needs which type; a view needs it as a whole."""
-    match relation:
-        case Table():
-            yield from _in_table(relation)
-        case View():
-            needed = types_in(relation.query, *(column.default for column in relation.columns))
-            needed |= {user_type_id(column.type_oid) for column in relation.columns}
-            for type_id in sorted(needed - {0}):
-                yield TypeUse(type_id, "object", 0)
-        case Sequence():
-            pass
-
-
-def _in_table(table: Table) -> Iterator[TypeUse]:
-    for column in table.visible_columns:
-        own = user_type_id(column.type_oid)
-        if own:
-            yield TypeUse(own, "column", column.position)
-        for type_id in sorted(types_in(column.generated) - {own}):
-            yield TypeUse(type_id, "column", column.position)
-        for type_id in sorted(types_in(column.default) - {own}):
-            yield TypeUse(type_id, "default", column.position)
-    for check in table.checks:
-        for type_id in sorted(types_in(check.expression)):
-            yield TypeUse(type_id, "constraint", check.id)
-    for index in table.indexes:
-        for type_id in sorted(types_in(index.predicate, *(key.expression for key in index.keys))):
-            yield TypeUse(type_id, "index", index.index_id)
-    if table.stored_query is not None:
-        for type_id in sorted(types_in(table.stored_query.query)):
-            yield TypeUse(type_id, "object", 0)
 
 
 def type_users(snapshot: CatalogSnapshot, sql_type: SqlType) -> list[Descriptor]:
