@@ -77,6 +77,8 @@ def bind_assignments(
                 continue
             _check_updatable(state, column)
             coerced = slot.coerce(state, value, assignment.span)
+            if state.recorder is not None and not assignment.column_spans:
+                state.recorder.bound[id(assignment.value)] = coerced
             before = result.get(position)
             if slot.subscripts and before is None:
                 before = target.expressions[target.index[assignment.columns[0]]]

@@ -137,9 +137,7 @@ def _expand_fields(state: BindState, node: FieldSelect, scope: Scope) -> list[Ta
     if shape is None and operand.type is RECORD:
         raise WrongObjectType("record type has not been registered")
     if shape is None:
-        raise WrongObjectType(
-            f"type {operand.type.display_name} is not composite"
-        )
+        raise WrongObjectType(f"type {operand.type.display_name} is not composite")
     if isinstance(operand, RowExpr):
         return [
             TargetEntry(n, e, span=node.span)

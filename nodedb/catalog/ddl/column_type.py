@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.binding import bind_over
 from nodedb.catalog.ddl.columns import check_identity_type
 from nodedb.catalog.ddl.constraints import require_comparable
-from nodedb.catalog.ddl.dependency import index_uses
-from nodedb.catalog.ddl.objects import describe
+from nodedb.catalog.ddl.dependency import describe_address, index_uses
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.relabel import is_relabel
 from nodedb.catalog.ddl.rewrite import columns_in
@@ -25,13 +25,13 @@ from nodedb.catalog.ddl.types import (
     check_indexable,
     resolve_type,
 )
-from nodedb.catalog.derived import readers_of
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import ColumnRef, StringLiteral
 from sql.ast.sequences import SequenceOptions
 from sql.ast.walk import strip_spans
 from sql.binder.statement import new_state
-from sql.catalog.descriptor import Column, Sequence
+from sql.catalog.descriptor import Column, Descriptor, Sequence, View, is_materialized
+from sql.catalog.routines import Routine
 from sql.catalog.row_types import layouts_of
 from sql.errors import DatatypeMismatch, FeatureNotSupported, InvalidColumnDefinition
 from sql.functions.builtin import REGISTRY
@@ -40,6 +40,7 @@ from sql.types.typmod import format_type
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
+    from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import AlterColumnType
     from sql.types.base import SqlType
 
@@ -153,15 +154,32 @@ def _convert_default(editor: TableEditor, old: Column, changed: Column) -> None:
         ) from None
 
 
+def refuse_readers(env: DdlEnvironment, owner: Descriptor, position: int, name: str) -> None:
+    """Raise 0A000 if a view, rule, trigger or routine relies on a column's or attribute's type."""
+    for user in (owner, *env.overlay.snapshot.users(owner.id, Descriptor)):
+        for need in user.needed:
+            if (need.on, need.column) != (owner.id, position):
+                continue
+            reader = describe_address(env, ObjectAddress(need.kind, user.id, need.part))
+            if need.kind == "trigger":
+                how = "in a trigger definition"
+            elif need.kind == "rule":
+                how = "by a view or rule"
+            elif isinstance(user, Routine):
+                how = "by a function or procedure"
+            elif need.kind == "object" and (isinstance(user, View) or is_materialized(user)):
+                how, reader = "by a view or rule", f"rule _RETURN on {reader}"
+            else:
+                continue
+            raise FeatureNotSupported(
+                f"cannot alter type of a column used {how}",
+                detail=f'{reader} depends on column "{name}"',
+            )
+
+
 def _refuse_dependents(editor: TableEditor, column: Column) -> None:
     table = editor.table
-    for view, stored in readers_of(editor.env.overlay.snapshot, table.id):
-        if (table.id, column.position) in stored.depends_on:
-            raise FeatureNotSupported(
-                "cannot alter type of a column used by a view or rule",
-                detail=f"rule _RETURN on {describe(editor.env, view)}"
-                f' depends on column "{column.name}"',
-            )
+    refuse_readers(editor.env, editor.old or table, column.position, column.name)
     for other in table.visible_columns:
         if other.generated is not None and column.name in columns_in(other.generated):
             raise FeatureNotSupported(

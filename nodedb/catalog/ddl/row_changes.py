@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from nodedb.catalog.ddl.column_type import refuse_readers
 from nodedb.catalog.ddl.editor import TableEditor
-from nodedb.catalog.ddl.objects import describe
 from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.ddl.stored_constants import TypeChange, follow_type
 from nodedb.catalog.ddl.type_use import (
@@ -84,14 +84,8 @@ async def _follow(
             f'cannot alter table "{owner.name}"'
             f' because column "{table.name}.{column.name}" uses its row type'
         )
-    for view in env.overlay.snapshot.users(owner.id, View) if retyped else ():
-        for need in view.needed:
-            if need.on == owner.id and need.column in retyped:
-                raise FeatureNotSupported(
-                    "cannot alter type of a column used by a view or rule",
-                    detail=f"rule _RETURN on {describe(env, view)}"
-                    f' depends on column "{retyped[need.column]}"',
-                )
+    for position, name in retyped.items():
+        refuse_readers(env, owner, position, name)
     follow_type(env, sql_type, TypeChange(before=before, after=after))
     has_lost = any(b.dropped and not a.dropped for a, b in kept)
     for table_id in dict.fromkeys(table.id for table, _ in columns):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 
@@ -10,18 +10,17 @@ from sql.ast.node import Node
 from sql.ast.query import TypeName
 from sql.ast.walk import transform, walk
 from sql.catalog.base import Descriptor
-from sql.catalog.descriptor import Sequence, Table, View, user_type_id
+from sql.catalog.descriptor import Table, View
 from sql.catalog.row_types import attributes_in, row_type, types_within
 from sql.catalog.user_types import Domain, Multirange, Range
 from sql.errors import FeatureNotSupported
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
 
-    from nodedb.catalog.ddl.address import PartKind
     from nodedb.catalog.ddl.environment import DdlEnvironment
-    from sql.catalog.descriptor import Column, Relation
+    from sql.catalog.descriptor import Column
     from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
     from sql.types.base import SqlType
 
