@@ -14,15 +14,11 @@ from itertools import product
 from typing import TYPE_CHECKING, Any
 
 from sql.ast.query import (
-    Delete,
     Expression,
     GroupingSet,
-    Insert,
-    Merge,
     RowConstructor,
     Select,
     SetOperation,
-    Update,
     Values,
 )
 from sql.binder.bound import (
@@ -58,12 +54,11 @@ from sql.binder.collation import assign_collations
 from sql.binder.cte import bind_with
 from sql.binder.current_row import row_key_entries
 from sql.binder.dispatch import bind
-from sql.binder.dml import bind_delete, bind_insert, bind_update
 from sql.binder.from_clause import bind_from
 from sql.binder.grouping import Grouping
 from sql.binder.locking import STRENGTH_WORDS, bind_locks, check_locking
-from sql.binder.merge import bind_merge
 from sql.binder.outputs import check_widths, output_expression, with_types
+from sql.binder.rewriting import bind_modification
 from sql.binder.row_shapes import has_rows, record_shape
 from sql.binder.scope import Scope, item_over
 from sql.binder.select_context import SelectContext, WindowSpec
@@ -116,19 +111,7 @@ def bind_query(
         return _bind_values(state, node, parent)  # type: ignore[arg-type]
     if kind is SetOperation:
         return _bind_set_operation(state, node, parent)  # type: ignore[arg-type]
-    return _bind_modification(state, node, parent)
-
-
-def _bind_modification(state: BindState, node: DmlStatement, parent: Scope | None) -> BoundQuery:
-    """Bind a data-modifying statement; its output columns are those of RETURNING."""
-    if isinstance(node, Insert):
-        return bind_insert(state, node, parent)
-    if isinstance(node, Update):
-        return bind_update(state, node, parent)
-    if isinstance(node, Merge):
-        return bind_merge(state, node, parent)
-    assert isinstance(node, Delete)
-    return bind_delete(state, node, parent)
+    return bind_modification(state, node, parent)
 
 
 # --- SELECT ---
