@@ -28,9 +28,9 @@ _UNROLLED_MAX: Final = 16
 
 
 class PlannedCall(NamedTuple):
-    """CALL under one catalog: the plan of its arguments' one row, and the columns of its answer."""
+    """CALL for a plan key: the plan of its arguments' one row, and the columns of its answer."""
 
-    catalog: object
+    key: object
     bound: BoundCall
     arguments: PreparedPlan
     columns: tuple[ResultColumn, ...] | None

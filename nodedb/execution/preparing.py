@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING, Final
 from nodedb.context.api import ResultColumn
 from nodedb.context.prepared import PlannedCall, Portal, PreparedStatement
 from nodedb.execution.result_shape import changed_result_type, has_same_shape
-from nodedb.gateway.plan_cache import PreparedPlan, as_dml, is_dml
+from nodedb.gateway.plan_cache import TEXT_BYTES_MAX, PreparedPlan, as_dml, is_dml
 from nodedb.schema_change import index_visibility
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
 from sql.binder.procedure import bind_call
 from sql.errors import InvalidSqlStatementName
 from sql.planner import plan_statement
+from sql.types.catalog import VOID
 
 if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
@@ -171,17 +172,29 @@ def plan_carried(session: SessionContext, prepared: PreparedStatement) -> tuple[
 
 def plan_call(session: SessionContext, prepared: PreparedStatement) -> PlannedCall:
     """Plan CALL, or find its plan still good."""
-    catalog = session.catalog()
-    if prepared.call is None or prepared.call.catalog is not catalog:
+    shared_key = plan_key(session)
+    key = shared_key or session.catalog()
+    if prepared.call is not None and prepared.call.key == key:
+        return prepared.call
+    types = prepared.parameter_types or prepared.declared_types
+    # JDBC declares what it passes for output parameters as void.
+    types = tuple(None if each is VOID else each for each in types)
+    is_shared = shared_key and prepared.names is None and 0 < len(prepared.text) <= TEXT_BYTES_MAX
+    cached_as = prepared.text, types, key, prepared.fixed_parameters
+    prepared.call = session.node.plans.calls.find(cached_as) if is_shared else None
+    if prepared.call is None:
         assert isinstance(prepared.statement, u.CallProcedure)
+        catalog = session.catalog()
         bound = bind_call(
             prepared.statement.call,
             catalog,
-            prepared.parameter_types or prepared.declared_types,
+            types,
             variables=None if prepared.names is None else prepared.names.variables,
             fixed_parameters=prepared.fixed_parameters,
         )
         arguments = PreparedPlan(bound.arguments, plan_statement(bound.arguments, catalog), catalog)
         columns = tuple(ResultColumn(*field) for field in bound.call.result_fields)
-        prepared.call = PlannedCall(catalog, bound, arguments, columns or None)
+        prepared.call = PlannedCall(key, bound, arguments, columns or None)
+        if is_shared:
+            session.node.plans.calls.store(cached_as, prepared.call)
     return prepared.call

@@ -16,6 +16,7 @@ from sql.ast.node import ObjectDdl
 from sql.ast.query import Delete, Insert, Merge, Select, SetOperation, Update, Values
 from sql.binder.bound import (
     CallExpr,
+    CastExpr,
     DeletePlan,
     InsertPlan,
     LockPlan,
@@ -25,13 +26,18 @@ from sql.binder.bound import (
     VirtualScan,
 )
 from sql.binder.tree import walk
+from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.row_types import types_within
+from sql.catalog.user_types import Domain
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from sql.ast.query import DmlStatement
     from sql.ast.utility import Statement
     from sql.binder.bound import BoundStatement
+    from sql.catalog.catalog import Catalog
+    from sql.types.base import SqlType
 
 _QUERIES: Final = (Select, SetOperation, Values, Insert, Update, Delete, Merge)
 
@@ -182,6 +188,24 @@ def place_bound(bound: BoundStatement) -> Placement:
             if placement is Placement.EFFECTS:
                 break
     return placement
+
+
+def made_user_types(bound: BoundStatement) -> frozenset[SqlType]:
+    """Return the users' types that a statement makes values of, and so may have to check."""
+    made = (node.type for node in walk(bound.plan) if isinstance(node, (CastExpr, CallExpr)))
+    return frozenset(sql_type for sql_type in made if sql_type.descriptor_id)
+
+
+def checks_call_routines(catalog: Catalog, types: Iterable[SqlType]) -> bool:
+    """Tell whether a domain in any of some types depends on a user's function or operator."""
+    find = catalog.snapshot.get
+    domains = (find(part.oid) for each in types for part in types_within(catalog, each))
+    return any(
+        isinstance(find(need[0]), (Routine, UserOperator))
+        for domain in domains
+        if isinstance(domain, Domain)
+        for need in domain.needed
+    )
 
 
 def needs_leader_beside_rows(bound: BoundStatement) -> bool:

@@ -14,7 +14,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.catalog.ddl.options import WRITER_NODE
 from nodedb.gateway.asked_catalog import Answers, AskedCatalog
-from nodedb.gateway.placement import Placement, needs_leader_beside_rows, place_bound
+from nodedb.gateway.placement import (
+    Placement,
+    checks_call_routines,
+    made_user_types,
+    needs_leader_beside_rows,
+    place_bound,
+)
 from nodedb.gateway.process_ids import node_of
 from sql.ast.query import (
     Delete,
@@ -80,6 +86,7 @@ class PreparedPlan:
     """A bound and planned query or DML statement."""
 
     __slots__ = (
+        "_checks_by_routines",
         "_may_be_gateway",
         "_placement",
         "_variants",
@@ -109,6 +116,7 @@ class PreparedPlan:
         self.plan = plan
         self._placement: Placement | None = None
         self._may_be_gateway: bool | None = None
+        self._checks_by_routines: bool | None = None
         self._variants = Variants(bound, plan) if plan.guesses else None
         self.checked_privileges = False
         self.columns: tuple[Any, ...] | None = None
@@ -147,6 +155,12 @@ class PreparedPlan:
         if self._placement is None:
             self._placement = place_bound(self.bound)
         return self._placement
+
+    def checks_by_routines(self, catalog: SessionCatalog) -> bool:
+        """Tell whether its domains' constraints, which no plan holds, may run programs."""
+        if self._checks_by_routines is None:
+            self._checks_by_routines = checks_call_routines(catalog, made_user_types(self.bound))
+        return self._checks_by_routines
 
     @property
     def may_be_gateway(self) -> bool:
@@ -343,6 +357,8 @@ class PlanCache:
         self.number_shapes = NumberShapes()
         self.normalized: LruCache[Any] = LruCache(entries_max)
         """Prepared statements of simple-protocol texts whose literals became parameters."""
+        self.calls: LruCache[Any] = LruCache(entries_max)
+        """Planned CALL statements."""
         self.hits = 0
         self.misses = 0
 

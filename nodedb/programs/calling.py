@@ -233,7 +233,6 @@ class SessionPrograms:
     async def do(self, statement: Do, *, may_commit: bool) -> Result:
         """DO."""
         session, host = self._session, self.host
-        session.block.ensure_transaction(session.query_start)
         if statement.language in ("sql", "c", "internal"):
             raise FeatureNotSupported(
                 f'language "{statement.language}" does not support inline code execution'

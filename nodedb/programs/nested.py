@@ -143,12 +143,6 @@ class NestedStatement:
             raise InvalidCursorDefinition(f"cannot open {self._name()} query as cursor")
         if name and name in session.portals:
             raise DuplicateCursor(f'cursor "{name}" already exists')
-        if scroll and getattr(self.statement, "locking", ()):
-            raise FeatureNotSupported(
-                "DECLARE SCROLL CURSOR ... FOR UPDATE/SHARE is not supported",
-                detail="Scrollable cursors must be READ ONLY.",
-            )
-        self.check_allowed()
         is_anonymous = is_pinned and not name
         portal = Portal(name or session.portals.new_name(), self._prepared, values, ())
         portal.created_at, portal.query_text = session.query_start, self.text
@@ -274,6 +268,12 @@ class NestedStatement:
 
     async def _open(self, portal: Portal, scroll: bool | None, is_anonymous: bool) -> None:  # noqa: FBT001  passed on by position
         """Begin a cursor's query; whatever else has rows runs as a whole."""
+        if scroll and getattr(self.statement, "locking", ()):
+            raise FeatureNotSupported(
+                "DECLARE SCROLL CURSOR ... FOR UPDATE/SHARE is not supported",
+                detail="Scrollable cursors must be READ ONLY.",
+            )
+        self.check_allowed()
         session, values = self._session, portal.parameters
         portal.prepared = prepared = self._prepared.carrying(self.statement)
         found = await self._locked_plan() if self._is_planned else None

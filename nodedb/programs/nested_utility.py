@@ -44,18 +44,19 @@ async def run_utility(
     _check_allowed(session, statement)
     if isinstance(statement, _OF_SESSION):
         session.block.note_other_effects()
-    is_alone = may_commit and isinstance(statement, (u.CallProcedure, u.Do))
+    is_alone = (
+        may_commit
+        and not stack.in_subtransaction
+        and isinstance(statement, (u.CallProcedure, u.Do))
+    )
     outer, row_count, notice_count = session.nested, session.row_count, len(session.notices)
     session.nested = NestedUtility(portal, _used_relations(stack))
     try:
         with _without_temporary_objects(session):
             return await _outcome_of(await run(session, portal, in_multi_statement=not is_alone))
     except ActiveSqlTransaction as error:
-        if session.block.state != "open":
-            place = "cannot be executed from a function"
-            if stack.in_subtransaction:
-                place = "cannot run inside a subtransaction"
-            error.message = error.message.replace(_IN_BLOCK, place)
+        if session.block.state != "open" and not stack.in_subtransaction:
+            error.message = error.message.replace(_IN_BLOCK, "cannot be executed from a function")
         raise
     finally:
         session.nested, session.row_count = outer, row_count

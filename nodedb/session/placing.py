@@ -13,7 +13,7 @@ from nodedb.execution import as_of, preparing
 from nodedb.gateway.placement import Placement, place_statement
 from nodedb.gateway.plan_cache import is_dml
 from sql.ast.query import FunctionCall
-from sql.ast.utility import Begin, SetTransaction
+from sql.ast.utility import Begin, CallProcedure, SetTransaction
 from sql.ast.walk import walk
 
 if TYPE_CHECKING:
@@ -96,9 +96,13 @@ def _place_utility(session: SessionContext, statement: Statement | None) -> Plac
 
 def _place_one(session: SessionContext, prepared: PreparedStatement) -> Placed:
     statement = prepared.statement
+    if isinstance(statement, CallProcedure):
+        preparing.plan_call(session, prepared)  # The leader may know one that this node does not.
     if statement is None or not is_dml(statement):
         return _place_utility(session, statement)
     plan = preparing.plan(session, prepared)
+    if plan.checks_by_routines(session.catalog()):
+        return Placed(Placement.EFFECTS, statement, plan.bound.relations)
     placement = plan.placement
     if session.block.state == "open" and session.settings.is_snapshot:
         # Its first query gives the transaction its snapshot, which is the leader's to take, or

@@ -146,6 +146,8 @@ async def _run_program(
 ) -> Result:
     """Run DO or CALL, which may end a transaction that is not a block's."""
     programs = cast("SessionPrograms", session.services.programs)
+    session.block.ensure_transaction(session.query_start)
+    session.block.has_snapshot = True
     may_commit = session.block.state != "open" and not in_multi_statement
     if programs.host.activations:
         # Not when a function fetches from a portal that the client has bound.

@@ -119,7 +119,12 @@ def _is_polymorphic(sql_type: SqlType) -> bool:
 
 def _arguments(source: ProgramSource) -> ArgumentNames:
     inputs = [parameter for parameter in source.parameters if parameter.is_input]
-    return ArgumentNames(source.name, tuple(p.name for p in inputs), tuple(p.type for p in inputs))
+    return ArgumentNames(
+        source.name,
+        tuple(p.name for p in inputs),
+        tuple(p.type for p in inputs),
+        collation=source.collation,
+    )
 
 
 def _trees(source: ProgramSource, host: ProgramHost) -> Sequence[Statement]:
