@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.binder.tree import EXPRESSION_CLASSES, location, transform_children
+from sql.binder.user_routines import routine_under_c
 from sql.errors import CollationMismatch
 from sql.functions.collated import (
     ASCII_COLLATIONS,
@@ -176,6 +177,8 @@ class _Pass:
 
     def leaf(self, node: Any) -> tuple[Any, Derivation]:
         """Derive a constant or parameter."""
+        if type(node) is b.ParameterRef and node.collation:
+            return node, Derivation(IMPLICIT, node.collation, node.span)
         return node, _of_type(node.type, node.span)
 
     def case_operand(self, node: b.CaseOperand) -> tuple[Any, Derivation]:
@@ -594,6 +597,8 @@ def _call_without(node: b.CallExpr) -> Any:
 
 
 def _call_under_c(node: b.CallExpr) -> Any:
+    if node.function.call is not None:
+        return replace(node, function=routine_under_c(node.function))
     function = under_c(node.function)
     if function is node.function:
         return node
