@@ -129,13 +129,8 @@ def _check_qualifier(state: BindState, node: FunctionCall) -> None:
 
 
 def _check_named(node: FunctionCall) -> None:
-    seen: set[str] = set()
-    for name, arg in zip(node.arg_names, node.args, strict=True):
-        if name:
-            if name in seen:
-                raise SqlSyntaxError(f'argument name "{name}" used more than once', span=arg.span)
-            seen.add(name)
-        elif seen:
+    for at, arg in enumerate(node.args):
+        if not node.arg_names[at] and any(node.arg_names[:at]):
             raise SqlSyntaxError("positional argument cannot follow named argument", span=arg.span)
 
 

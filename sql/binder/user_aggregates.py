@@ -6,10 +6,11 @@ Source: PostgreSQL docs, "CREATE AGGREGATE".
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
-from sql.binder.candidates import CallForm, Candidate, Types
+from sql.binder.candidates import CallForm, Candidate
 from sql.binder.hypothetical import HYPOTHETICAL
 from sql.binder.resolve import Resolver
 from sql.binder.user_routines import FORMS_MAX, check_execute, function_for, routine_call, type_of
@@ -41,7 +42,7 @@ def aggregate_of(catalog: Catalog, routine: Routine, deduction: Deduction) -> Ag
     call = routine_call(routine, deduction)
     arguments, direct = call.argument_types, definition.direct_count
     if definition.steps.state_oid == INTERNAL.oid:
-        return _builtin_like(definition.steps, arguments)
+        return _builtin_like(definition.steps, call)
 
     def functions(steps: AggregateSteps) -> StateFunctions:
         check_execute(
@@ -63,18 +64,19 @@ def aggregate_of(catalog: Catalog, routine: Routine, deduction: Deduction) -> Ag
     return _aggregate(routine, call, functions(definition.steps), moving)
 
 
-def _builtin_like(steps: AggregateSteps, arguments: Types) -> AggregateFunction:
+@lru_cache(FORMS_MAX)
+def _builtin_like(steps: AggregateSteps, call: RoutineCall) -> AggregateFunction:
     """Return the built-in aggregate whose functions these are: no other knows their state."""
     final = LISTED_FUNCTIONS.get(steps.final_id)
     if final and (match := _FINAL_NAME.fullmatch(final.name)):
         if match[1] in HYPOTHETICAL:
             return HYPOTHETICAL[match[1]]
-        resolver = Resolver(REGISTRY)
+        resolver, arguments = Resolver(REGISTRY), call.argument_types
         found = resolver.choose(
             resolver.function_candidates(match[1], CallForm(len(arguments))), arguments
         )
         if isinstance(found, Candidate) and isinstance(found.routine, AggregateFunction):
-            return found.routine
+            return replace(found.routine, return_type=call.result_type)
     raise FeatureNotSupported("this aggregate with a state of type internal is not supported")
 
 

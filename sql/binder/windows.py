@@ -273,7 +273,7 @@ def _frame_offset(
                 "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
                 span=definition.span,
             )
-        offset = _range_offset(state, offset, order_by[0].expression.type)
+        offset = _range_offset(state, offset, order_by[0].expression.type.base)
     else:
         offset = coerce_to_required(state, offset, INT8, word)
     for inner in walk(offset):

@@ -166,7 +166,7 @@ class DependentJoinNode(JoinNode):
         super().__init__(layout, left, right, kind, probe)
         self._parameters = tuple(parameters)
         self._has_volatile_right = has_volatile_right
-        self._pairs_max = 0 if has_volatile_condition else BATCH_ROWS
+        self._pairs_max = 0 if has_volatile_condition or has_volatile_right else BATCH_ROWS
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield joined rows in the left input's order."""

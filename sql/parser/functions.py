@@ -25,7 +25,7 @@ from sql.ast.query import (
     WindowDefinition,
     WindowFrame,
 )
-from sql.errors import FeatureNotSupported, WindowingError
+from sql.errors import FeatureNotSupported, SqlSyntaxError, WindowingError
 from sql.parser.cursor import COL_ID, TYPE_FUNCTION_NAME
 from sql.parser.type_names import TypeNameParser
 
@@ -95,7 +95,7 @@ class FunctionParser(TypeNameParser):
                         raise self.unexpected()
                     self.pos += 1
                     variadic = True
-                arg_name, arg = self._argument()
+                arg_name, arg = self._argument(names)
                 args.append(arg)
                 names.append(arg_name)
                 if variadic or not self.accept(","):
@@ -129,9 +129,13 @@ class FunctionParser(TypeNameParser):
             span=span,
         )
 
-    def _argument(self) -> tuple[str, Expression]:
+    def _argument(self, earlier: list[str]) -> tuple[str, Expression]:
         if self.kinds[self.pos + 1] in (":=", "=>") and self.kinds[self.pos] in TYPE_FUNCTION_NAME:
             name = self.values[self.pos]
+            if name in earlier:
+                raise SqlSyntaxError(
+                    f'argument name "{name}" used more than once', span=self.token_span(self.pos)
+                )
             self.pos += 2
             return name, self.parse_expression()
         return "", self.parse_expression()

@@ -22,7 +22,7 @@ from sql.planner.codegen import is_hashable
 from sql.planner.prefixes import PREFIXES
 from sql.planner.walk import is_volatile, used_columns
 from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import INET, INT4
+from sql.types.catalog import INET, INT4, is_row
 from sql.types.compare import compatible, has_one_form
 
 if TYPE_CHECKING:
@@ -38,6 +38,16 @@ def hashable_operator(operator: Any) -> bool:
     if operator is None or operator.comparison != "=" or operator.left is None:
         return False
     return compatible(operator.left, operator.right) and is_hashable(operator.left)
+
+
+def hashed_type(operator: Any, left: Any, right: Any) -> SqlType | None:
+    """Return the type by whose hash keys ``left = right`` can be decided, if there is one."""
+    own: SqlType = left.type.base
+    if hashable_operator(operator):
+        own = operator.left
+    elif operator.comparison != "=" or own is not right.type.base or own.kind not in "cerm":
+        return None
+    return own
 
 
 @dataclass(slots=True)
@@ -163,6 +173,11 @@ def _is_value(expression: Any, own: set[int]) -> bool:
     return not (used_columns(expression) & own) and not is_volatile(expression)
 
 
+def _has_same_fields(one: SqlType, other: SqlType) -> bool:
+    """Rule out rows of two types: the operators take them, but their keys are encoded otherwise."""
+    return not is_row(one) or one.base is other.base
+
+
 def _sargable(condition: Any, own: set[int]) -> list[Sargable] | None:
     kind = type(condition)
     if kind is b.CallExpr and condition.operator is not None and len(condition.args) == 2:
@@ -175,7 +190,11 @@ def _sargable(condition: Any, own: set[int]) -> list[Sargable] | None:
         left = _own_column(condition.left, own)
         operator = condition.operator
         if left is not None and _is_value(condition.array, own):  # noqa: SIM102
-            if operator.left is not None and compatible(operator.left, operator.right):
+            if (
+                operator.left is not None
+                and compatible(operator.left, operator.right)
+                and _has_same_fields(left.type, condition.array.type.element)
+            ):
                 return [Sargable(left.id, "in", (condition.array,), condition)]
     if kind is b.RowCompareExpr:
         return _row_range(condition, own)
@@ -196,6 +215,8 @@ def _sargable_call(condition: b.CallExpr, own: set[int]) -> list[Sargable] | Non
             return _network_range(condition, left_column, right, own)
         if operator.name in {">>", ">>="} and right_column is not None:
             return _network_range(condition, right_column, left, own)
+    if not _has_same_fields(left.type, right.type):
+        return None
     comparison = operator.comparison
     if (
         comparison not in _FLIPPED
@@ -222,6 +243,7 @@ def _row_range(condition: b.RowCompareExpr, own: set[int]) -> list[Sargable] | N
             column is None
             or operator.left is None
             or not compatible(operator.left, operator.right)
+            or not _has_same_fields(left.type, right.type)
             or not _is_value(right, own)
         ):
             break

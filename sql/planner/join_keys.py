@@ -9,11 +9,9 @@ from sql.binder import bound as b
 from sql.catalog.descriptor import Index
 from sql.executor.scan import IndexScanNode, TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
-from sql.planner.access import index_keys, usable_indexes
-from sql.planner.codegen import is_hashable
+from sql.planner.access import hashed_type, index_keys, usable_indexes
 from sql.planner.loops import JoinKey
 from sql.planner.walk import is_volatile, used_columns
-from sql.types.compare import compatible
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -70,22 +68,17 @@ def equality_sides(condition: Any, left: set[int], right: set[int]) -> JoinKey |
         operator, sides = condition.operator, condition.args
     else:
         return None
-    if (
-        operator.comparison != "="
-        or operator.left is None
-        or not compatible(operator.left, operator.right)
-    ):
-        return None
-    if not is_hashable(operator.left) or is_volatile(sides):
+    key_type = hashed_type(operator, *sides)
+    if key_type is None or is_volatile(sides):
         return None
     used = used_columns(sides[0]), used_columns(sides[1])
     if not used[0] or not used[1]:
         return None
     both = left | right
     if used[0] & both <= left and used[1] & both <= right and used[0] & left and used[1] & right:
-        return JoinKey(sides[0], sides[1], operator.left, null_safe)
+        return JoinKey(sides[0], sides[1], key_type, null_safe)
     if used[1] & both <= left and used[0] & both <= right and used[1] & left and used[0] & right:
-        return JoinKey(sides[1], sides[0], operator.left, null_safe)
+        return JoinKey(sides[1], sides[0], key_type, null_safe)
     return None
 
 

@@ -30,7 +30,7 @@ from sql.executor.scan import (
 )
 from sql.executor.sort import SortNode
 from sql.planner import estimate as est
-from sql.planner.access import hashable_operator
+from sql.planner.access import hashed_type
 from sql.planner.codegen import (
     Compiled,
     batch_function,
@@ -344,7 +344,10 @@ class Planner:
         correlated = bool(free) or bool(ctes & (self.work_tables | self.correlated_ctes))
         if expression.kind == "exists" and not isinstance(expression.plan, b.SetOperationPlan):
             # Its select list is never evaluated.
-            node = self.plan(expression.plan, [], set(), NOTHING)
+            plan = expression.plan
+            node = self.plan(
+                plan.input if type(plan) is b.ProjectPlan else plan, [], set(), NOTHING
+            )
         else:
             node = self.plan_root(expression.plan)
         only = self._only_subquery(node) if expression.kind == "scalar" else None
@@ -517,7 +520,7 @@ def _hash_functions(expression: b.SubqueryExpr) -> list[Callable[[Any], Any] | N
         return None
     keys = []
     for left, variable, operator in expression.equalities:
-        if not hashable_operator(operator) or left.type is not variable.type:
+        if hashed_type(operator, left, variable) is None or left.type is not variable.type:
             return None
         keys.append(hash_key(variable.type))
     return keys

@@ -98,7 +98,7 @@ def _frame(planner: Planner, plan: b.WindowPlan, layout: tuple[int, ...]) -> Fra
         )
         offset = plan.start_offset or plan.end_offset
         assert offset is not None
-        arithmetic = _range_arithmetic(item.expression.type, offset.type)
+        arithmetic = _range_arithmetic(item.expression.type.base, offset.type.base)
     return FrameSpec(
         frame.unit,
         frame.start.kind,
