@@ -17,7 +17,7 @@ from sql.ast.node import Node
 
 _BARE_FIELD: Final = re.compile(r"[a-z_][a-z0-9_]*\Z")
 _TRIM_SIDES: Final = {"btrim": "BOTH", "ltrim": "LEADING", "rtrim": "TRAILING"}
-_SUBSCRIPTABLE: Final = (q.ColumnRef, q.Parameter, q.Subscript)
+_SUBSCRIPTABLE: Final = (q.ColumnRef, q.Parameter, q.Subscript, q.FieldSelect)
 _FRAME_BOUNDS: Final = {
     "unbounded_preceding": "UNBOUNDED PRECEDING",
     "preceding": "{} PRECEDING",
@@ -84,7 +84,9 @@ class _Printer(QueryPrinter):
 
     def field(self, node: q.FieldSelect) -> str:
         field = "*" if node.field == "*" else quote_identifier(node.field)
-        return f"({self.expression(node.operand)}).{field}"
+        operand = self.expression(node.operand)
+        is_chained = isinstance(node.operand, q.Subscript | q.FieldSelect)
+        return f"{operand}.{field}" if is_chained else f"({operand}).{field}"
 
     def subscript(self, node: q.Subscript) -> str:
         operand = self.expression(node.operand)

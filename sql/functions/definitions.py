@@ -3,64 +3,27 @@
 Source: PostgreSQL docs, "System Catalog Information Functions".
 """
 
-import re
 from functools import lru_cache
-from typing import Final, cast
 
-import msgspec
-
-from sql.ast.column_names import with_column_names, with_key_expressions
-from sql.ast.deparse import deparse_expression, deparse_query
-from sql.ast.deparse_names import quote_identifier, quote_literal, quotes_all
-from sql.ast.deparse_pretty import deparse_pretty, deparse_query_pretty
-from sql.ast.node import Node
+from sql.ast.deparse_names import quote_identifier, quotes_all
+from sql.ast.deparse_pretty import deparse_indented
 from sql.ast.query import (
-    Alias,
     Coalesce,
     ColumnRef,
-    CommonTable,
-    Expression,
     FunctionCall,
-    JoinRef,
     MinMax,
     NullIf,
-    QualifiedName,
-    Query,
     Select,
-    TableRef,
 )
-from sql.ast.unique_names import with_unique_names
-from sql.ast.walk import transform, walk
-from sql.catalog.catalog import BindableRelation, Catalog, VirtualTable
+from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import ForeignKey, Index, IndexKey, Table, View
+from sql.catalog.user_types import Domain
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements
 from sql.functions.reg import RegResolver
+from sql.functions.stored_text import check_text, shown, statement_text, tree_text
 from sql.parser import parse_statements
 from sql.types.catalog import REGCLASS
-
-_REGCLASS_CONSTANT: Final = re.compile(r"'(\d+)'::regclass")
-
-
-def _parenthesized(expression: Expression, *, pretty: bool) -> str:
-    """Return an expression in parentheses, as definitions need unless it is a call or a name."""
-    if pretty:
-        return deparse_pretty(expression)
-    text = deparse_expression(expression)
-    return text if text.startswith("(") and _closes_at_end(text) else f"({text})"
-
-
-def _closes_at_end(text: str) -> bool:
-    depth = 0
-    in_string = False
-    for position, char in enumerate(text):
-        if char == "'":
-            in_string = not in_string
-        elif not in_string and char in "()":
-            depth += 1 if char == "(" else -1
-            if depth == 0 and position < len(text) - 1:
-                return False
-    return True
 
 
 def _column_list(table: Table, positions: tuple[int, ...]) -> str:
@@ -106,17 +69,21 @@ def _unique(table: Table, index: Index) -> str:
 
 @implements("pg_get_constraintdef(oid)", "pg_get_constraintdef(oid,bool)", context=True)
 def _constraint_definition(context: ExecutionContext, oid: int, pretty: bool = False) -> str | None:  # noqa: FBT001, FBT002
-    table = context.catalog.snapshot.table_of_part(oid)
-    if table is None:
+    owner = context.catalog.snapshot.owner_of_part(oid)
+    if not isinstance(owner, Table | Domain):
         return None
+    for check in owner.checks:
+        if check.id == oid:
+            return shown(context, f"CHECK {check_text(owner, check, bare=pretty)}")
+    return _key_definition(context, owner, oid) if isinstance(owner, Table) else None
+
+
+def _key_definition(context: ExecutionContext, table: Table, oid: int) -> str | None:
     if table.primary_name and oid == table.primary_id + 1:
         return f"PRIMARY KEY ({_column_list(table, table.clustering_key)})"
-    for check in table.checks:
-        if check.id == oid:
-            text = f"CHECK ({_parenthesized(check.expression, pretty=pretty)})"
-            text = RegResolver(context.catalog).with_type_names(text)
-            text += " NO INHERIT" if check.no_inherit else ""
-            return text if check.validated else text + " NOT VALID"
+    for each in table.triggers:
+        if each.constraint_id == oid:
+            return "TRIGGER" + _timing(deferrable=each.deferrable, deferred=each.initially_deferred)
     for key in table.foreign_keys:
         if key.id == oid:
             return _foreign_key(context, table, key)
@@ -127,14 +94,13 @@ def _constraint_definition(context: ExecutionContext, oid: int, pretty: bool = F
 
 
 def key_text(table: Table, key: IndexKey, *, ordered: bool, pretty: bool) -> str:
-    """Return a key as definitions show it."""
-    write = deparse_pretty if pretty else deparse_expression
+    """Return a key as definitions have it, with OIDs for users' objects."""
     if key.expression is None:
         text = quote_identifier(table.columns[key.position].name)
     elif isinstance(key.expression, FunctionCall | ColumnRef | Coalesce | MinMax | NullIf):
-        text = write(key.expression)
+        text = tree_text(key.expression, bare=pretty)
     else:
-        text = f"({write(key.expression)})"
+        text = f"({tree_text(key.expression, bare=pretty)})"
     if not ordered:
         return text
     if key.collation:
@@ -166,7 +132,7 @@ def _index_definition(
         names = [key_text(table, key, ordered=False, pretty=pretty) for key in index.keys]
         names += [quote_identifier(table.columns[p].name) for p in index.include]
         name = names[column - 1] if 1 <= column <= len(names) else ""
-        return RegResolver(context.catalog).with_type_names(name)
+        return shown(context, name)
     schema = f"{quote_identifier(context.catalog.schema_name(table.schema_id))}."
     if pretty and table.schema_id in context.catalog.search_path_ids():
         schema = ""
@@ -183,18 +149,19 @@ def _index_definition(
     if index.options:
         text += " WITH (" + ", ".join(f"{name}='{value}'" for name, value in index.options) + ")"
     if index.predicate is not None:
-        text += f" WHERE {_parenthesized(index.predicate, pretty=pretty)}"
-    return RegResolver(context.catalog).with_type_names(text)
+        text += f" WHERE {tree_text(index.predicate, bare=pretty)}"
+    return shown(context, text)
 
 
 @implements(
     "pg_get_viewdef(oid)", "pg_get_viewdef(oid,bool)", "pg_get_viewdef(oid,int4)", context=True
 )
-def _view_definition(
+def view_definition(
     context: ExecutionContext,
     oid: int,
     pretty: bool | int = False,  # noqa: FBT001, FBT002
 ) -> str | None:
+    """Return the query of a view or materialized view."""
     relation = context.catalog.relation_by_id(oid)
     if isinstance(relation, View):
         names = tuple(column.name for column in relation.columns)
@@ -204,51 +171,8 @@ def _view_definition(
         stored = relation.stored_query.query
     else:
         return "" if isinstance(relation, VirtualTable) else None
-    query = with_unique_names(_with_short_names(context.catalog, stored))
-    query = with_key_expressions(query)
-    query = with_column_names(query, names)
-    is_pretty = pretty is not False
-    text = deparse_query_pretty(query) if is_pretty else deparse_query(query, pretty=True)
-    return RegResolver(context.catalog).with_type_names(text) + ";"
-
-
-def _alias_beside_new_columns(
-    node: TableRef, relation: BindableRelation, merged: set[str]
-) -> Alias | None:
-    """Return a relation's alias, with other names for newer columns that a join would merge."""
-    if not node.width or not isinstance(relation, Table | View):
-        return node.alias
-    if isinstance(relation, Table):
-        places = [(column.position, column.name) for column in relation.visible_columns]
-    else:
-        places = [(place, column.name) for place, column in enumerate(relation.columns)]
-    newer = [name for place, name in places if place >= node.width]
-    if merged.isdisjoint(newer):
-        return node.alias
-    alias = node.alias or Alias(relation.name)
-    known = tuple(name for place, name in places if place < node.width)
-    names = alias.columns + known[len(alias.columns) :]
-    names += tuple(f"{name}_1" if name in merged else name for name in newer)
-    return msgspec.structs.replace(alias, columns=names)
-
-
-def _with_short_names(catalog: Catalog, query: Query) -> Query:
-    """Return a stored query without the schemas that the search path makes needless."""
-    shadowing = {node.name for node in walk(query) if isinstance(node, CommonTable)}
-    merged = {name for node in walk(query) if isinstance(node, JoinRef) for name in node.using}
-
-    def change(node: Node) -> Node:
-        if not isinstance(node, TableRef) or not node.relation_id:
-            return node
-        relation = catalog.relation_by_id(node.relation_id)
-        assert relation is not None, node
-        name = QualifiedName(relation.name)
-        if name.name in shadowing or catalog.find_relation(name) is not relation:
-            name = QualifiedName(name.name, catalog.schema_name(relation.schema_id))
-        alias = _alias_beside_new_columns(node, relation, merged)
-        return msgspec.structs.replace(node, name=name, alias=alias)
-
-    return cast("Query", transform(query, change))
+    text = statement_text(context.catalog, stored, names, bare=pretty is not False)
+    return shown(context, text) + ";"
 
 
 @implements("pg_get_viewdef(text)", "pg_get_viewdef(text,bool)", context=True)
@@ -257,7 +181,7 @@ def _view_definition_by_name(
     name: str,
     pretty: bool = False,  # noqa: FBT001, FBT002
 ) -> str | None:
-    return _view_definition(context, RegResolver(context.catalog).relation_id(name), pretty)
+    return view_definition(context, RegResolver(context.catalog).relation_id(name), pretty)
 
 
 @implements("pg_get_expr(pg_node_tree,oid)", "pg_get_expr(pg_node_tree,oid,bool)", context=True)
@@ -267,31 +191,16 @@ def _expression_text(
     _relation: int,
     pretty: bool = False,  # noqa: FBT001, FBT002
 ) -> str:
-    """Name the relations in what the system tables hold: SQL text with their OIDs."""
-    if "::regclass" in expression:
-        resolver = RegResolver(context.catalog)
-
-        def named(match: re.Match[str]) -> str:
-            name = resolver.output(REGCLASS, int(match[1]))
-            return match[0] if name is None else f"{quote_literal(name)}::regclass"
-
-        expression = _REGCLASS_CONSTANT.sub(named, expression)
-    expression = RegResolver(context.catalog).with_type_names(expression)
-    return _prettier(expression, in_quotes=quotes_all()) if pretty else expression
+    """Name the objects in what the system tables hold: SQL text with their OIDs."""
+    if pretty or "CASE " in expression or quotes_all():
+        expression = _laid_out(expression, bare=pretty, in_quotes=quotes_all())
+    return shown(context, expression)
 
 
 @lru_cache(maxsize=1000)
-def _prettier(text: str, *, in_quotes: bool) -> str:
+def _laid_out(text: str, *, bare: bool, in_quotes: bool) -> str:
     del in_quotes  # A part of the key.
     [parsed] = parse_statements(f"SELECT {text}")
     statement = parsed.statement
     assert isinstance(statement, Select), text
-    return deparse_pretty(statement.targets[0].expression)
-
-
-@implements("pg_get_ruledef(oid)", "pg_get_ruledef(oid,bool)")
-@implements("pg_get_triggerdef(oid)", "pg_get_triggerdef(oid,bool)")
-@implements("pg_get_functiondef(oid)", "pg_get_function_sqlbody(oid)")
-def _no_definition(_oid: int, _pretty: bool = False) -> None:  # noqa: FBT001, FBT002
-    """There are no rules, triggers or user-defined functions."""
-    return
+    return ", ".join(deparse_indented(each.expression, bare=bare) for each in statement.targets)

@@ -5,57 +5,47 @@ Source: PostgreSQL docs, "Comment Information Functions".
 
 from typing import Final
 
+from sql.catalog.catalog import relation_oid
 from sql.catalog.descriptor import (
     PG_CATALOG_ID,
-    Check,
     Database,
-    Enum,
-    ForeignKey,
+    Descriptor,
     Role,
-    Schema,
-    Table,
-    View,
 )
+from sql.catalog.listed_parts import column_comments, listed_parts
+from sql.catalog.routines import PYTHON_LANGUAGE
+from sql.catalog.system_oids import LANGUAGE_OIDS, PG_LANGUAGE, PG_NAMESPACE, catalog_of
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements
 
-_CLASSES: Final[dict[type, str]] = {Schema: "pg_namespace", Enum: "pg_type"}
+BUILT_IN_COMMENTS: Final = {
+    (PG_NAMESPACE, PG_CATALOG_ID): "system catalog schema",
+    (PG_LANGUAGE, LANGUAGE_OIDS["internal"]): "built-in functions",
+    (PG_LANGUAGE, LANGUAGE_OIDS["c"]): "dynamically-loaded C functions",
+    (PG_LANGUAGE, LANGUAGE_OIDS["sql"]): "SQL-language functions",
+    (PG_LANGUAGE, LANGUAGE_OIDS["plpgsql"]): "PL/pgSQL procedural language",
+    (PG_LANGUAGE, LANGUAGE_OIDS[PYTHON_LANGUAGE]): "PL/Python3U untrusted procedural language",
+}
+
+
+def comments_of(owner: Descriptor) -> dict[tuple[int, int], str]:
+    """Return the comments on an object and its parts, by (catalog, OID)."""
+    found = {(catalog_of(owner), owner.id): owner.comment} if owner.comment else {}
+    return found | {part[:2]: part.comment for part in listed_parts(owner) if part.comment}
 
 
 @implements("obj_description(oid,name)", "obj_description(oid)", context=True)
 def _object_description(context: ExecutionContext, oid: int, class_name: str = "") -> str | None:
-    descriptor = context.catalog.snapshot.get(oid)
-    if isinstance(descriptor, Database | Role):
+    snapshot = context.catalog.snapshot
+    index = snapshot.index_by_id(oid)
+    owner = index.table if index else snapshot.get(oid) or snapshot.owner_of_part(oid)
+    if isinstance(owner, Database | Role):
         return None
-    if descriptor is not None:
-        own = _CLASSES.get(type(descriptor), "pg_class")
-        return descriptor.comment or None if class_name in ("", own) else None
-    if oid == PG_CATALOG_ID and class_name in ("", "pg_namespace"):
-        return "system catalog schema"
-    found = context.catalog.snapshot.index_by_id(oid)
-    if found is not None:
-        table, index = found
-        return (table.primary_comment if index is None else index.comment) or None
-    return _constraint_comment(context, oid)
-
-
-def _constraint_comment(context: ExecutionContext, oid: int) -> str | None:
-    table = context.catalog.snapshot.table_of_part(oid)
-    if table is None:
-        return None
-    if table.primary_name and table.primary_id + 1 == oid:
-        return table.primary_constraint_comment or None
-    parts: tuple[Check | ForeignKey, ...] = (*table.checks, *table.foreign_keys)
-    for part in parts:
-        if part.id == oid:
-            return part.comment or None
-    for each in table.statistics_objects:
-        if each.id == oid:
-            return each.comment or None
-    for index in table.indexes:
-        if index.constraint and index.constraint_id == oid:
-            return index.constraint_comment or None
-    return None
+    comments = BUILT_IN_COMMENTS if owner is None else comments_of(owner)
+    if not class_name:
+        return next((text for (_, each), text in comments.items() if each == oid), None)
+    listing = context.catalog.relation_in(PG_CATALOG_ID, class_name)
+    return None if listing is None else comments.get((relation_oid(listing), oid))
 
 
 _SHARED: Final[dict[str, type]] = {"pg_database": Database, "pg_authid": Role}
@@ -72,11 +62,4 @@ def _shared_description(context: ExecutionContext, oid: int, class_name: str) ->
 
 @implements("col_description(oid,int4)", context=True)
 def _column_description(context: ExecutionContext, oid: int, number: int) -> str | None:
-    relation = context.catalog.snapshot.get(oid)
-    if isinstance(relation, View):
-        columns = relation.columns
-        return (columns[number - 1].comment or None) if 0 < number <= len(columns) else None
-    if not isinstance(relation, Table):
-        return None
-    table = relation
-    return next((c.comment or None for c in table.visible_columns if c.number == number), None)
+    return column_comments(context.catalog.snapshot.get(oid)).get(number)

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.descriptor import Database, Schema, Table, is_materialized
+from sql.catalog.descriptor import Database, Table
 from sql.errors import (
     InsufficientPrivilege,
     InvalidParameterValue,
@@ -23,7 +23,6 @@ from sql.functions.system_acl import PG_READ_ALL_STATS
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
-    from sql.catalog.catalog import BindableRelation, Catalog
     from sql.functions.context import ExecutionContext
 
 _DEFAULT_TABLESPACE: Final = 1663
@@ -154,55 +153,6 @@ def _tablespace_databases(context: ExecutionContext, oid: int) -> list[int]:
     return [database.id for database in context.catalog.snapshot.all(Database)]
 
 
-def _describe_relation(catalog: Catalog, relation: BindableRelation) -> str:
-    kind = type(relation).__name__.lower().replace("virtual", "")
-    if is_materialized(relation):
-        kind = "materialized view"
-    if relation.schema_id in catalog.search_path_ids():
-        return f"{kind} {relation.name}"
-    return f"{kind} {catalog.schema_name(relation.schema_id)}.{relation.name}"
-
-
-@implements("pg_describe_object(oid,oid,int4)", context=True)
-def _describe(context: ExecutionContext, class_id: int, oid: int, column: int) -> str | None:
-    catalog = context.catalog
-    found = catalog.snapshot.get(oid)
-    if class_id == 1259:
-        relation = catalog.relation_by_id(oid)
-        if relation is not None:
-            shown = _describe_relation(catalog, relation)
-            if not column:
-                return shown
-            if isinstance(relation, Table):
-                names = [c.name for c in relation.columns if c.number == column]
-                return f"column {names[0]} of {shown}" if names else None
-            return None
-        place = catalog.snapshot.index_by_id(oid)
-        if place is not None:
-            return f"index {place[0].primary_name if place[1] is None else place[1].name}"
-        return None
-    if class_id == 2615 and isinstance(found, Schema):
-        return f"schema {found.name}"
-    if class_id == 1262 and isinstance(found, Database):
-        return f"database {found.name}"
-    if class_id == 2606:
-        return _describe_constraint(catalog, oid)
-    role = catalog.snapshot.role_by_id(oid) if class_id == 1260 else None
-    return None if role is None else f"role {role.name}"
-
-
-def _describe_constraint(catalog: Catalog, oid: int) -> str | None:
-    table = catalog.snapshot.table_of_part(oid)
-    if table is None:
-        return None
-    names = [check.name for check in table.checks if check.id == oid]
-    names += [key.name for key in table.foreign_keys if key.id == oid]
-    names += [index.name for index in table.indexes if index.constraint_id == oid]
-    if table.primary_name and table.primary_id + 1 == oid:
-        names.append(table.primary_name)
-    return f"constraint {names[0]} on {_describe_relation(catalog, table)}" if names else None
-
-
 _AM_PROPERTIES: Final = {
     "can_order": True,
     "can_unique": True,
@@ -294,7 +244,7 @@ def _file_path(context: ExecutionContext, oid: int) -> str | None:
 
 
 @implements("pg_collation_actual_version(oid)", "pg_database_collation_actual_version(oid)")
-@implements("pg_column_compression(any)", "pg_get_function_arg_default(oid,int4)")
+@implements("pg_column_compression(any)")
 @implements("pg_get_replica_identity_index(regclass)", "pg_partition_root(regclass)")
 @implements("pg_last_wal_receive_lsn()")
 @implements("pg_last_wal_replay_lsn()", "pg_last_xact_replay_timestamp()")

@@ -6,19 +6,19 @@ Source: PostgreSQL docs, "Access Privilege Inquiry Functions".
 from collections.abc import Callable
 from typing import Any, Final
 
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.catalog import BindableRelation, VirtualTable
 from sql.catalog.descriptor import (
     Column,
     Descriptor,
-    Enum,
     Schema,
     Sequence,
     Table,
     View,
     ViewColumn,
-    user_type_id,
 )
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
+from sql.catalog.system_oids import LANGUAGE_OIDS
 from sql.errors import (
     InvalidCatalogName,
     InvalidParameterValue,
@@ -29,10 +29,12 @@ from sql.errors import (
 )
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import register
+from sql.functions.listed import routine_by_oid
+from sql.functions.object_names import type_place
 from sql.functions.reg import RegResolver
 from sql.functions.system_acl import FUNCTION_USERS, may_call
 from sql.functions.tables import LISTED_FUNCTIONS, SIGNATURE_BY_OID, SIGNATURE_ROWS
-from sql.types.catalog import REGPROCEDURE, REGTYPE, type_by_oid
+from sql.types.catalog import REGPROCEDURE, REGTYPE
 
 _TABLE_LETTERS: Final = {
     "select": "r", "insert": "a", "update": "w", "delete": "d", "truncate": "D",
@@ -226,8 +228,11 @@ def _function_privilege(
     oid = target
     if isinstance(target, str):
         oid = RegResolver(context.catalog).input(REGPROCEDURE, target)
-    elif target not in LISTED_FUNCTIONS:
+    routine = routine_by_oid(context.catalog.snapshot, oid)
+    if routine is None:
         return None
+    if oid not in LISTED_FUNCTIONS:
+        return _holds_any(context, role_id, routine, _parse_privileges(privilege, "function"))
     signature = SIGNATURE_BY_OID.get(oid)
     if signature is not None and signature.name in FUNCTION_USERS:
         wanted = _parse_privileges(privilege, "function")
@@ -242,11 +247,12 @@ def _type_privilege(
     oid = target
     if isinstance(target, str):
         oid = RegResolver(context.catalog).input(REGTYPE, target)
-    enum = context.catalog.snapshot.get(user_type_id(oid))
-    if isinstance(enum, Enum):
-        return _holds_any(context, role_id, enum, _parse_privileges(privilege, "type"))
-    if type_by_oid(oid) is None:
+    place = type_place(context.catalog, oid)
+    if place is None:
         return None
+    found = context.catalog.snapshot.get(place.oid)
+    if isinstance(found, TypeDescriptor):
+        return _holds_any(context, role_id, found, _parse_privileges(privilege, "type"))
     return _granted_to_all("type")(context, role_id, target, privilege)
 
 
@@ -271,9 +277,7 @@ _CHECKS: Final[dict[str, Callable[..., bool | None]]] = {
     "has_schema_privilege": _schema_privilege,
     "has_database_privilege": _database_privilege,
     "has_parameter_privilege": _parameter_privilege,
-    "has_language_privilege": _on_named(
-        "language", "language", ("internal", "c", "sql", "plpgsql")
-    ),
+    "has_language_privilege": _on_named("language", "language", tuple(LANGUAGE_OIDS)),
     "has_tablespace_privilege": _on_named("tablespace", "tablespace", ("pg_default", "pg_global")),
     "has_server_privilege": _on_named("server", "server", ()),
     "has_foreign_data_wrapper_privilege": _on_named(

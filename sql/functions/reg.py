@@ -8,16 +8,21 @@ Source: PostgreSQL docs, "Object Identifier Types".
 """
 
 import re
+from collections.abc import Callable
 from typing import Final
 
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import BindableRelation, Catalog, VirtualTable
-from sql.catalog.descriptor import Enum, user_type_id
+from sql.catalog.descriptor import Enum
+from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.type_names import is_unsupported, missing_type, resolve_type
-from sql.catalog.types import with_type_names
+from sql.catalog.user_types import Composite
 from sql.errors import (
     AmbiguousFunction,
+    FeatureNotSupported,
+    InsufficientPrivilege,
     InvalidName,
     InvalidSchemaName,
     InvalidTextRepresentation,
@@ -29,19 +34,24 @@ from sql.errors import (
     UndefinedParameter,
     UndefinedTable,
 )
-from sql.functions.tables import LISTED_FUNCTIONS, OPERATOR_ROWS
+from sql.functions.listed import operator_by_oid, operators_in, routine_by_oid, routines_in
+from sql.functions.object_names import (
+    OverloadT,
+    along_path,
+    is_type_visible,
+    namesakes,
+    overload_name,
+    signature_text,
+    type_place,
+    type_text,
+)
 from sql.parser import parse_type_name
 from sql.types.base import SqlType
-from sql.types.catalog import REGOPERATOR, REGTYPE, type_by_name, type_by_oid
+from sql.types.catalog import REGOPER, REGOPERATOR, REGTYPE
 from sql.types.enums import invalid_label
 from sql.types.scalar_text import oid_in
-from sql.types.typmod import format_type
 
 _PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".]+))\s*(\.|$)')
-_NAMED: Final[dict[str, list[int]]] = {}
-for _row in LISTED_FUNCTIONS.values():
-    _NAMED.setdefault(_row.name, []).append(_row.oid)
-_OPERATORS: Final = {row.oid: row for row in OPERATOR_ROWS}
 
 
 def split_name(text: str) -> list[str]:
@@ -80,7 +90,7 @@ class RegResolver:
             enum = self._catalog.snapshot.get(sql_type.oid)
             return enum.name_of.get(oid) if isinstance(enum, Enum) else None
         if oid == 0:
-            return "-"
+            return "0" if sql_type in (REGOPER, REGOPERATOR) else "-"
         match sql_type.name:
             case "regclass":
                 return self._relation_name(oid)
@@ -92,14 +102,15 @@ class RegResolver:
                 role = self._catalog.snapshot.role_by_id(oid)
                 return None if role is None else quote_identifier(role.name)
             case "regproc":
-                return _function_name(oid)
+                return self._only_name(routine_by_oid(self._catalog.snapshot, oid))
             case "regprocedure":
-                return _procedure_name(oid)
+                routine = routine_by_oid(self._catalog.snapshot, oid)
+                return None if routine is None else signature_text(self._catalog, routine)
             case "regoper":
-                row = _OPERATORS.get(oid)
-                return None if row is None else _shown_operator(row.name)
+                return self._only_name(operator_by_oid(self._catalog.snapshot, oid))
             case "regoperator":
-                return _operator_name(oid)
+                operator = operator_by_oid(self._catalog.snapshot, oid)
+                return None if operator is None else signature_text(self._catalog, operator)
             case _:
                 pass
         return None
@@ -129,21 +140,21 @@ class RegResolver:
         if sql_type is REGTYPE:
             return self.type_id(text)
         try:
-            return self._built_in_id(sql_type, text)
+            return self._overload_id(sql_type, text)
         except UndefinedFunction:
             schema, point, _ = text.partition("(")[0].rpartition(".")
             if point and sql_type is not REGOPERATOR:
                 self._schema_id(schema)
             raise
 
-    def _built_in_id(self, sql_type: SqlType, text: str) -> int:
+    def _overload_id(self, sql_type: SqlType, text: str) -> int:
         match sql_type.name:
             case "regproc":
-                return _function_id(text)
+                return self._function_id(text)
             case "regprocedure":
                 return self._procedure_id(text)
             case "regoper":
-                return _operator_by_name(text)
+                return self._operator_by_name(text)
             case "regoperator":
                 return self._operator_id(text)
             case _:
@@ -154,27 +165,13 @@ class RegResolver:
 
     def type_name(self, oid: int, typmod: int | None = None) -> str | None:
         """Return a type's SQL name as ``format_type`` does; None for an unknown OID."""
-        sql_type, type_id = type_by_oid(oid), user_type_id(oid)
-        if sql_type is None or not type_id:
-            return None if sql_type is None else format_type(sql_type, typmod)
-        enum = self._catalog.snapshot.get(type_id)
-        if not isinstance(enum, Enum):
-            return None
-        name = quote_identifier(enum.name)
-        if not self.is_type_visible(oid):
-            name = f"{quote_identifier(self._catalog.schema_name(enum.schema_id))}.{name}"
-        return name if sql_type.element is None else f"{name}[]"
-
-    def with_type_names(self, text: str) -> str:
-        """Return a stored expression's or query's text with the names of its types."""
-        return with_type_names(text, self.type_name)
+        is_known = type_place(self._catalog, oid) is not None
+        return type_text(self._catalog, oid, typmod) if is_known else None
 
     def is_type_visible(self, oid: int) -> bool | None:
         """Tell whether the bare name means this type; None for no such type."""
-        enum = self._catalog.snapshot.get(user_type_id(oid))
-        if isinstance(enum, Enum):
-            return type_by_name(enum.name) is None and self._catalog.find_enum(enum.name) is enum
-        return None if type_by_oid(oid) is None or user_type_id(oid) else True
+        place = type_place(self._catalog, oid)
+        return None if place is None else is_type_visible(self._catalog, place)
 
     def type_id(self, text: str) -> int:
         """Return the OID of a type by any spelling of SQL's; 42601, 42704, 3F000."""
@@ -201,18 +198,59 @@ class RegResolver:
             found.append(0 if allow_none and text.lower() == "none" else self.type_id(text))
         return tuple(found)
 
+    def _only_name(self, named: Routine | UserOperator | None) -> str | None:
+        """Return a name, with its schema unless it means nothing else without."""
+        if named is None:
+            return None
+        is_alone = namesakes(self._catalog, named) == [named.id]
+        return overload_name(self._catalog, named, in_full=not is_alone)
+
+    def _overloads(
+        self, find: Callable[[CatalogSnapshot, int, str], list[OverloadT]], text: str
+    ) -> list[OverloadT]:
+        *qualifiers, name = split_name(text)
+        if not qualifiers:
+            return along_path(self._catalog, find, name)
+        if len(qualifiers) > 2:
+            raise SqlSyntaxError(f"improper qualified name (too many dotted names): {text}")
+        if qualifiers[:-1] not in ([], [self._catalog.database_name]):
+            raise FeatureNotSupported(f"cross-database references are not implemented: {text}")
+        catalog = self._catalog
+        schema_id = catalog.schema_id(qualifiers[-1])
+        if schema_id is None:
+            return []
+        schema = catalog.snapshot.get(schema_id)
+        is_open = schema_id in catalog.search_path_ids()
+        if schema and not is_open and "U" not in catalog.privileges_of(catalog.user_id, schema):
+            raise InsufficientPrivilege(f"permission denied for schema {schema.name}")
+        return find(catalog.snapshot, schema_id, name)
+
+    def _function_id(self, text: str) -> int:
+        found = self._overloads(routines_in, text)
+        if not found:
+            raise UndefinedFunction(f'function "{text}" does not exist')
+        if len(found) > 1:
+            raise AmbiguousFunction(f'more than one function named "{text}"')
+        return found[0].id
+
     def _procedure_id(self, text: str) -> int:
-        name_text, arguments = split_arguments(text)
-        name = _bare(split_name(name_text))
+        name, arguments = split_arguments(text)
         wanted = self._argument_ids(arguments)
-        for row in LISTED_FUNCTIONS.values():
-            if row.name == name and tuple(t.oid for t in row.arguments) == wanted:
-                return row.oid
+        for routine in self._overloads(routines_in, name):
+            if routine.signature == wanted:
+                return routine.id
         raise UndefinedFunction(f'function "{text}" does not exist')
 
+    def _operator_by_name(self, text: str) -> int:
+        found = self._overloads(operators_in, text)
+        if not found:
+            raise UndefinedFunction(f"operator does not exist: {text}")
+        if len(found) > 1:
+            raise AmbiguousFunction(f"more than one operator named {text}")
+        return found[0].id
+
     def _operator_id(self, text: str) -> int:
-        name_text, arguments = split_arguments(text)
-        name = name_text.strip().removeprefix("pg_catalog.")
+        name, arguments = split_arguments(text)
         wanted = self._argument_ids(arguments, allow_none=True)
         if len(wanted) == 1:
             raise UndefinedParameter(
@@ -223,11 +261,9 @@ class RegResolver:
             raise TooManyArguments(
                 "too many arguments", hint="Provide two argument types for operator."
             )
-        for row in OPERATOR_ROWS:
-            left, right = type_by_name(row.left), type_by_name(row.right)
-            assert right is not None
-            if row.name == name and wanted == (0 if left is None else left.oid, right.oid):
-                return row.oid
+        for operator in self._overloads(operators_in, name):
+            if operator.signature == wanted:
+                return operator.id
         raise UndefinedFunction(f"operator does not exist: {text}")
 
     def _schema_name(self, schema_id: int) -> str | None:
@@ -237,17 +273,21 @@ class RegResolver:
             return None
         return quote_identifier(name) if name else None
 
-    def _relation_name(self, oid: int) -> str | None:
+    def relation_place(self, oid: int) -> tuple[str, int] | None:
+        """Return the name and the schema of anything in pg_class."""
         snapshot = self._catalog.snapshot
-        relation = self._catalog.relation_by_id(oid)
-        if relation is not None:
-            return self._qualified(relation.name, relation.schema_id, oid)
+        relation = self._catalog.relation_by_id(oid) or snapshot.get(oid)
+        if isinstance(relation, BindableRelation | Composite):
+            return relation.name, relation.schema_id
         found = snapshot.index_by_id(oid)
         if found is None:
             return None
         table, index = found
-        name = table.primary_name if index is None else index.name
-        return self._qualified(name, table.schema_id, oid)
+        return table.primary_name if index is None else index.name, table.schema_id
+
+    def _relation_name(self, oid: int) -> str | None:
+        place = self.relation_place(oid)
+        return None if place is None else self._qualified(*place, oid)
 
     def _qualified(self, name: str, schema_id: int, oid: int) -> str:
         quoted = quote_identifier(name)
@@ -260,14 +300,8 @@ class RegResolver:
 
         None for no such relation.
         """
-        relation = self._catalog.relation_by_id(oid)
-        if relation is not None:
-            return self._relation_in_path(relation.name) == oid
-        found = self._catalog.snapshot.index_by_id(oid)
-        if found is None:
-            return None
-        table, index = found
-        return self._relation_in_path(table.primary_name if index is None else index.name) == oid
+        place = self.relation_place(oid)
+        return None if place is None else self._relation_in_path(place[0]) == oid
 
     def _relation_in_path(self, name: str) -> int | None:
         for schema_id in self._catalog.search_path_ids():
@@ -283,12 +317,13 @@ class RegResolver:
         return self._oid(relation, schema_id, name)
 
     def _oid(self, relation: BindableRelation | None, schema_id: int, name: str) -> int | None:
-        """Return a relation's OID, without one that of the index of its name."""
+        """Return a relation's OID, without one that of the index or composite of its name."""
         if relation is not None:
             return relation.oid if isinstance(relation, VirtualTable) else relation.id
         place = self._catalog.snapshot.index(schema_id, name)
         if place is None:
-            return None
+            composite = self._catalog.snapshot.find(Composite, schema_id, name)
+            return None if composite is None else composite.id
         return place.table.primary_id if place.definition is None else place.definition.id
 
     def relation_id(self, text: str) -> int:
@@ -328,65 +363,6 @@ class RegResolver:
         return role.id
 
 
-def type_name(oid: int) -> str | None:
-    """Return a type's SQL name; None for an unknown OID."""
-    sql_type = type_by_oid(oid)
-    return None if sql_type is None else format_type(sql_type)
-
-
-def _displayed(types: tuple[SqlType, ...]) -> str:
-    return ",".join(type_name(t.oid) or t.name for t in types)
-
-
-def _function_name(oid: int) -> str | None:
-    """Return a function's name, with its schema when another has the same name."""
-    signature = LISTED_FUNCTIONS.get(oid)
-    if signature is None:
-        return None
-    name = quote_identifier(signature.name)
-    return name if len(_NAMED[signature.name]) == 1 else f"pg_catalog.{name}"
-
-
-def _procedure_name(oid: int) -> str | None:
-    signature = LISTED_FUNCTIONS.get(oid)
-    if signature is None:
-        return None
-    return f"{quote_identifier(signature.name)}({_displayed(signature.arguments)})"
-
-
-def _shown_operator(name: str) -> str:
-    overloaded = sum(row.name == name for row in OPERATOR_ROWS) > 1
-    return f"pg_catalog.{name}" if overloaded else name
-
-
-def _operator_name(oid: int) -> str | None:
-    row = _OPERATORS.get(oid)
-    if row is None:
-        return None
-    left, right = type_by_name(row.left), type_by_name(row.right)
-    assert right is not None
-    shown_left = "NONE" if left is None else type_name(left.oid)
-    return f"{row.name}({shown_left},{type_name(right.oid)})"
-
-
-def _bare(parts: list[str]) -> str | None:
-    """Return the last part if the name can be a built-in's."""
-    if len(parts) == 1 or (len(parts) == 2 and parts[0] == "pg_catalog"):
-        return parts[-1]
-    return None
-
-
-def _function_id(text: str) -> int:
-    parts = split_name(text)
-    name = _bare(parts)
-    found = _NAMED.get(name or "", [])
-    if not found:
-        raise UndefinedFunction(f'function "{text}" does not exist')
-    if len(found) > 1:
-        raise AmbiguousFunction(f'more than one function named "{text}"')
-    return found[0]
-
-
 def split_arguments(text: str) -> tuple[str, list[str]]:
     """Split ``name(type, ...)``; 22P02 where the parentheses are not in order."""
     opened = _find_bare(text, "(")
@@ -422,13 +398,3 @@ def _find_bare(text: str, wanted: str) -> int:
     if is_quoted or depth:
         raise InvalidTextRepresentation("improper type name")
     return -1
-
-
-def _operator_by_name(text: str) -> int:
-    name = text.strip().removeprefix("pg_catalog.")
-    found = [row.oid for row in OPERATOR_ROWS if row.name == name]
-    if not found:
-        raise UndefinedFunction(f"operator does not exist: {text}")
-    if len(found) > 1:
-        raise AmbiguousFunction(f"more than one operator named {text}")
-    return found[0]

@@ -33,9 +33,9 @@ from sql.errors import (
 from sql.functions.collated import collatable
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements, register
+from sql.functions.object_names import type_text
 from sql.functions.reg import RegResolver, split_name
 from sql.functions.system_acl import PG_READ_ALL_STATS
-from sql.functions.tables import OPERATOR_ROWS, SIGNATURE_BY_OID
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.calendar import USECS_PER_SECOND
@@ -53,7 +53,6 @@ from sql.types.io import binary_output
 from sql.types.network import socket_inet
 from sql.types.numeric import numeric_out
 from sql.types.timezone import find_zone, zone_names
-from sql.types.typmod import format_type
 
 VERSION: Final = "PostgreSQL 15.0 (nodedb 0.1.0)"
 Types = tuple[SqlType, ...]
@@ -149,12 +148,7 @@ def _typeof(_value: Datum, *, types: Types) -> int:
 
 @implements("format_type(oid,int4)", context=True)
 def _format_type(context: ExecutionContext, oid: int | None, typmod: int | None) -> str | None:
-    if oid is None:
-        return None
-    name = RegResolver(context.catalog).type_name(oid, typmod)
-    if name is None:
-        return "-" if oid == 0 else "???"
-    return name
+    return None if oid is None else type_text(context.catalog, oid, typmod)
 
 
 @implements("pg_column_size(any)", context=True, types=True)
@@ -192,19 +186,6 @@ def _table_is_visible(context: ExecutionContext, oid: int) -> bool | None:
 @implements("pg_type_is_visible(oid)", context=True)
 def _type_is_visible(context: ExecutionContext, oid: int) -> bool | None:
     return RegResolver(context.catalog).is_type_visible(oid)
-
-
-_OPERATOR_OIDS: Final = frozenset(row.oid for row in OPERATOR_ROWS)
-
-
-@implements("pg_function_is_visible(oid)")
-def _function_is_visible(oid: int) -> bool | None:
-    return True if oid in SIGNATURE_BY_OID else None
-
-
-@implements("pg_operator_is_visible(oid)")
-def _operator_is_visible(oid: int) -> bool | None:
-    return True if oid in _OPERATOR_OIDS else None
 
 
 for _kind in (
@@ -359,7 +340,7 @@ register("pg_relation_filenode(regclass)", lambda oid: oid)
 register("pg_is_in_recovery()", lambda: False)
 register("pg_is_wal_replay_paused()", lambda: False)
 register("pg_jit_available()", lambda: False)
-register("pg_trigger_depth()", lambda: 0)
+register("pg_trigger_depth()", lambda context: context.session.programs.trigger_depth, context=True)
 register("pg_tablespace_location(oid)", lambda _oid: "")
 register("pg_get_partkeydef(oid)", lambda _oid: None)
 register("pg_get_partition_constraintdef(oid)", lambda _oid: None)
@@ -701,32 +682,6 @@ def _options_to_table(options: ArrayValue) -> list[tuple[str, str | None]]:
         name, equals, value = option.partition("=")
         rows.append((name, value if equals else None))
     return rows
-
-
-def _arguments(oid: int) -> str | None:
-    signature = SIGNATURE_BY_OID.get(oid)
-    if signature is None:
-        return None
-    names = signature.argument_names or ("",) * len(signature.arguments)
-    shown = [
-        f"{quote_identifier(name)} {format_type(t)}" if name else format_type(t)
-        for name, t in zip(names, signature.arguments, strict=False)
-    ]
-    if signature.variadic and shown:
-        shown[-1] = f"VARIADIC {shown[-1]}"
-    return ", ".join(shown)
-
-
-register("pg_get_function_arguments(oid)", _arguments)
-register("pg_get_function_identity_arguments(oid)", _arguments)
-
-
-@implements("pg_get_function_result(oid)")
-def _function_result(oid: int) -> str | None:
-    signature = SIGNATURE_BY_OID.get(oid)
-    if signature is None:
-        return None
-    return ("SETOF " if signature.returns_set else "") + format_type(signature.result)
 
 
 register(

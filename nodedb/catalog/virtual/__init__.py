@@ -18,12 +18,16 @@ def virtual_tables() -> VirtualTables:
         registry,
         relations,
         roles,
+        routines,
+        standard_routines,
+        standard_types,
         static,
         statistics,
+        triggers,
         types,
         views,
     )
 
     assert all((dependencies, information_schema, privileges, relations, roles, static))
-    assert all((statistics, types, views))
+    assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

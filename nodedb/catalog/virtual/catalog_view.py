@@ -7,47 +7,48 @@ from typing import TYPE_CHECKING
 
 from nodedb.catalog import acl
 from nodedb.catalog.derived import derived
-from sql.ast.deparse_names import quote_identifier
+from nodedb.catalog.session_catalog import SessionCatalog
+from sql.catalog.base import Descriptor, SchemaObject
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     PG_CATALOG_ID,
+    SUPERUSER_ID,
     AclItem,
     Database,
-    Enum,
     Relation,
     Role,
     Schema,
     Sequence,
     Table,
     View,
-    user_type_id,
 )
+from sql.catalog.snapshot import DescriptorT
+from sql.catalog.system_oids import catalog_of
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.types.base import SqlType
 
 
 class CatalogView:
     """One database of a snapshot, prepared for the producers."""
 
     is_part = False
-    """Whether it shows one relation alone, without what is built in."""
+    """Whether it shows one object alone, without what is built in."""
 
     def __init__(self, snapshot: CatalogSnapshot, database_id: int) -> None:
         self.snapshot = snapshot
         self.database_id = database_id
 
-    def part(self, relation: Relation | None) -> CatalogView:
-        """Return the view of one relation, or of what is in none."""
+    def part(self, subject: Descriptor | None) -> CatalogView:
+        """Return the view of one object, or of what is in none."""
         result = CatalogView(self.snapshot, self.database_id)
         result.schemas, result.schema_names = self.schemas, self.schema_names
-        result.is_part = relation is not None
-        result.tables = [relation] if isinstance(relation, Table) else []
-        result.views = [relation] if isinstance(relation, View) else []
-        result.sequences = [relation] if isinstance(relation, Sequence) else []
-        result.enums = self.enums if relation is None else []
+        result.is_part = subject is not None
+        result.tables = [subject] if isinstance(subject, Table) else []
+        result.views = [subject] if isinstance(subject, View) else []
+        result.sequences = [subject] if isinstance(subject, Sequence) else []
+        result.definitions = [] if subject is None or isinstance(subject, Relation) else [subject]
         return result
 
     @cached_property
@@ -87,22 +88,37 @@ class CatalogView:
         return [s for s in self.snapshot.all(Sequence) if s.schema_id in self.schema_names]
 
     @cached_property
-    def enums(self) -> list[Enum]:
-        """The database's enum types."""
-        return [e for e in self.snapshot.all(Enum) if e.schema_id in self.schema_names]
+    def definitions(self) -> list[Descriptor]:
+        """The database's objects that are no relations: types, routines, operators, casts..."""
+        found = self.snapshot.all(Descriptor)
+        return [each for each in found if each.NAMES != Table.NAMES and self.has(each)]
 
-    def type_name(self, type_id: int) -> str | None:
-        """Return the name of a type that a user has made, with its schema unless that is public."""
-        enum = self.snapshot.get(type_id)
-        if not isinstance(enum, Enum):
-            return None
-        schema, name = self.schema_names[enum.schema_id], quote_identifier(enum.name)
-        return name if schema == "public" else f"{quote_identifier(schema)}.{name}"
+    @property
+    def subjects(self) -> tuple[Descriptor, ...]:
+        """Relations and definitions: each row of a system table is about one, or about none."""
+        return *self.tables, *self.views, *self.sequences, *self.definitions
 
-    def schema_of_type(self, sql_type: SqlType) -> str:
-        """Return the name of the schema that a type is in."""
-        enum = self.snapshot.get(user_type_id(sql_type.oid))
-        return self.schema_names[enum.schema_id] if isinstance(enum, Enum) else "pg_catalog"
+    @property
+    def row_relations(self) -> tuple[Table | View, ...]:
+        """The relations that have a row type, and may have triggers and rules."""
+        return *self.tables, *self.views
+
+    def defined(self, kind: type[DescriptorT]) -> list[DescriptorT]:
+        """Return the definitions of a class."""
+        return [each for each in self.definitions if isinstance(each, kind)]
+
+    def has(self, descriptor: Descriptor) -> bool:
+        """Tell whether an object is among the subjects of the whole database."""
+        if isinstance(descriptor, Schema) or not catalog_of(descriptor):
+            return False
+        if isinstance(descriptor, SchemaObject):
+            return descriptor.schema_id in self.schema_names
+        return descriptor.parent_id == self.database_id
+
+    @cached_property
+    def with_default_path(self) -> SessionCatalog:
+        """The catalog to name objects by in texts that are the same for all sessions."""
+        return SessionCatalog(self.snapshot, database_id=self.database_id, user_id=SUPERUSER_ID)
 
     @cached_property
     def database(self) -> Database:

@@ -1,4 +1,4 @@
-"""pg_depend: what goes, or stands in the way, when an object is dropped.
+"""pg_depend: what goes, or stands in the way, when an object is dropped. pg_dump sorts by it.
 
 Source: PostgreSQL docs, "pg_depend".
 """
@@ -7,141 +7,230 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.catalog.ddl.rewrite import columns_in
+from nodedb.catalog.virtual.references import (
+    Reference,
+    column_references,
+    distinct,
+    routine_references,
+    tree_references,
+    users_objects,
+)
 from nodedb.catalog.virtual.registry import Record, system_table
-from nodedb.catalog.virtual.relations import (
+from nodedb.catalog.virtual.relations import all_indexes, attribute_numbers
+from sql.ast.query import ColumnRef
+from sql.ast.walk import walk
+from sql.catalog.base import SchemaObject, TypeDescriptor
+from sql.catalog.descriptor import Sequence, Table, View
+from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
+from sql.catalog.row_types import attributes_in
+from sql.catalog.system_oids import (
+    LANGUAGE_OIDS,
     PG_ATTRDEF,
     PG_CLASS,
     PG_CONSTRAINT,
+    PG_LANGUAGE,
     PG_NAMESPACE,
+    PG_PROC,
+    PG_REWRITE,
+    PG_TRIGGER,
     PG_TYPE,
-    all_indexes,
-    attribute_numbers,
+    catalog_of,
     default_oid,
     rule_oid,
 )
-from sql.catalog.descriptor import (
-    PRIMARY_KEY_PLACE,
-    ForeignKey,
-    Index,
-    Relation,
-    Sequence,
-    Table,
-    View,
-)
-from sql.catalog.mentions import relations_in
+from sql.catalog.user_types import Composite, Domain, Multirange, Range
+from sql.functions.listed import cast_of, routines_of
+from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
+    from sql.ast.query import Expression
+    from sql.catalog.base import Descriptor
+    from sql.catalog.descriptor import ForeignKey, Index
 
-PG_REWRITE: Final = 2618
+    Edges = Iterator[tuple[Reference, str, Iterable[Reference]]]
+    """(an object, deptype, what it depends on in that way)"""
 
-
-def _depend(
-    class_id: int, oid: int, sub: int, reference: tuple[int, int, int], kind: str
-) -> Record:
-    return {
-        "classid": class_id,
-        "objid": oid,
-        "objsubid": sub,
-        "refclassid": reference[0],
-        "refobjid": reference[1],
-        "refobjsubid": reference[2],
-        "deptype": kind,
-    }
+_COLUMNS: Final = (
+    "classid",
+    "objid",
+    "objsubid",
+    "refclassid",
+    "refobjid",
+    "refobjsubid",
+    "deptype",
+)
 
 
 @system_table("pg_depend")
 def pg_depend(view: CatalogView) -> Iterator[Record]:
     """Dependencies between objects of the database."""
-    everything: tuple[Relation, ...] = (*view.tables, *view.views, *view.sequences)
-    for relation in everything:
-        schema = (PG_NAMESPACE, relation.schema_id, 0)
-        yield _depend(PG_CLASS, relation.id, 0, schema, "n")
-        if not isinstance(relation, Sequence):
-            yield _depend(PG_TYPE, relation.id, 0, (PG_CLASS, relation.id, 0), "i")
-    for sequence in view.sequences:
-        if sequence.owned_by is not None:
-            table = view.snapshot.table(sequence.owned_by[0])
-            assert table is not None
-            number = table.columns[sequence.owned_by[1]].number
-            kind = "i" if sequence.identity else "a"
-            yield _depend(PG_CLASS, sequence.id, 0, (PG_CLASS, table.id, number), kind)
-    for table in view.tables:
-        yield from _table_depends(view, table)
-    readers: tuple[View | Table, ...] = (*view.views, *view.tables)
-    for item in readers:
-        stored = item if isinstance(item, View) else item.stored_query
-        if stored is None:
-            continue
-        rule = rule_oid(item.id)
-        yield _depend(PG_REWRITE, rule, 0, (PG_CLASS, item.id, 0), "i")
-        for relation_id, position in stored.depends_on:
-            table = view.snapshot.table(relation_id)
-            number = 0
-            if position >= 0:
-                number = table.columns[position].number if table is not None else position + 1
-            reference = PG_CLASS, relation_id, number
-            if position == PRIMARY_KEY_PLACE and table is not None:
-                reference = PG_CONSTRAINT, table.primary_id + 1, 0
-            yield _depend(PG_REWRITE, rule, 0, reference, "n")
+    for subject in view.subjects:
+        for dependent, kind, references in _edges(view, subject):
+            for reference in distinct(references):
+                yield dict(zip(_COLUMNS, (*dependent, *reference, kind), strict=True))
 
 
-def _table_depends(view: CatalogView, table: Table) -> Iterator[Record]:
-    for column in table.visible_columns:
-        expression = column.generated if column.generated is not None else column.default
-        if expression is None:
-            continue
-        oid = default_oid(table.id, column.number)
-        yield _depend(PG_ATTRDEF, oid, 0, (PG_CLASS, table.id, column.number), "a")
-        for relation_id in sorted(relations_in(expression)):
-            yield _depend(PG_ATTRDEF, oid, 0, (PG_CLASS, relation_id, 0), "n")
-    for index in all_indexes(table):
-        if index.constraint:
-            reference = (PG_CONSTRAINT, index.constraint_id, 0)
-            yield _depend(PG_CLASS, index.id, 0, reference, "i")
-            for number in attribute_numbers(table, (key.position for key in index.keys)):
-                place = (PG_CLASS, table.id, number)
-                yield _depend(PG_CONSTRAINT, index.constraint_id, 0, place, "a")
-        else:
-            for number in sorted(_columns_of(table, index)):
-                yield _depend(PG_CLASS, index.id, 0, (PG_CLASS, table.id, number), "a")
-    for check in table.checks:
-        for name in columns_in(check.expression):
-            number = table.column_by_name[name].number if name in table.column_by_name else 0
-            yield _depend(PG_CONSTRAINT, check.id, 0, (PG_CLASS, table.id, number), "a")
-    for key in table.foreign_keys:
-        for number in attribute_numbers(table, key.columns):
-            yield _depend(PG_CONSTRAINT, key.id, 0, (PG_CLASS, table.id, number), "a")
-        yield from _reference_depends(view, key)
+def _edges(view: CatalogView, subject: Descriptor) -> Edges:
+    own = Reference(catalog_of(subject), subject.id)
+    if isinstance(subject, SchemaObject):
+        yield own, "n", [Reference(PG_NAMESPACE, subject.schema_id)]
+    for position, attribute in enumerate(attributes_in(subject) or ()):
+        if types := users_objects(PG_TYPE, attribute.type_oid):
+            yield _columns(subject, [position])[0], "n", types
+    match subject:
+        case Table() | View():
+            yield from _relation(view, subject)
+        case Sequence(owned_by=(table_id, position)):
+            kind = "i" if subject.identity else "a"
+            yield own, kind, column_references(view.snapshot, [(table_id, position)])
+        case TypeDescriptor():
+            yield from _type(view, subject)
+        case Routine():
+            yield own, "n", routine_references(view.snapshot, subject)
+            if subject.language not in ("internal", "sql"):
+                yield own, "n", [Reference(PG_LANGUAGE, LANGUAGE_OIDS[subject.language])]
+        case UserOperator():
+            yield own, "n", users_objects(PG_TYPE, *subject.signature, subject.result_oid)
+            functions = subject.function_id, subject.restrict_id, subject.join_id
+            yield own, "n", users_objects(PG_PROC, *functions)
+        case UserCast() | EventTrigger():
+            yield own, "n", users_objects(PG_TYPE, *subject.signature)
+            yield own, "n", users_objects(PG_PROC, subject.function_id)
+        case _:
+            pass
 
 
-def _columns_of(table: Table, index: Index) -> set[int]:
-    """Return the numbers of the columns that an index reads; 0 is the table as a whole."""
-    positions = [key.position for key in index.keys if key.position >= 0]
-    # As in PostgreSQL, where all that an index reads directly goes when a column goes.
-    numbers = set(attribute_numbers(table, positions)) or {0}
-    expressions = [key.expression for key in index.keys if key.expression is not None]
-    if index.predicate is not None:
-        expressions.append(index.predicate)
-    for expression in expressions:
-        numbers.update(
-            table.column_by_name[name].number
-            for name in columns_in(expression)
-            if name in table.column_by_name
+def _columns(owner: Descriptor, positions: Iterable[int]) -> list[Reference]:
+    return [Reference(PG_CLASS, owner.id, each) for each in attribute_numbers(owner, positions)]
+
+
+def _columns_in(relation: Table | View, *trees: Expression | None) -> list[Reference]:
+    """Refer to the columns that expressions over one relation read."""
+    nodes = (node for tree in trees if tree is not None for node in walk(tree))
+    names = {node.parts[-1] for node in nodes if isinstance(node, ColumnRef)}
+    attributes = attributes_in(relation) if names else None
+    return _columns(relation, (at for at, a in enumerate(attributes or ()) if a.name in names))
+
+
+def _type(view: CatalogView, subject: TypeDescriptor) -> Edges:
+    own = Reference(PG_TYPE, subject.id)
+    yield Reference(PG_TYPE, subject.array_id), "i", [own]
+    if isinstance(subject, Composite):
+        yield Reference(PG_CLASS, subject.id), "i", [own]
+    elif isinstance(subject, Domain):
+        yield (
+            own,
+            "n",
+            (*users_objects(PG_TYPE, subject.base_oid), *tree_references(subject.default)),
         )
-    return numbers
+        for check in subject.checks:
+            yield Reference(PG_CONSTRAINT, check.id), "a", [own]
+            yield Reference(PG_CONSTRAINT, check.id), "n", tree_references(check.expression)
+    elif isinstance(subject, Range):
+        yield own, "n", users_objects(PG_TYPE, subject.subtype_oid)
+        yield own, "n", users_objects(PG_PROC, subject.difference_oid)
+    elif isinstance(subject, Multirange):
+        yield own, "i", [Reference(PG_TYPE, subject.range_id)]
+    for constructor in routines_of(subject):
+        yield from _edges(view, constructor)
+        yield Reference(PG_PROC, constructor.id), "i", [own]
+    if cast := cast_of(subject):
+        yield from ((dependent, "i", on) for dependent, _, on in _edges(view, cast))
 
 
-def _reference_depends(view: CatalogView, key: ForeignKey) -> Iterator[Record]:
+def _relation(view: CatalogView, relation: Table | View) -> Edges:
+    own, row = Reference(PG_CLASS, relation.id), Reference(PG_TYPE, relation.id)
+    yield row, "i", [own]
+    yield Reference(PG_TYPE, relation.id + ROW_ARRAY_OFFSET), "i", [row]
+    if isinstance(relation, Table):
+        yield from _table(view, relation)
+    else:
+        for position, column in enumerate(relation.columns):
+            yield from _default(relation, position, column.default, "a")
+    if stored := relation if isinstance(relation, View) else relation.stored_query:
+        rule = Reference(PG_REWRITE, rule_oid(relation.id))
+        yield rule, "i", [own]
+        yield rule, "n", column_references(view.snapshot, stored.depends_on)
+        yield rule, "n", tree_references(stored.query)
+    for each in relation.rules:
+        rule = Reference(PG_REWRITE, each.id)
+        yield rule, "a", [own]
+        yield rule, "n", column_references(view.snapshot, each.depends_on)
+        yield rule, "n", tree_references(each.condition, *each.actions)
+    yield from _triggers(relation)
+
+
+def _triggers(relation: Table | View) -> Edges:
+    for each in relation.triggers:
+        trigger = Reference(PG_TRIGGER, each.id)
+        yield trigger, "a", users_objects(PG_CLASS, relation.id, each.referenced_table_id)
+        yield trigger, "n", users_objects(PG_PROC, each.function_id)
+        yield trigger, "n", _columns(relation, each.columns)
+        yield (
+            trigger,
+            "n",
+            (*_columns_in(relation, each.condition), *tree_references(each.condition)),
+        )
+        if each.constraint_id:
+            constraint = Reference(PG_CONSTRAINT, each.constraint_id)
+            yield constraint, "i", [trigger]
+            yield constraint, "a", [Reference(PG_CLASS, relation.id)]
+
+
+def _default(relation: Table | View, position: int, tree: Expression | None, kind: str) -> Edges:
+    if tree is not None:
+        [column] = _columns(relation, [position])
+        default = Reference(PG_ATTRDEF, default_oid(relation.id, column.number))
+        yield default, kind, [column]
+        yield default, "n", (*tree_references(tree), *_columns_in(relation, tree))
+
+
+def _table(view: CatalogView, table: Table) -> Edges:
+    own = Reference(PG_CLASS, table.id)
+    yield own, "n", users_objects(PG_TYPE, table.of_type)
+    for column in table.visible_columns:
+        yield from _default(table, column.position, column.default, "a")
+        yield from _default(table, column.position, column.generated, "i")
+    for index in all_indexes(table):
+        yield from _index(table, index)
+    for check in table.checks:
+        columns = _columns_in(table, check.expression)
+        yield Reference(PG_CONSTRAINT, check.id), "a", columns or [own]
+        yield (
+            Reference(PG_CONSTRAINT, check.id),
+            "n",
+            (*columns, *tree_references(check.expression)),
+        )
+    for key in table.foreign_keys:
+        yield Reference(PG_CONSTRAINT, key.id), "a", _columns(table, key.columns)
+        yield Reference(PG_CONSTRAINT, key.id), "n", _referenced_by_key(view, key)
+
+
+def _index(table: Table, index: Index) -> Edges:
+    own = Reference(PG_CLASS, index.id)
+    columns = _columns(table, (key.position for key in index.keys if key.position >= 0))
+    if index.constraint:
+        constraint = Reference(PG_CONSTRAINT, index.constraint_id)
+        yield own, "i", [constraint]
+        yield constraint, "a", columns
+        return
+    trees = *(key.expression for key in index.keys), index.predicate
+    if not columns:
+        yield own, "a", [Reference(PG_CLASS, table.id)]
+    # As in PostgreSQL, where all that an index reads directly goes when a column goes.
+    yield own, "a", sorted(columns + _columns_in(table, *trees))
+    yield own, "n", tree_references(*trees)
+
+
+def _referenced_by_key(view: CatalogView, key: ForeignKey) -> Iterator[Reference]:
     """Yield what a foreign key needs of the other table: columns, and the key they are."""
     referenced = view.snapshot.table(key.referenced_table_id)
     if referenced is None:
         return
-    for number in attribute_numbers(referenced, key.referenced_columns):
-        yield _depend(PG_CONSTRAINT, key.id, 0, (PG_CLASS, referenced.id, number), "n")
+    yield from _columns(referenced, key.referenced_columns)
     for index in all_indexes(referenced):
         if index.index_id == key.referenced_index_id:
-            yield _depend(PG_CONSTRAINT, key.id, 0, (PG_CLASS, index.id, 0), "n")
+            yield Reference(PG_CLASS, index.id)

@@ -1,4 +1,4 @@
-"""information_schema: tables, columns, constraints, views, sequences and routines.
+"""information_schema: tables, columns, constraints, views and sequences.
 
 As the standard has it, a role sees what it owns or has some privilege on. Domain types of the
 standard's views are their base types here. Source: PostgreSQL docs, "The Information Schema".
@@ -11,11 +11,16 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, role_table
-from nodedb.catalog.virtual.relations import all_indexes, expression_text
-from sql.catalog.descriptor import Column, Relation, Sequence, Table, View
+from nodedb.catalog.virtual.relations import all_indexes
+from sql.ast.query import Expression
+from sql.catalog.base import SchemaObject
+from sql.catalog.catalog import Catalog
+from sql.catalog.descriptor import PG_CATALOG_ID, Column, Relation, Sequence, Table, View
+from sql.catalog.user_types import Domain
 from sql.functions.builtin import REGISTRY
 from sql.functions.implementation import FUNCTIONS
-from sql.functions.tables import SIGNATURE_ROWS
+from sql.functions.object_names import type_place
+from sql.functions.stored_text import check_text, tree_text, with_names
 from sql.functions.updatable import writable_columns
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import (
@@ -37,9 +42,10 @@ from sql.types.catalog import (
     TIMETZ,
     VARBIT,
     VARCHAR,
+    known_type,
     type_by_oid,
 )
-from sql.types.enums import EnumType
+from sql.types.domains import type_collation
 from sql.types.typmod import numeric_precision_and_scale
 
 if TYPE_CHECKING:
@@ -56,7 +62,9 @@ _CHARACTER: Final = (TEXT, VARCHAR, BPCHAR, NAME)
 class RoleView:
     """A database as one role may see it."""
 
-    def __init__(self, catalog: CatalogView, role_id: int) -> None:
+    def __init__(self, catalog: CatalogView, session: Catalog) -> None:
+        role_id = session.user_id
+        self.session = session
         self.catalog = catalog
         self.database = catalog.database.name
         self.superuser = acl.is_superuser(catalog.snapshot, role_id)
@@ -73,13 +81,13 @@ class RoleView:
             acl.held_on_column(column.acl, self.roles) for column in acl.columns_of(relation)
         )
 
-    def may_see_constraints(self, table: Table) -> bool:
+    def may_see_constraints(self, table: Table | View) -> bool:
         """Tell whether the role owns the table or holds more on it than to read."""
         return self.owns(table) or bool(
             (self._held(table) - {"r"})
             or any(
                 acl.held_on_column(column.acl, self.roles) - {"r"}
-                for column in table.visible_columns
+                for column in acl.columns_of(table)
             )
         )
 
@@ -93,13 +101,17 @@ class RoleView:
         """Tell whether the role holds something on every column by the relation's own list."""
         return self.owns(relation) or bool(self._held(relation) & {*acl.ALL_PRIVILEGES["column"]})
 
-    def _held(self, relation: Relation) -> set[str]:
+    def _held(self, target: SchemaObject) -> set[str]:
         snapshot, database_id = self.catalog.snapshot, self.catalog.database_id
-        return acl.held(snapshot, self.role_id, relation, database_id)
+        return acl.held(snapshot, self.role_id, target, database_id)
 
-    def owns(self, relation: Relation) -> bool:
+    def owns(self, target: SchemaObject) -> bool:
         """Tell whether the role has the owner's rights."""
-        return self.superuser or relation.owner in self.roles
+        return self.superuser or target.owner in self.roles
+
+    def may_use(self, target: SchemaObject) -> bool:
+        """Tell whether the role owns a type or routine, or has its one privilege."""
+        return self.owns(target) or bool(self._held(target))
 
     def tables(self) -> Iterator[Table]:
         """Yield the tables the role may see."""
@@ -109,9 +121,23 @@ class RoleView:
         """Yield the views the role may see."""
         return (view for view in self.catalog.views if self.may_see(view))
 
-    def place(self, prefix: str, relation: Relation) -> Record:
-        """Return the three columns that name a relation."""
-        return self.named(prefix, relation.schema_id, relation.name)
+    def text(self, expression: Expression | None) -> str | None:
+        """Return a stored expression as SQL."""
+        return None if expression is None else with_names(self.session, tree_text(expression))
+
+    def type_named(self, prefix: str, oid: int) -> Record:
+        """Return the three columns that name a type."""
+        place = type_place(self.session, oid)
+        assert place is not None, oid
+        return self.named(prefix, place.schema_id, place.own_name)
+
+    def collation_named(self, name: str) -> Record:
+        """Return the three columns that name a collation, none for the default one."""
+        return {} if name in ("", "default") else self.named("collation", PG_CATALOG_ID, name)
+
+    def place(self, prefix: str, target: SchemaObject) -> Record:
+        """Return the three columns that name an object."""
+        return self.named(prefix, target.schema_id, target.name)
 
     def named(self, prefix: str, schema_id: int, name: str) -> Record:
         """Return ``<prefix>_catalog``, ``_schema`` and ``_name``."""
@@ -138,8 +164,8 @@ def information_table(*names: str) -> Callable[[Producer], Producer]:
 
 def _register(name: str, producer: Producer) -> None:
     @role_table(f"information_schema.{name}")
-    def records(view: CatalogView, role_id: int) -> Iterable[Record]:
-        return producer(RoleView(view, role_id))
+    def records(view: CatalogView, session: Catalog) -> Iterable[Record]:
+        return producer(RoleView(view, session))
 
 
 def yes(value: object) -> str:
@@ -178,14 +204,15 @@ def _tables(view: RoleView) -> Iterator[Record]:
             **view.place("table", table),
             "table_type": "LOCAL TEMPORARY" if table.temporary_session else "BASE TABLE",
             "is_insertable_into": "YES",
-            "is_typed": "NO",
+            "is_typed": yes(table.of_type),
+            **(view.type_named("user_defined_type", table.of_type) if table.of_type else {}),
             "commit_action": "PRESERVE" if table.temporary_session else None,
         }
     for item in view.views():
         yield {
             **view.place("table", item),
             "table_type": "VIEW",
-            "is_insertable_into": yes(_writable_columns(view, item)),
+            "is_insertable_into": yes("insert" in _writable_events(view, item)),
             "is_typed": "NO",
         }
     for system in () if view.catalog.is_part else listed_tables():
@@ -201,13 +228,22 @@ def _writable_columns(view: RoleView, item: View) -> frozenset[str]:
     return writable_columns(view.catalog.snapshot.get, REGISTRY, item) or frozenset()
 
 
+def _writable_events(view: RoleView, item: View) -> set[str]:
+    if _writable_columns(view, item):
+        return {"insert", "update", "delete"}
+    return {rule.event for rule in item.rules if rule.is_instead and rule.condition is None}
+
+
+def data_type(sql_type: SqlType) -> str:
+    """Return what the standard calls a type."""
+    if sql_type.is_array and sql_type.kind != "d":
+        return "ARRAY"
+    return "USER-DEFINED" if sql_type.descriptor_id else sql_type.display_name
+
+
 def type_columns(sql_type: SqlType, typmod: int) -> Record:
     """Return the columns that describe a data type."""
-    result: dict[str, object] = {
-        "data_type": "ARRAY" if sql_type.is_array else sql_type.display_name,
-    }
-    if isinstance(sql_type, EnumType):
-        result["data_type"] = "USER-DEFINED"
+    result: dict[str, object] = {"data_type": data_type(sql_type)}
     if sql_type in _CHARACTER or sql_type.name in ("varchar", "bpchar"):
         if sql_type in (VARCHAR, BPCHAR) and typmod > 0:
             result["character_maximum_length"] = typmod - 4
@@ -256,9 +292,7 @@ def _columns(view: RoleView) -> Iterator[Record]:
                 **view.place("table", item),
                 **_plain_column(view, out.name, number, sql_type, out.typmod),
                 "is_updatable": yes(out.name in writable),
-                "column_default": None
-                if out.default is None
-                else expression_text(view.catalog, out.default),
+                "column_default": view.text(out.default),
             }
     for system in () if view.catalog.is_part else listed_tables():
         typmods = system.typmods or (NO_TYPMOD,) * len(system.columns)
@@ -272,14 +306,19 @@ def _columns(view: RoleView) -> Iterator[Record]:
 
 
 def _plain_column(view: RoleView, name: str, number: int, sql_type: SqlType, typmod: int) -> Record:
+    found = view.catalog.snapshot.get(sql_type.oid)
+    domain = found if isinstance(found, Domain) else None
+    collation = type_collation(sql_type)
+    if domain is not None:
+        sql_type, typmod = known_type(domain.base_oid), domain.typmod
     return {
         "column_name": name,
         "ordinal_position": number,
-        "is_nullable": "YES",
+        "is_nullable": yes(domain is None or not domain.not_null),
         **type_columns(sql_type, typmod),
-        "udt_catalog": view.database,
-        "udt_schema": view.catalog.schema_of_type(sql_type),
-        "udt_name": sql_type.name,
+        **view.collation_named(collation),
+        **({} if domain is None else view.place("domain", domain)),
+        **view.type_named("udt", sql_type.oid),
         "dtd_identifier": str(number),
         "is_self_referencing": "NO",
         "is_identity": "NO",
@@ -292,21 +331,16 @@ def _column(view: RoleView, table: Table, column: Column) -> Record:
     result = {
         **view.place("table", table),
         **_plain_column(view, column.name, column.number, column.type, column.typmod),
-        "is_nullable": yes(not column.not_null),
+        **view.collation_named(column.collation),
+        "column_default": view.text(column.default),
         "is_updatable": "YES",
     }
-    if column.default is not None:
-        result["column_default"] = expression_text(view.catalog, column.default)
-    if column.collation:
-        result |= {
-            "collation_catalog": view.database,
-            "collation_schema": "pg_catalog",
-            "collation_name": column.collation,
-        }
+    if column.not_null:
+        result["is_nullable"] = "NO"
     if column.generated is not None:
         result |= {
             "is_generated": "ALWAYS",
-            "generation_expression": expression_text(view.catalog, column.generated),
+            "generation_expression": view.text(column.generated),
         }
     sequence = view.catalog.snapshot.get(column.sequence_id)
     if column.identity and isinstance(sequence, Sequence):
@@ -366,15 +400,14 @@ def _constraint(view: RoleView, table: Table, name: str, kind: str) -> Record:
 
 @information_table("check_constraints")
 def _check_constraints(view: RoleView) -> Iterator[Record]:
-    for table in view.catalog.tables:
-        if not view.owns(table):
-            continue
-        for check in table.checks:
-            text = expression_text(view.catalog, check.expression)
-            yield {
-                **view.named("constraint", table.schema_id, check.name),
-                "check_clause": f"({text})" if text.startswith("(") else f"(({text}))",
-            }
+    for owner in view.catalog.subjects:
+        if isinstance(owner, Table | Domain) and view.owns(owner):
+            for check in owner.checks:
+                yield {
+                    **view.named("constraint", owner.schema_id, check.name),
+                    "check_clause": with_names(view.session, check_text(owner, check)),
+                }
+    for table in filter(view.owns, view.catalog.tables):
         for column in table.visible_columns:
             if column.not_null:
                 yield {
@@ -487,18 +520,19 @@ def _constraint_table_usage(view: RoleView) -> Iterator[Record]:
 @live_table("information_schema.views")
 def _views(context: ExecutionContext, catalog: CatalogView) -> Iterator[Record]:
     define = FUNCTIONS["pg_get_viewdef(oid)"].function
-    view = RoleView(catalog, context.catalog.user_id)
+    view = RoleView(catalog, context.catalog)
     for item in view.views():
-        updatable = yes(_writable_columns(view, item))
+        writable = _writable_events(view, item)
+        instead = {e for each in item.triggers if each.timing == "instead of" for e in each.events}
         yield {
             **view.place("table", item),
             "view_definition": define(context, item.id) if view.owns(item) else None,
             "check_option": item.check_option.upper() or "NONE",
-            "is_updatable": updatable,
-            "is_insertable_into": updatable,
-            "is_trigger_updatable": "NO",
-            "is_trigger_deletable": "NO",
-            "is_trigger_insertable_into": "NO",
+            "is_updatable": yes(writable >= {"update", "delete"}),
+            "is_insertable_into": yes("insert" in writable),
+            "is_trigger_updatable": yes("update" in instead),
+            "is_trigger_deletable": yes("delete" in instead),
+            "is_trigger_insertable_into": yes("insert" in instead),
         }
 
 
@@ -546,61 +580,6 @@ def _sequences(view: RoleView) -> Iterator[Record]:
             "increment": str(sequence.increment),
             "cycle_option": yes(sequence.cycle),
         }
-
-
-@information_table("routines")
-def _routines(view: RoleView) -> Iterator[Record]:
-    for row in SIGNATURE_ROWS:
-        if row.oid not in REGISTRY.by_oid or row.kind == "w":
-            continue
-        result = row.result
-        yield {
-            "specific_catalog": view.database,
-            "specific_schema": "pg_catalog",
-            "specific_name": f"{row.name}_{row.oid}",
-            "routine_catalog": view.database,
-            "routine_schema": "pg_catalog",
-            "routine_name": row.name,
-            "routine_type": "FUNCTION" if row.kind == "f" else None,
-            "data_type": "ARRAY" if result.is_array else result.display_name,
-            "type_udt_catalog": view.database,
-            "type_udt_schema": "pg_catalog",
-            "type_udt_name": result.name,
-            "dtd_identifier": "0",
-            "routine_body": "EXTERNAL",
-            "external_name": row.name,
-            "external_language": "INTERNAL",
-            "parameter_style": "GENERAL",
-            "is_deterministic": yes(row.volatility == "i"),
-            "sql_data_access": "MODIFIES",
-            "is_null_call": yes(row.strict),
-            "schema_level_routine": "YES",
-            "security_type": "INVOKER",
-        }
-
-
-@information_table("parameters")
-def _parameters(view: RoleView) -> Iterator[Record]:
-    for row in SIGNATURE_ROWS:
-        if row.oid not in REGISTRY.by_oid or row.kind == "w":
-            continue
-        for number, argument in enumerate(row.arguments, 1):
-            name = row.argument_names[number - 1] if number <= len(row.argument_names) else ""
-            yield {
-                "specific_catalog": view.database,
-                "specific_schema": "pg_catalog",
-                "specific_name": f"{row.name}_{row.oid}",
-                "ordinal_position": number,
-                "parameter_mode": "IN",
-                "is_result": "NO",
-                "as_locator": "NO",
-                "parameter_name": name or None,
-                "data_type": "ARRAY" if argument.is_array else argument.display_name,
-                "udt_catalog": view.database,
-                "udt_schema": "pg_catalog",
-                "udt_name": argument.name,
-                "dtd_identifier": str(number),
-            }
 
 
 @information_table("character_sets")

@@ -5,11 +5,16 @@ Source: PostgreSQL docs, "The Information Schema".
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from nodedb.catalog.virtual.information_schema import RoleView, information_table, yes
+from nodedb.catalog.virtual.routines import listed_routines
+from nodedb.catalog.virtual.standard_routines import routine_names
 from sql.catalog.descriptor import AclItem, Role, Table, View
+from sql.catalog.user_types import Composite, Domain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -90,18 +95,48 @@ def _role_column_grants(view: RoleView) -> Iterator[Record]:
     return _column_grants(view, with_public=False)
 
 
+def _grants(
+    view: RoleView, owner: int, items: Iterable[AclItem], letter: str, *, with_public: bool
+) -> Iterator[Record]:
+    """Yield who has granted one privilege to whom."""
+    for item in items:
+        if letter in item.privileges and _involved(view, item, with_public=with_public):
+            yield {
+                **_grantee(view, item),
+                "privilege_type": acl.LETTER_TO_NAME[letter],
+                "is_grantable": yes(item.grantee == owner or letter in item.grantable),
+            }
+
+
+def _routine_grants(view: RoleView, *, with_public: bool) -> Iterator[Record]:
+    for each in listed_routines(view.catalog):
+        for row in _grants(view, each.owner, acl.effective_acl(each), "X", with_public=with_public):
+            yield {**row, **routine_names(view, each)}
+
+
+information_table("routine_privileges")(partial(_routine_grants, with_public=True))
+information_table("role_routine_grants")(partial(_routine_grants, with_public=False))
+
+
+def _type_grants(view: RoleView, *, with_public: bool) -> Iterator[Record]:
+    for each in (*view.catalog.row_relations, *view.catalog.defined(Composite)):
+        is_row_type = not isinstance(each, Composite)
+        items = acl.default_acl("type", each.owner) if is_row_type else acl.effective_acl(each)
+        for row in _grants(view, each.owner, items, "U", with_public=with_public):
+            yield {**row, **view.place("udt", each), "privilege_type": "TYPE USAGE"}
+
+
+information_table("udt_privileges")(partial(_type_grants, with_public=True))
+information_table("role_udt_grants")(partial(_type_grants, with_public=False))
+
+
 def _usage(view: RoleView, *, with_public: bool) -> Iterator[Record]:
-    for sequence in view.catalog.sequences:
-        for item in sequence.acl or ():  # PostgreSQL has no row for what is so by default.
-            if "U" in item.privileges and _involved(view, item, with_public=with_public):
-                grantable = item.grantee == sequence.owner or "U" in item.grantable
-                yield {
-                    **_grantee(view, item),
-                    **view.place("object", sequence),
-                    "object_type": "SEQUENCE",
-                    "privilege_type": "USAGE",
-                    "is_grantable": yes(grantable),
-                }
+    for each in (*view.catalog.defined(Domain), *view.catalog.sequences):
+        # Of a sequence PostgreSQL has no row for what is so by default.
+        items = acl.effective_acl(each) if isinstance(each, Domain) else each.acl or ()
+        kind = "DOMAIN" if isinstance(each, Domain) else "SEQUENCE"
+        for row in _grants(view, each.owner, items, "U", with_public=with_public):
+            yield {**row, **view.place("object", each), "object_type": kind}
 
 
 @information_table("usage_privileges")

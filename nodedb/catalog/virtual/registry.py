@@ -1,10 +1,10 @@
 """How a system table gets its rows: producers registered by name.
 
 A producer returns dictionaries from column name to datum; columns it leaves out are NULL.
-``@system_table`` producers see only a snapshot and a database, ``@role_table`` producers a role
-too, so their rows are kept as long as the snapshot is in use. ``@live_table`` producers get the
-execution context and run every time. A table without producer is empty, as those of features nodedb
-lacks.
+``@system_table`` producers see only a snapshot and a database, ``@role_table`` producers a role and
+its search path too, so their rows are kept as long as the snapshot is in use. ``@live_table``
+producers get the execution context and run every time. A table without producer is empty, as those
+of features nodedb lacks.
 
 A producer may be asked about one relation alone (``CatalogView.part``), or about what is in none.
 """
@@ -27,10 +27,10 @@ from nodedb.catalog.virtual.by_relation import (
 )
 from nodedb.catalog.virtual.catalog_view import CatalogView, catalog_view
 from nodedb.catalog.virtual.system_columns import system_tables
-from sql.catalog.catalog import VirtualTable
+from sql.catalog.base import Descriptor
+from sql.catalog.catalog import Catalog, VirtualTable
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
-    Relation,
 )
 from sql.functions.context import ExecutionContext
 from sql.types.base import NO_TYPMOD, Datum, Row
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 Record = Mapping[str, Datum]
 Producer = Callable[[CatalogView], Iterable[Record]]
-RoleProducer = Callable[[CatalogView, int], Iterable[Record]]
+RoleProducer = Callable[[CatalogView, Catalog], Iterable[Record]]
 LiveProducer = Callable[[ExecutionContext, CatalogView], Iterable[Record]]
 _PRODUCERS: Final[dict[str, Producer]] = {}
 _BY_ROLE: Final[dict[str, RoleProducer]] = {}
@@ -79,6 +79,7 @@ _ROWS_PER_RELATION: Final = {
     "pg_attribute": 8.0,
     "pg_depend": 8.0,
     "pg_class": 2.0,
+    "pg_type": 2.0,
     "information_schema.columns": 4.0,
     "information_schema.column_privileges": 10.0,
 }
@@ -190,11 +191,11 @@ class _Source:
         return lambda value: by_value.find(value, rows)
 
     def _about(
-        self, context: ExecutionContext, view: CatalogView, relation: Relation
+        self, context: ExecutionContext, view: CatalogView, subject: Descriptor
     ) -> SequenceOf[Row]:
         if self._kept is not None:
-            return self._kept.about(view, relation)
-        return self._make(context, view.part(relation))
+            return self._kept.about(view, subject)
+        return self._make(context, view.part(subject))
 
     def _without_relation(
         self, context: ExecutionContext, view: CatalogView, position: int
@@ -203,7 +204,7 @@ class _Source:
         if self._kept is not None:
             rows = self._kept.about(view, None)
         else:
-            basis = (*self._whose(context), view.database, *view.roles, *view.schemas, *view.enums)
+            basis = (*self._whose(context), view.database, *view.roles, *view.schemas)
             if self._name in _LIVE or self._others[0] != basis:
                 self._others = basis, self._make(context, view.part(None))
             rows = self._others[1]
@@ -214,15 +215,15 @@ class _Source:
 
     def _whose(self, context: ExecutionContext) -> tuple[object, ...]:
         catalog = context.catalog
-        role_id = catalog.user_id if self._name in _BY_ROLE else 0
-        return self._name, catalog.database_id, role_id
+        role = (catalog.user_id, catalog.search_path_ids()) if self._name in _BY_ROLE else ()
+        return self._name, catalog.database_id, *role
 
     def _make(self, context: ExecutionContext, view: CatalogView) -> list[Row]:
         records: Iterable[Record]
         if self._name in _LIVE:
             records = _LIVE[self._name](context, view)
         elif self._name in _BY_ROLE:
-            records = _BY_ROLE[self._name](view, context.catalog.user_id)
+            records = _BY_ROLE[self._name](view, context.catalog)
         else:
             records = _PRODUCERS[self._name](view)
         return _arrange(records, self._columns)

@@ -6,57 +6,51 @@ column. Source: PostgreSQL docs, "System Catalogs".
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.names import index_column_names
-from nodedb.catalog.ddl.rewrite import columns_in, regclass, transformed
-from nodedb.catalog.virtual.by_relation import MADE_UP_OID_MIN
+from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.virtual.registry import Record, system_table
+from nodedb.catalog.virtual.static import default_operator_class, static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
-from sql.ast.deparse import deparse_expression
-from sql.ast.deparse_names import quote_identifier
-from sql.ast.query import Expression, StringLiteral, TypeCast
+from sql.ast.query import Expression
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     PG_CATALOG_ID,
     SUPERUSER_ID,
-    Check,
     Column,
     ForeignKey,
     Index,
     IndexKey,
-    Sequence,
     Table,
-    View,
 )
-from sql.catalog.types import with_type_names
+from sql.catalog.listed_parts import column_comments
+from sql.catalog.system_oids import PG_CLASS, PG_NAMESPACE, default_oid
+from sql.catalog.user_types import Composite, Domain
+from sql.functions.descriptions import BUILT_IN_COMMENTS, comments_of
+from sql.functions.stored_text import check_expression, stored_text
 from sql.types.array import ArrayValue
 from sql.types.catalog import (
     BPCHAR,
     CIDR,
     INET,
+    INT4,
     NAME,
     NUMERIC,
     TEXT,
     VARCHAR,
+    known_type,
     type_by_oid,
 )
+from sql.types.domains import type_collation
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
-    from sql.ast.node import Node
     from sql.types.base import SqlType
 
-PG_CLASS: Final = 1259
-PG_TYPE: Final = 1247
-PG_NAMESPACE: Final = 2615
-PG_CONSTRAINT: Final = 2606
-PG_STATISTIC_EXT: Final = 3381
-PG_ATTRDEF: Final = 2604
-PG_DATABASE: Final = 1262
-PG_AUTHID: Final = 1260
 HEAP: Final = 2
 METHODS: Final = {"btree": 403, "hash": 405}
 DEFAULT_COLLATION: Final = 100
@@ -79,50 +73,21 @@ _SYSTEM_COLUMNS: Final = (
 )
 
 
-def attribute_numbers(table: Table, positions: Iterable[int]) -> tuple[int, ...]:
-    """Return pg_attribute.attnum of row positions."""
-    return tuple(table.columns[position].number for position in positions)
-
-
-def default_oid(table_id: int, number: int) -> int:
-    """Return a made-up OID of a column default, above what the catalog ever gives out."""
-    return MADE_UP_OID_MIN + (table_id * 1601 + number) % 0x3FFFFFFF
-
-
-def rule_oid(view_id: int) -> int:
-    """Return a made-up OID of a view's _RETURN rule."""
-    return 0x80000000 + view_id % 0x7FFFFFFF
+def attribute_numbers(owner: object, positions: Iterable[int]) -> tuple[int, ...]:
+    """Return pg_attribute.attnum of positions in a relation or composite type."""
+    if isinstance(owner, Table):
+        return tuple(owner.columns[position].number for position in positions)
+    return tuple(position + 1 for position in positions)
 
 
 def collation_of(sql_type: SqlType, name: str = "") -> int:
     """Return pg_attribute.attcollation."""
-    if name:
+    if name := name or type_collation(sql_type):
         return _COLLATION_OIDS.get(name, DEFAULT_COLLATION)
-    base = sql_type.element or sql_type
+    base = (sql_type.element or sql_type).base
     if base is NAME:
         return C_COLLATION
     return DEFAULT_COLLATION if base in (TEXT, VARCHAR, BPCHAR) else 0
-
-
-def expression_text(view: CatalogView, expression: Expression) -> str:
-    """Return a stored expression as SQL, sequences by name."""
-
-    def named(node: Node) -> Node:
-        if not isinstance(node, TypeCast) or node.type_name.name != "regclass":
-            return node
-        operand = node.operand
-        if not isinstance(operand, StringLiteral) or not operand.value.isdecimal():
-            return node
-        found = view.snapshot.get(int(operand.value))
-        if not isinstance(found, (Table, View, Sequence)):
-            return node
-        name = quote_identifier(found.name)
-        schema = view.schema_names[found.schema_id]
-        if schema not in ("public", "pg_catalog"):
-            name = f"{quote_identifier(schema)}.{name}"
-        return TypeCast(StringLiteral(name), regclass(0).type_name)
-
-    return with_type_names(deparse_expression(transformed(expression, named)), view.type_name)
 
 
 def key_type(table: Table, key: IndexKey) -> SqlType:
@@ -159,7 +124,7 @@ def _class_row(oid: int, name: str, schema_id: int, owner: int, kind: str, width
         "oid": oid,
         "relname": name,
         "relnamespace": schema_id,
-        "reltype": oid if kind in "rvm" else 0,
+        "reltype": oid if kind in "rvmc" else 0,
         "reloftype": 0,
         "relowner": owner,
         "relam": 0,
@@ -211,13 +176,14 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
         kind = "r" if stored is None else "m"
         yield {
             **_class_row(table.id, table.name, table.schema_id, table.owner, kind, numbers),
-            "relhasrules": stored is not None,
+            "reloftype": table.of_type,
+            "relhasrules": stored is not None or bool(table.rules),
             "relispopulated": stored is None or stored.is_populated,
             "relam": HEAP,
             "relfilenode": table.storage_id,
             "relhasindex": bool(table.primary_name or table.indexes),
             "relchecks": len(table.checks),
-            "relhastriggers": bool(table.foreign_keys or table.referenced_by),
+            "relhastriggers": bool(table.triggers or table.foreign_keys or table.referenced_by),
             "relpersistence": "t" if table.temporary_session else "p",
             "reltuples": float(statistics.rows) if statistics is not None else -1.0,
             "relacl": view.acl(table.acl),
@@ -234,6 +200,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
     for item in view.views:
         yield {
             **_class_row(item.id, item.name, item.schema_id, item.owner, "v", len(item.columns)),
+            "relhastriggers": bool(item.triggers),
             "relacl": view.acl(item.acl),
             "reloptions": _reloptions(item.options),
             "relpersistence": "t" if item.temporary_session else "p",
@@ -246,17 +213,30 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             "relpages": 1,
             "relpersistence": "t" if sequence.temporary_session else "p",
         }
+    for each in view.defined(Composite):
+        yield _class_row(each.id, each.name, each.schema_id, each.owner, "c", len(each.attributes))
 
 
-def _alignment(sql_type: SqlType) -> str:
-    return {1: "c", 2: "s", 4: "i", 8: "d", 12: "d", 16: "d"}.get(sql_type.length, "i")
+@cache
+def built_in_types() -> dict[int, Record]:
+    """Return the rows of pg_type that never change, by OID."""
+    return {row["oid"]: row for row in static_rows("pg_type")}
+
+
+def alignment_of(sql_type: SqlType) -> str:
+    """Return pg_type.typalign."""
+    base = sql_type.base
+    if not base.descriptor_id:
+        return str(built_in_types()[base.oid]["typalign"])
+    inner = base.element or base.subtype or base.member
+    return "d" if base.kind == "c" or (inner and alignment_of(inner) == "d") else "i"
 
 
 def storage_of(sql_type: SqlType) -> str:
     """Return pg_attribute.attstorage."""
     if sql_type.length >= 0:
         return "p"
-    return "m" if sql_type in (NUMERIC, INET, CIDR) else "x"
+    return "m" if sql_type.base in (NUMERIC, INET, CIDR) else "x"
 
 
 def _attribute(relation_id: int, name: str, sql_type: SqlType, number: int) -> Record:
@@ -268,11 +248,11 @@ def _attribute(relation_id: int, name: str, sql_type: SqlType, number: int) -> R
         "attstattarget": -1,
         "attlen": sql_type.length,
         "attnum": number,
-        "attndims": int(sql_type.is_array),
+        "attndims": int(sql_type.is_array and sql_type.kind != "d"),
         "attcacheoff": -1,
         "atttypmod": -1,
         "attbyval": by_value,
-        "attalign": _alignment(sql_type),
+        "attalign": alignment_of(sql_type),
         "attstorage": storage_of(sql_type),
         "attcompression": "",
         "attnotnull": False,
@@ -339,6 +319,20 @@ def pg_attribute(view: CatalogView) -> Iterator[Record]:
             sql_type = type_by_oid(type_oid)
             assert sql_type is not None
             yield {**_attribute(sequence.id, name, sql_type, number), "attnotnull": True}
+    for composite in view.defined(Composite):
+        yield from _composite_attributes(composite)
+
+
+def _composite_attributes(composite: Composite) -> Iterator[Record]:
+    for number, each in enumerate(composite.attributes, 1):
+        sql_type = INT4 if each.dropped else known_type(each.type_oid)
+        yield {
+            **_attribute(composite.id, each.name, sql_type, number),
+            "atttypid": each.type_oid,
+            "atttypmod": each.typmod,
+            "attisdropped": each.dropped,
+            "attcollation": collation_of(sql_type, each.collation),
+        }
 
 
 def _index_attributes(table: Table, index: Index) -> Iterator[Record]:
@@ -378,13 +372,11 @@ def _default_row(relation_id: int, number: int, expression: Expression) -> Recor
         "oid": default_oid(relation_id, number),
         "adrelid": relation_id,
         "adnum": number,
-        "adbin": deparse_expression(expression),
+        "adbin": stored_text(expression),
     }
 
 
 def _operator_class(sql_type: SqlType, method: str) -> int:
-    from nodedb.catalog.virtual.static import default_operator_class  # noqa: PLC0415 - lazy table
-
     return default_operator_class(sql_type, METHODS.get(method, 403))
 
 
@@ -398,9 +390,7 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                 table.columns[p].number if p >= 0 else 0 for p in (*positions, *index.include)
             )
             expressions = [
-                deparse_expression(key.expression)
-                for key in index.keys
-                if key.expression is not None
+                stored_text(key.expression) for key in index.keys if key.expression is not None
             ]
             options = tuple(key.descending + 2 * key.nulls_first for key in index.keys)
             yield {
@@ -428,9 +418,7 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                 ),
                 "indoption": vector(options),
                 "indexprs": ", ".join(expressions) if expressions else None,
-                "indpred": deparse_expression(index.predicate)
-                if index.predicate is not None
-                else None,
+                "indpred": stored_text(index.predicate) if index.predicate is not None else None,
             }
 
 
@@ -441,7 +429,7 @@ def vector(numbers: tuple[int, ...]) -> ArrayValue:
 
 @system_table("pg_constraint")
 def pg_constraint(view: CatalogView) -> Iterator[Record]:
-    """Check, primary key, unique and foreign key constraints."""
+    """Constraints of tables and of domains, and constraint triggers."""
     for table in view.tables:
         for check in table.checks:
             names = columns_in(check.expression)
@@ -453,7 +441,7 @@ def pg_constraint(view: CatalogView) -> Iterator[Record]:
                 "convalidated": check.validated,
                 "connoinherit": check.no_inherit,
                 "conkey": ArrayValue(numbers),
-                "conbin": deparse_expression(check.expression),
+                "conbin": stored_text(check.expression),
             }
         for index in all_indexes(table):
             if index.constraint:
@@ -469,19 +457,34 @@ def pg_constraint(view: CatalogView) -> Iterator[Record]:
                 }
         for key in table.foreign_keys:
             yield _foreign_key(view, table, key)
+        for trigger in table.triggers:
+            if trigger.constraint_id:
+                yield {
+                    **_constraint(table, trigger.constraint_id, trigger.name, "t"),
+                    "condeferrable": trigger.deferrable,
+                    "condeferred": trigger.initially_deferred,
+                    "connoinherit": True,
+                }
+    for domain in view.defined(Domain):
+        for check in domain.checks:
+            yield {
+                **_constraint(domain, check.id, check.name, "c"),
+                "convalidated": check.validated,
+                "conbin": stored_text(check_expression(domain, check)),
+            }
 
 
-def _constraint(table: Table, oid: int, name: str, kind: str) -> Record:
+def _constraint(owner: Table | Domain, oid: int, name: str, kind: str) -> Record:
     return {
         "oid": oid,
         "conname": name,
-        "connamespace": table.schema_id,
+        "connamespace": owner.schema_id,
         "contype": kind,
         "condeferrable": False,
         "condeferred": False,
         "convalidated": True,
-        "conrelid": table.id,
-        "contypid": 0,
+        "conrelid": owner.id if isinstance(owner, Table) else 0,
+        "contypid": owner.id if isinstance(owner, Domain) else 0,
         "conindid": 0,
         "conparentid": 0,
         "confrelid": 0,
@@ -558,53 +561,12 @@ def pg_description(view: CatalogView) -> Iterator[Record]:
         return {"objoid": oid, "classoid": class_id, "objsubid": sub, "description": text}
 
     if not view.is_part:
-        yield row(PG_CATALOG_ID, PG_NAMESPACE, "system catalog schema")
-    for schema in () if view.is_part else view.schemas:
-        if schema.comment:
-            yield row(schema.id, PG_NAMESPACE, schema.comment)
-    for enum in view.enums:
-        if enum.comment:
-            yield row(enum.id, PG_TYPE, enum.comment)
-    for relation in (*view.tables, *view.views, *view.sequences):
-        if relation.comment:
-            yield row(relation.id, PG_CLASS, relation.comment)
-    for item in view.views:
-        for number, out in enumerate(item.columns, 1):
-            if out.comment:
-                yield row(item.id, PG_CLASS, out.comment, number)
-    for table in view.tables:
-        for column in table.visible_columns:
-            if column.comment:
-                yield row(table.id, PG_CLASS, column.comment, column.number)
-        for index in all_indexes(table):
-            if index.comment:
-                yield row(index.id, PG_CLASS, index.comment)
-            if index.constraint_comment:
-                yield row(index.constraint_id, PG_CONSTRAINT, index.constraint_comment)
-        for each in table.statistics_objects:
-            if each.comment:
-                yield row(each.id, PG_STATISTIC_EXT, each.comment)
-        parts: tuple[Check | ForeignKey, ...] = (*table.checks, *table.foreign_keys)
-        for part in parts:
-            if part.comment:
-                yield row(part.id, PG_CONSTRAINT, part.comment)
-
-
-@system_table("pg_rewrite")
-def pg_rewrite(view: CatalogView) -> Iterator[Record]:
-    """List the _RETURN rules of views, materialized ones too."""
-    stored = [table for table in view.tables if table.stored_query is not None]
-    for item in (*view.views, *stored):
-        yield {
-            "oid": rule_oid(item.id),
-            "rulename": "_RETURN",
-            "ev_class": item.id,
-            "ev_type": "1",
-            "ev_enabled": "O",
-            "is_instead": True,
-            "ev_qual": "<>",
-            "ev_action": "<>",
-        }
+        yield from (row(oid, class_id, text) for (class_id, oid), text in BUILT_IN_COMMENTS.items())
+    for owner in (*(() if view.is_part else view.schemas), *view.subjects):
+        for (class_id, oid), text in comments_of(owner).items():
+            yield row(oid, class_id, text)
+        for number, text in column_comments(owner).items():
+            yield row(owner.id, PG_CLASS, text, number)
 
 
 @system_table("pg_init_privs")

@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.virtual.registry import Record, live_table, system_table
-from nodedb.catalog.virtual.relations import PG_AUTHID, PG_CLASS, PG_DATABASE, PG_NAMESPACE
-from sql.catalog.descriptor import PUBLIC_SCHEMA_ID, Database, Role
+from sql.catalog.descriptor import FIRST_USER_ID, PUBLIC_SCHEMA_ID, Database, Role
+from sql.catalog.system_oids import PG_AUTHID, PG_DATABASE, catalog_of
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
@@ -158,15 +158,11 @@ def _comment(oid: int, class_id: int, text: str) -> Record:
 @system_table("pg_shdepend")
 def pg_shdepend(view: CatalogView) -> Iterator[Record]:
     """Owners of the objects of this database."""
-    relations = (*view.tables, *view.views, *view.sequences)
-    for item, class_id in (
-        *((r, PG_CLASS) for r in relations),
-        *((s, PG_NAMESPACE) for s in view.schemas if s.id != PUBLIC_SCHEMA_ID),
-    ):
-        if item.owner >= 16384:
+    for item in (*view.subjects, *view.schemas):
+        if item.owner >= FIRST_USER_ID and item.id != PUBLIC_SCHEMA_ID:
             yield {
                 "dbid": view.database_id,
-                "classid": class_id,
+                "classid": catalog_of(item),
                 "objid": item.id,
                 "objsubid": 0,
                 "refclassid": PG_AUTHID,

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.catalog.virtual.registry import Record, live_table, system_table
 from nodedb.catalog.virtual.relations import vector
-from sql.ast.deparse import deparse_expression
 from sql.catalog.descriptor import GroupStatistics, Role, StatisticsObject, Table
 from sql.functions.column_rights import readable_columns
 from sql.functions.statistics_objects import key_texts
+from sql.functions.stored_text import stored_text, with_names
 from sql.types.array import AnyArrayValue, ArrayValue
 from sql.types.catalog import type_by_oid
 
@@ -39,7 +39,7 @@ def pg_statistic_ext(view: CatalogView) -> Iterator[Record]:
     """Statistics objects."""
     for table in view.tables:
         for each in table.statistics_objects:
-            trees = [deparse_expression(k.expression) for k in each.keys if k.expression]
+            trees = [stored_text(k.expression) for k in each.keys if k.expression]
             yield {
                 "oid": each.id,
                 "stxrelid": table.id,
@@ -89,7 +89,9 @@ def pg_stats_ext(context: ExecutionContext, view: CatalogView) -> Iterator[Recor
         yield {
             **shown,
             "attnames": ArrayValue(tuple(names)) if names else None,
-            "exprs": ArrayValue(tuple(expressions)) if expressions else None,
+            "exprs": ArrayValue(tuple(with_names(context.catalog, e) for e in expressions))
+            if expressions
+            else None,
             "kinds": _kinds(each),
             **_together(each.found, _numbers(table, each)),
         }
@@ -132,7 +134,7 @@ def pg_stats_ext_exprs(context: ExecutionContext, view: CatalogView) -> Iterator
             values = tuple(value for value, _ in common)
             yield {
                 **shown,
-                "expr": text,
+                "expr": with_names(context.catalog, text),
                 "null_frac": item.null_fraction,
                 "avg_width": item.average_width,
                 "n_distinct": item.distinct,

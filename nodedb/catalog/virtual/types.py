@@ -1,6 +1,6 @@
-"""pg_type and pg_enum: built-in types, and those that users have made.
+"""pg_type, pg_enum and pg_range: built-in types, and those that users have made.
 
-Source: PostgreSQL docs, "pg_type", "pg_enum".
+Source: PostgreSQL docs, "pg_type", "pg_enum", "pg_range".
 """
 
 from __future__ import annotations
@@ -8,106 +8,177 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.virtual.registry import Record, system_table
-from nodedb.catalog.virtual.static import static_rows
+from nodedb.catalog.virtual.relations import (
+    METHODS,
+    alignment_of,
+    built_in_types,
+    collation_of,
+    storage_of,
+)
+from nodedb.catalog.virtual.static import default_operator_class, static_rows
+from nodedb.catalog.virtual.system_columns import system_tables
+from sql.catalog.base import SUPERUSER_ID, TypeDescriptor
+from sql.catalog.descriptor import Enum
+from sql.catalog.user_types import Domain, Range
+from sql.functions.object_names import array_type_name
+from sql.functions.stored_text import stored_text, with_names
+from sql.types.base import SqlType
+from sql.types.catalog import ROW_ARRAY_OFFSET, known_type
 from sql.types.enums import FIRST_POSITION, GAP
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
-    from sql.catalog.descriptor import Enum, Table, View
 
-_ENUM_IO: Final = {"typinput": 3506, "typoutput": 3507, "typreceive": 3532, "typsend": 3533}
-_ROW_IO: Final = {"typinput": 2290, "typoutput": 2291, "typreceive": 2402, "typsend": 2403}
-_ARRAY_IO: Final = {"typinput": 750, "typoutput": 751, "typreceive": 2400, "typsend": 2401}
-_ARRAY_SUBSCRIPTS: Final = 6179
-_ARRAY_ANALYZE: Final = 3816
+_FUNCTION_COLUMNS: Final = (
+    "typinput",
+    "typoutput",
+    "typreceive",
+    "typsend",
+    "typanalyze",
+    "typsubscript",
+)
+_FUNCTIONS: Final = {
+    kind: dict(zip(_FUNCTION_COLUMNS, oids, strict=True))
+    for kind, oids in {
+        "b": (750, 751, 2400, 2401, 3816, 6179),
+        "c": (2290, 2291, 2402, 2403, 0, 0),
+        "e": (3506, 3507, 3532, 3533, 0, 0),
+        "m": (4231, 4232, 4233, 4234, 4242, 0),
+        "r": (3834, 3835, 3836, 3837, 3916, 0),
+    }.items()
+}
+"""By typtype; users' only base types are arrays."""
+_DOMAIN_FUNCTIONS: Final = {"typinput": 2597, "typreceive": 2598, "typsubscript": 0}
+_USUAL: Final[Record] = {
+    "typlen": -1,
+    "typbyval": False,
+    "typispreferred": False,
+    "typisdefined": True,
+    "typdelim": ",",
+    "typrelid": 0,
+    "typelem": 0,
+    "typarray": 0,
+    "typmodin": 0,
+    "typmodout": 0,
+    "typstorage": "x",
+    "typnotnull": False,
+    "typbasetype": 0,
+    "typtypmod": -1,
+    "typndims": 0,
+    "typcollation": 0,
+}
 
 
 @system_table("pg_type")
 def pg_type(view: CatalogView) -> Iterator[Record]:
-    """Types; a user's type is followed by that of its arrays."""
-    yield from () if view.is_part else static_rows("pg_type")
-    for enum in view.enums:
-        yield {
-            **_shared(enum),
-            **_ENUM_IO,
-            "oid": enum.id,
-            "typname": enum.name,
-            "typlen": 4,
-            "typbyval": True,
-            "typtype": "e",
-            "typcategory": "E",
-            "typsubscript": 0,
-            "typelem": 0,
-            "typarray": enum.array_id,
-            "typanalyze": 0,
-            "typstorage": "p",
-            "typacl": view.acl(enum.acl),
-        }
-        yield {
-            **_shared(enum),
-            **_ARRAY_IO,
-            "oid": enum.array_id,
-            "typname": f"_{enum.name}",
-            "typlen": -1,
-            "typbyval": False,
-            "typtype": "b",
-            "typcategory": "A",
-            "typsubscript": _ARRAY_SUBSCRIPTS,
-            "typelem": enum.id,
-            "typarray": 0,
-            "typanalyze": _ARRAY_ANALYZE,
-            "typstorage": "x",
-        }
-    yield from map(_row_type, view.tables)
-    yield from map(_row_type, view.views)
+    """Types; a row type or a user's is followed by that of its arrays."""
+    if not view.is_part:
+        yield from static_rows("pg_type")
+        for system in system_tables():
+            yield from _with_array(
+                _row_type(system.oid, system.name, system.schema_id, SUPERUSER_ID)
+            )
+    for each in view.row_relations:
+        yield from _with_array(_row_type(each.id, each.name, each.schema_id, each.owner))
+    for descriptor in view.defined(TypeDescriptor):
+        yield from _with_array(_user_type(view, descriptor))
 
 
-def _row_type(relation: Table | View) -> Record:
+def _named(oid: int, name: str, schema_id: int, owner: int) -> Record:
+    return {**_USUAL, "oid": oid, "typname": name, "typnamespace": schema_id, "typowner": owner}
+
+
+def _with_array(element: Record) -> tuple[Record, Record]:
+    name = array_type_name(element["typname"])
+    return element, {
+        **_named(element["typarray"], name, element["typnamespace"], element["typowner"]),
+        **_FUNCTIONS["b"],
+        "typtype": "b",
+        "typcategory": "A",
+        "typelem": element["oid"],
+        "typalign": "d" if element["typalign"] == "d" else "i",
+        "typcollation": element["typcollation"],
+    }
+
+
+def _row_type(oid: int, name: str, schema_id: int, owner: int) -> Record:
     """Return the type of a relation's rows; its OID is the relation's."""
     return {
-        **_shared(relation),
-        **_ROW_IO,
-        "oid": relation.id,
-        "typname": relation.name,
-        "typlen": -1,
-        "typbyval": False,
+        **_named(oid, name, schema_id, owner),
+        **_FUNCTIONS["c"],
         "typtype": "c",
         "typcategory": "C",
-        "typrelid": relation.id,
-        "typsubscript": 0,
-        "typelem": 0,
-        "typarray": 0,
-        "typanalyze": 0,
+        "typrelid": oid,
+        "typarray": oid + ROW_ARRAY_OFFSET,
         "typalign": "d",
-        "typstorage": "x",
     }
 
 
-def _shared(enum: Enum | Table | View) -> Record:
+def _user_type(view: CatalogView, descriptor: TypeDescriptor) -> Record:
+    made = known_type(descriptor.id)
+    functions = built_in_types().get(made.base.oid) or _FUNCTIONS[made.base.kind]
     return {
-        "typnamespace": enum.schema_id,
-        "typowner": enum.owner,
-        "typispreferred": False,
-        "typisdefined": True,
-        "typdelim": ",",
-        "typrelid": 0,
-        "typmodin": 0,
-        "typmodout": 0,
-        "typalign": "i",
-        "typnotnull": False,
-        "typbasetype": 0,
-        "typtypmod": -1,
-        "typndims": 0,
-        "typcollation": 0,
+        **_named(descriptor.id, descriptor.name, descriptor.schema_id, descriptor.owner),
+        **{column: functions[column] for column in _FUNCTION_COLUMNS},
+        "typlen": made.length,
+        "typbyval": made.length in (1, 2, 4, 8),
+        "typtype": made.kind,
+        "typcategory": made.category,
+        "typrelid": descriptor.id if made.kind == "c" else 0,
+        "typarray": descriptor.array_id,
+        "typalign": alignment_of(made),
+        "typstorage": storage_of(made),
+        "typcollation": collation_of(made),
+        "typacl": view.acl(descriptor.acl),
+        **(_domain(view, descriptor) if isinstance(descriptor, Domain) else {}),
     }
+
+
+def _domain(view: CatalogView, domain: Domain) -> Record:
+    parent = known_type(domain.base_oid)
+    default = None if domain.default is None else stored_text(domain.default)
+    return {
+        **_DOMAIN_FUNCTIONS,
+        "typnotnull": domain.not_null,
+        "typbasetype": domain.base_oid,
+        "typtypmod": domain.typmod,
+        "typndims": int(parent.is_array and parent.kind != "d"),
+        "typdefaultbin": default,
+        "typdefault": default and with_names(view.with_default_path, default),
+    }
+
+
+@system_table("pg_range")
+def pg_range(view: CatalogView) -> Iterator[Record]:
+    """Range types."""
+    yield from static_rows("pg_range")
+    for each in view.defined(Range):
+        subtype = known_type(each.subtype_oid)
+        yield {
+            "rngtypid": each.id,
+            "rngsubtype": each.subtype_oid,
+            "rngmultitypid": each.multirange_id,
+            "rngcollation": collation_of(subtype, each.collation),
+            "rngsubopc": _operator_class(subtype, each.operator_class),
+            "rngcanonical": 0,
+            "rngsubdiff": each.difference_oid,
+        }
+
+
+def _operator_class(subtype: SqlType, name: str) -> int:
+    method = METHODS["btree"]
+    for row in static_rows("pg_opclass"):
+        if (row["opcmethod"], row["opcname"]) == (method, name):
+            return int(row["oid"])
+    return default_operator_class(subtype, method)
 
 
 @system_table("pg_enum")
 def pg_enum(view: CatalogView) -> Iterator[Record]:
     """Labels; the first have the places 1, 2, 3, later ones some in between."""
-    for enum in view.enums:
+    for enum in view.defined(Enum):
         for label in enum.labels:
             yield {
                 "oid": label.id,

@@ -37,7 +37,8 @@ def pg_tables(view: CatalogView) -> Iterator[Record]:
                 view.role_name(table.owner),
                 indexed=bool(table.primary_name or table.indexes),
             ),
-            "hastriggers": bool(table.foreign_keys or table.referenced_by),
+            "hasrules": bool(table.rules),
+            "hastriggers": bool(table.triggers or table.foreign_keys or table.referenced_by),
         }
 
 

@@ -1,0 +1,73 @@
+"""OIDs of PostgreSQL's catalogs and languages, and OIDs made up for what nodedb does not store.
+
+Source: PostgreSQL docs, "System Catalogs".
+"""
+
+from typing import Final
+
+from sql.catalog.descriptor import Descriptor
+from sql.catalog.routines import PYTHON_LANGUAGE
+
+PG_TYPE: Final = 1247
+PG_PROC: Final = 1255
+PG_CLASS: Final = 1259
+PG_AUTHID: Final = 1260
+PG_DATABASE: Final = 1262
+PG_ATTRDEF: Final = 2604
+PG_CAST: Final = 2605
+PG_CONSTRAINT: Final = 2606
+PG_LANGUAGE: Final = 2612
+PG_NAMESPACE: Final = 2615
+PG_OPERATOR: Final = 2617
+PG_REWRITE: Final = 2618
+PG_TRIGGER: Final = 2620
+PG_EXTENSION: Final = 3079
+PG_STATISTIC_EXT: Final = 3381
+PG_EVENT_TRIGGER: Final = 3466
+_CATALOGS: Final = {
+    "cast": PG_CAST,
+    "database": PG_DATABASE,
+    "event trigger": PG_EVENT_TRIGGER,
+    "extension": PG_EXTENSION,
+    "function": PG_PROC,
+    "operator": PG_OPERATOR,
+    "relation": PG_CLASS,
+    "role": PG_AUTHID,
+    "schema": PG_NAMESPACE,
+    "type": PG_TYPE,
+}
+
+LANGUAGE_OIDS: Final = {
+    "internal": 12,
+    "c": 13,
+    "sql": 14,
+    "plpgsql": 13563,
+    PYTHON_LANGUAGE: 13564,
+}
+LANGUAGE_NAMES: Final = {oid: name for name, oid in LANGUAGE_OIDS.items()}
+
+MADE_UP_OID_MIN: Final = 0x40000000
+"""OIDs from here on are made of others: of defaults, rules of views, triggers of foreign keys."""
+VIEW_RULE_OID_MIN: Final = 0x80000000
+KEY_TRIGGER_OID_MIN: Final = 0xC0000000
+_COLUMN_NUMBERS: Final = 1601
+
+
+def catalog_of(descriptor: Descriptor) -> int:
+    """Return the OID of the catalog that lists an object; 0 for a kind that PostgreSQL lacks."""
+    return _CATALOGS.get(descriptor.NAMES, 0)
+
+
+def default_oid(relation_id: int, number: int) -> int:
+    """Return the OID of a column's default."""
+    return MADE_UP_OID_MIN + (relation_id * _COLUMN_NUMBERS + number) % 0x3FFFFFFF
+
+
+def default_place(oid: int) -> tuple[int, int]:
+    """Return the relation and the column's number of a default, unless its OID has wrapped."""
+    return divmod(oid - MADE_UP_OID_MIN, _COLUMN_NUMBERS)
+
+
+def rule_oid(view_id: int) -> int:
+    """Return the OID of a view's _RETURN rule."""
+    return VIEW_RULE_OID_MIN + view_id

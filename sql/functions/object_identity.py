@@ -1,0 +1,252 @@
+"""What an object is and what it is called, by the OID of its catalog and its own.
+
+Source: PostgreSQL docs, "Object Information and Addressing Functions".
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from sql.ast.deparse_names import quote_identifier
+from sql.catalog import system_oids as oids
+from sql.catalog.catalog import VirtualTable
+from sql.catalog.descriptor import Sequence, Table, View, is_materialized
+from sql.catalog.key_triggers import find_trigger
+from sql.catalog.listed_parts import listed_parts
+from sql.catalog.row_types import attributes_in
+from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
+from sql.catalog.user_types import Composite, Domain
+from sql.functions.implementation import implements
+from sql.functions.listed import built_in_casts, cast_of, operator_by_oid, routine_by_oid
+from sql.functions.object_names import qualified, signature_text, type_place, type_text
+from sql.functions.reg import RegResolver
+from sql.types.array import ArrayValue
+from sql.types.catalog import REGCLASS
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.routines import Routine, UserOperator
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+
+class ObjectIdentity(NamedTuple):
+    """An object's names; ``schema`` and ``name`` are not quoted.
+
+    ``name`` is None unless it tells the object from all others in its schema. ``description`` is
+    for messages; ``identity``, ``names`` and ``arguments`` do not depend on the search path.
+    """
+
+    type: str
+    schema: str | None
+    name: str | None
+    identity: str
+    description: str
+    names: tuple[str, ...]
+    arguments: tuple[str, ...] = ()
+
+
+def identify(catalog: Catalog, class_id: int, oid: int, column: int = 0) -> ObjectIdentity | None:
+    """Return the names of an object, or of the column of a number; None if there is none."""
+    if class_id == oids.PG_CLASS and column:
+        return _column(catalog, oid, column)
+    return _KINDS[class_id][1](catalog, oid) if class_id in _KINDS else None
+
+
+def _relation(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    resolver = RegResolver(catalog)
+    place = resolver.relation_place(oid)
+    if place is None:
+        return None
+    name, schema_id = place
+    kind = _relation_kind(catalog.relation_by_id(oid) or catalog.snapshot.get(oid))
+    schema, identity = catalog.schema_name(schema_id), qualified(catalog, schema_id, name)
+    description = f"{kind} {resolver.output(REGCLASS, oid)}"
+    return ObjectIdentity(kind, schema, name, identity, description, (schema, name))
+
+
+def _relation_kind(relation: object) -> str:
+    match relation:
+        case View() | VirtualTable(is_view=True):
+            return "view"
+        case Table() | VirtualTable():
+            return "materialized view" if is_materialized(relation) else "table"
+        case Sequence():
+            return "sequence"
+        case Composite():
+            return "composite type"
+        case _:
+            return "index"
+
+
+def _column(catalog: Catalog, oid: int, number: int) -> ObjectIdentity | None:
+    owner = catalog.relation_by_id(oid) or catalog.snapshot.get(oid)
+    if isinstance(owner, Table):
+        names = {column.number: column.name for column in owner.columns if not column.hidden}
+    else:
+        names = {at: each.name for at, each in enumerate(attributes_in(owner) or (), 1)}
+    relation, name = _relation(catalog, oid), names.get(number)
+    if relation is None or name is None:
+        return None
+    return relation._replace(
+        type=f"{relation.type} column",
+        identity=f"{relation.identity}.{quote_identifier(name)}",
+        description=f"column {name} of {relation.description}",
+        names=(*relation.names, name),
+    )
+
+
+def _default(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    column = _column(catalog, *oids.default_place(oid))
+    if column is None:
+        return None
+    identity, description = f"for {column.identity}", f"default value for {column.description}"
+    return ObjectIdentity("default value", None, None, identity, description, column.names)
+
+
+def _type(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    place = type_place(catalog, oid)
+    if place is None:
+        return None
+    schema, identity = catalog.schema_name(place.schema_id), type_text(catalog, oid, in_full=True)
+    description = f"type {type_text(catalog, oid)}"
+    return ObjectIdentity("type", schema, place.own_name, identity, description, (identity,))
+
+
+def _routine(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = routine_by_oid(catalog.snapshot, oid)
+    if found is None:
+        return None
+    return _overload(catalog, found, "function" if found.kind == "window" else found.kind)
+
+
+def _operator(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = operator_by_oid(catalog.snapshot, oid)
+    return None if found is None else _overload(catalog, found, "operator")
+
+
+def _overload(catalog: Catalog, found: Routine | UserOperator, kind: str) -> ObjectIdentity:
+    schema = catalog.schema_name(found.schema_id)
+    identity = signature_text(catalog, found, in_full=True)
+    description = f"{found.NAMES} {signature_text(catalog, found)}"
+    types = tuple(type_text(catalog, oid, in_full=True) for oid in found.signature if oid)
+    return ObjectIdentity(kind, schema, None, identity, description, (schema, found.name), types)
+
+
+def _cast(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = cast_of(catalog.snapshot.get(oid)) or built_in_casts().get(oid)
+    if found is None:
+        return None
+    source, target = (type_text(catalog, each, in_full=True) for each in found.signature)
+    description = "cast from " + " to ".join(type_text(catalog, each) for each in found.signature)
+    identity = f"({source} AS {target})"
+    return ObjectIdentity("cast", None, None, identity, description, (source,), (target,))
+
+
+def _on_relation(catalog: Catalog, word: str, name: str, relation_id: int) -> ObjectIdentity:
+    relation = _relation(catalog, relation_id)
+    assert relation is not None, relation_id
+    identity = f"{quote_identifier(name)} on {relation.identity}"
+    description = f"{word} {name} on {relation.description}"
+    return ObjectIdentity(word, None, None, identity, description, (*relation.names, name))
+
+
+def _trigger(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = find_trigger(catalog.snapshot, oid)
+    return None if found is None else _on_relation(catalog, "trigger", found[1].name, found[0].id)
+
+
+def _rule(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    view = catalog.snapshot.get(oid - oids.VIEW_RULE_OID_MIN)
+    if isinstance(view, View) or is_materialized(view):
+        return _on_relation(catalog, "rule", "_RETURN", view.id)
+    return _part(oids.PG_REWRITE, catalog, oid)
+
+
+def _part(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    owner = catalog.snapshot.owner_of_part(oid)
+    name = next((each.name for each in listed_parts(owner) if each[:2] == (class_id, oid)), None)
+    if name is None or not isinstance(owner, Table | View | Domain):
+        return None
+    schema, kind = catalog.schema_name(owner.schema_id), _KINDS[class_id][0]
+    if isinstance(owner, Domain):
+        domain = type_text(catalog, owner.id, in_full=True)
+        texts = f"{quote_identifier(name)} on {domain}", f"constraint {name}"
+        return ObjectIdentity("domain constraint", schema, None, *texts, (domain,), (name,))
+    if class_id == oids.PG_STATISTIC_EXT:
+        identity = qualified(catalog, owner.schema_id, name)
+        shown = quote_identifier(name) if owner.schema_id in catalog.search_path_ids() else identity
+        return ObjectIdentity(kind, schema, name, identity, f"{kind} {shown}", (schema, name))
+    found = _on_relation(catalog, kind, name, owner.id)
+    return found if kind == "rule" else found._replace(type="table constraint", schema=schema)
+
+
+def _unqualified(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = catalog.snapshot.get(oid)
+    name = _BUILT_IN_NAMES.get(class_id, {}).get(oid)
+    if found is not None and oids.catalog_of(found) == class_id:
+        name = found.name
+    if name is None:
+        return None
+    kind = _KINDS[class_id][0]
+    return ObjectIdentity(kind, None, name, quote_identifier(name), f"{kind} {name}", (name,))
+
+
+_BUILT_IN_NAMES: Final = {
+    oids.PG_LANGUAGE: oids.LANGUAGE_NAMES,
+    oids.PG_NAMESPACE: {oid: name for name, oid in BUILTIN_SCHEMA_NAMES.items()},
+}
+_KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | None]]]] = {
+    oids.PG_CLASS: ("relation", _relation),
+    oids.PG_ATTRDEF: ("default value", _default),
+    oids.PG_TYPE: ("type", _type),
+    oids.PG_PROC: ("routine", _routine),
+    oids.PG_OPERATOR: ("operator", _operator),
+    oids.PG_CAST: ("cast", _cast),
+    oids.PG_TRIGGER: ("trigger", _trigger),
+    oids.PG_REWRITE: ("rule", _rule),
+    oids.PG_CONSTRAINT: ("constraint", partial(_part, oids.PG_CONSTRAINT)),
+    oids.PG_STATISTIC_EXT: ("statistics object", partial(_part, oids.PG_STATISTIC_EXT)),
+    **{
+        class_id: (kind, partial(_unqualified, class_id))
+        for class_id, kind in (
+            (oids.PG_NAMESPACE, "schema"),
+            (oids.PG_DATABASE, "database"),
+            (oids.PG_AUTHID, "role"),
+            (oids.PG_LANGUAGE, "language"),
+            (oids.PG_EXTENSION, "extension"),
+            (oids.PG_EVENT_TRIGGER, "event trigger"),
+        )
+    },
+}
+"""By catalog: what its objects are called where there is none, and how one is found."""
+
+
+def _kind_of_missing(class_id: int) -> str | None:
+    return _KINDS[class_id][0] if class_id in _KINDS else None
+
+
+@implements("pg_describe_object(oid,oid,int4)", context=True)
+def _describe(context: ExecutionContext, class_id: int, oid: int, column: int) -> str | None:
+    found = identify(context.catalog, class_id, oid, column)
+    return None if found is None else found.description
+
+
+@implements("pg_identify_object(oid,oid,int4)", context=True)
+def _identify(context: ExecutionContext, class_id: int, oid: int, column: int) -> Row:
+    found = identify(context.catalog, class_id, oid, column)
+    if found is None:
+        return _kind_of_missing(class_id), None, None, None
+    schema, name = (each and quote_identifier(each) for each in (found.schema, found.name))
+    return found.type, schema, name, found.identity
+
+
+@implements("pg_identify_object_as_address(oid,oid,int4)", context=True)
+def _address(context: ExecutionContext, class_id: int, oid: int, column: int) -> Row:
+    found = identify(context.catalog, class_id, oid, column)
+    if found is None:
+        return _kind_of_missing(class_id), None, None
+    return found.type, ArrayValue(found.names), ArrayValue(found.arguments)

@@ -1,0 +1,192 @@
+"""Stored trees as text, in two steps.
+
+The first text holds for everybody and stands in system tables: it has ``"type 16400"``,
+``"routine 16401"``, ``OPERATOR("operator 16402".+)`` and ``'16403'::regclass``. The second has the
+names that these go by for one session.
+
+Source: PostgreSQL docs, "System Catalog Information Functions".
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final, cast
+
+import msgspec
+
+from sql.ast.column_names import with_column_names, with_key_expressions
+from sql.ast.deparse import deparse_expression, deparse_query
+from sql.ast.deparse_names import quote_literal
+from sql.ast.deparse_pretty import deparse_indented, deparse_query_pretty
+from sql.ast.node import Node
+from sql.ast.query import (
+    Alias,
+    ColumnRef,
+    CommonTable,
+    DmlStatement,
+    Expression,
+    FunctionCall,
+    Insert,
+    JoinRef,
+    OperatorName,
+    QualifiedName,
+    Select,
+    SetOperation,
+    SqlValueFunction,
+    TableRef,
+    Values,
+)
+from sql.ast.unique_names import with_unique_names
+from sql.ast.walk import AnyNode, transform, walk
+from sql.catalog.catalog import BindableRelation, Catalog
+from sql.catalog.descriptor import Check, Table, View
+from sql.catalog.user_types import Domain
+from sql.functions.context import ExecutionContext
+from sql.functions.listed import operator_by_oid, routine_by_oid
+from sql.functions.object_names import overload_name
+from sql.functions.reg import RegResolver
+from sql.types.catalog import DATE, TIMESTAMP, TIMESTAMPTZ, type_by_name
+from sql.types.io import text_input, text_output
+
+_QUOTED: Final = r"""(?:'[^']*')+|(?:"[^"]*")+"""
+_NAMED_BY_OID: Final = re.compile(
+    r'"type (?P<type>\d+)"|"routine (?P<routine>\d+)"'
+    r'|OPERATOR\("operator (?P<operator>\d+)"\.[^)]+\)'
+    rf"""|'(?P<oid>\d+)'(?=::"?(?P<reg>reg(class|type|proc|procedure))\b)|{_QUOTED}"""
+)
+_MOMENT_TYPES: Final = {each.display_name: each for each in (DATE, TIMESTAMP, TIMESTAMPTZ)}
+_MOMENT: Final = re.compile(
+    rf"'(\d{{4}}-\d\d-\d\d(?: [\d:.+]+)?)'(?=::({'|'.join(_MOMENT_TYPES)})\b)|{_QUOTED}"
+)
+
+
+def stored_text(*expressions: Expression) -> str:
+    """Return expressions as a column of type pg_node_tree holds them."""
+    return ", ".join(deparse_expression(_with_oids(each)) for each in expressions)
+
+
+def tree_text(expression: Expression, *, bare: bool = False, is_in_clause: bool = False) -> str:
+    """Return an expression as definitions lay it out; ``bare``: with few parentheses."""
+    return deparse_indented(_with_oids(expression), bare=bare, is_in_clause=is_in_clause)
+
+
+def check_expression(owner: Table | Domain, check: Check) -> Expression:
+    """Return the condition of a check; in a domain's, VALUE is a key word."""
+
+    def change(node: Node) -> Node:
+        return SqlValueFunction(Domain.VALUE) if isinstance(node, ColumnRef) else node
+
+    tree = check.expression
+    return cast("Expression", transform(tree, change)) if isinstance(owner, Domain) else tree
+
+
+def check_text(owner: Table | Domain, check: Check, *, bare: bool = False) -> str:
+    """Return what follows the word CHECK."""
+    text = f"({tree_text(check_expression(owner, check), bare=bare)})"
+    return text + " NO INHERIT" * check.no_inherit + " NOT VALID" * (not check.validated)
+
+
+def statement_text(
+    catalog: Catalog,
+    stored: DmlStatement,
+    names: tuple[str, ...] | None = None,
+    *,
+    bare: bool = False,
+    shift: int = 0,
+) -> str:
+    """Return a statement on several lines; ``names`` are those of a view's columns."""
+    tree = _with_oids(with_relation_names(catalog, stored))
+    if names is not None:
+        assert isinstance(tree, Select | SetOperation | Values), tree
+        tree = with_column_names(tree, names)
+    return deparse_query_pretty(tree) if bare else deparse_query(tree, pretty=True, shift=shift)
+
+
+def with_relation_names(catalog: Catalog, tree: AnyNode) -> AnyNode:
+    """Return a tree whose queries name their relations and keys as PostgreSQL shows them."""
+    return with_key_expressions(with_unique_names(_with_short_names(catalog, tree)))
+
+
+def _with_oids(tree: AnyNode) -> AnyNode:
+    def change(node: Node) -> Node:
+        if isinstance(node, FunctionCall) and node.routine_id:
+            return msgspec.structs.replace(node, name=(f"routine {node.routine_id}",), syntax="")
+        if isinstance(node, OperatorName) and node.operator_id:
+            return OperatorName(node.name, f"operator {node.operator_id}")
+        return node
+
+    return cast("AnyNode", transform(tree, change))
+
+
+def shown(context: ExecutionContext, text: str) -> str:
+    """Return a text with names for its OIDs, and with dates in the session's style and zone."""
+
+    def restyled(match: re.Match[str]) -> str:
+        sql_type = _MOMENT_TYPES.get(match[2])
+        if sql_type is None:
+            return match[0]
+        moment = text_input(sql_type, context.format)(match[1], -1)
+        return quote_literal(text_output(sql_type, context.format)(moment))
+
+    return with_names(context.catalog, _MOMENT.sub(restyled, text))
+
+
+def with_names(catalog: Catalog, text: str) -> str:
+    """Return a text with names for its OIDs."""
+    return _NAMED_BY_OID.sub(lambda match: _name(catalog, match) or match[0], text)
+
+
+def _name(catalog: Catalog, match: re.Match[str]) -> str | None:
+    snapshot = catalog.snapshot
+    if match["type"]:
+        return RegResolver(catalog).type_name(int(match["type"]))
+    if match["routine"] and (routine := routine_by_oid(snapshot, int(match["routine"]))):
+        return overload_name(catalog, routine)
+    if match["operator"] and (operator := operator_by_oid(snapshot, int(match["operator"]))):
+        name = overload_name(catalog, operator)
+        return name if name == operator.name else f"OPERATOR({name})"
+    if match["oid"] and (sql_type := type_by_name(match["reg"])):
+        constant = RegResolver(catalog).output(sql_type, int(match["oid"]))
+        return constant and quote_literal(constant)
+    return None
+
+
+def _alias_beside_new_columns(
+    node: TableRef, relation: BindableRelation, merged: set[str]
+) -> Alias | None:
+    """Return a relation's alias, with other names for newer columns that a join would merge."""
+    if not node.width or not isinstance(relation, Table | View):
+        return node.alias
+    if isinstance(relation, Table):
+        places = [(column.position, column.name) for column in relation.visible_columns]
+    else:
+        places = [(place, column.name) for place, column in enumerate(relation.columns)]
+    newer = [name for place, name in places if place >= node.width]
+    if merged.isdisjoint(newer):
+        return node.alias
+    alias = node.alias or Alias(relation.name)
+    known = tuple(name for place, name in places if place < node.width)
+    names = alias.columns + known[len(alias.columns) :]
+    names += tuple(f"{name}_1" if name in merged else name for name in newer)
+    return msgspec.structs.replace(alias, columns=names)
+
+
+def _with_short_names(catalog: Catalog, query: AnyNode) -> AnyNode:
+    """Return a stored query without the schemas that the search path makes needless."""
+    shadowing = {node.name for node in walk(query) if isinstance(node, CommonTable)}
+    merged = {name for node in walk(query) if isinstance(node, JoinRef) for name in node.using}
+
+    def change(node: Node) -> Node:
+        if not isinstance(node, TableRef | Insert) or not node.relation_id:
+            return node
+        relation = catalog.relation_by_id(node.relation_id)
+        assert relation is not None, node
+        name = QualifiedName(relation.name)
+        if name.name in shadowing or catalog.find_relation(name) is not relation:
+            name = QualifiedName(name.name, catalog.schema_name(relation.schema_id))
+        if isinstance(node, Insert):
+            return msgspec.structs.replace(node, table=name)
+        alias = _alias_beside_new_columns(node, relation, merged)
+        return msgspec.structs.replace(node, name=name, alias=alias)
+
+    return cast("AnyNode", transform(query, change))
