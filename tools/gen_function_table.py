@@ -19,7 +19,7 @@ from sql.types.catalog import all_types
 
 FUNCTIONS = Path(__file__).resolve().parent.parent / "sql" / "functions"
 UNUSABLE = {"internal", "cstring", "trigger", "pg_node_tree", "aclitem", "_aclitem"}
-KEPT = {"aclexplode", "makeaclitem", "acldefault", "pg_get_expr"}
+KEPT = {"aclexplode", "makeaclitem", "acldefault", "pg_get_expr", "suppress_redundant_updates_trigger"}
 
 SIGNATURES = """
 select p.oid, p.proname,

@@ -72,7 +72,7 @@ def columns_module(arguments: list[str]) -> tuple[str, dict[str, list[tuple[str,
     return (
         '"""Columns of the system tables and views of PostgreSQL 15. Written by tools/gen_virtual_columns.py: do not edit.\n\n'
         "A line is ``oid kind name column:type ...``, a type modifier in parentheses; kind is c (pg_catalog) or i (information_schema), then r or v.\n"
-        '"""\n\nfrom typing import Final\n\n# ruff: noqa: E501\n'
+        '"""\n\nfrom typing import Final\n\n'
         f'COLUMNS: Final = """\\\n{body}\n"""\n'
     ), columns
 
@@ -91,9 +91,7 @@ def static_module(arguments: list[str], columns: dict[str, list[tuple[str, str]]
         parts.append(f'    "{table}": r"""\n{text}\n""",')
     return (
         '"""Rows of catalogs that never change, as COPY text. Written by tools/gen_virtual_columns.py: do not edit."""\n\n'
-        "from typing import Final\n\n# ruff: noqa: E501\nROWS: Final = {\n"
-        + "\n".join(parts)
-        + "\n}\n"
+        "from typing import Final\n\nROWS: Final = {\n" + "\n".join(parts) + "\n}\n"
     )
 
 

@@ -95,7 +95,9 @@ class _Printer(QueryPrinter):
         return operand + self.brackets(node)
 
     def brackets(self, node: q.Subscript) -> str:
-        """``[i]`` or ``[a:b]``."""
+        """``[i]`` or ``[a:b]``; in the target of an assignment also ``.field``."""
+        if isinstance(node.operand, q.StringLiteral) and not (node.lower or node.is_slice):
+            return f".{quote_identifier(node.operand.value)}"
         lower = self.expression(node.lower) if node.lower else ""
         if not node.is_slice:
             return f"[{lower}]"

@@ -45,6 +45,15 @@ def _search(search: q.SearchClause | None) -> str:
     return f" SEARCH {order} FIRST BY {columns} SET {quote_identifier(search.sequence)}"
 
 
+def _unnested(call: q.Expression) -> q.Expression | None:
+    """Return the one argument of a call of unnest."""
+    match call:
+        case q.FunctionCall(("unnest",) | ("pg_catalog", "unnest"), (array,)):
+            return array
+        case _:
+            return None
+
+
 def _has_tail(node: q.Query) -> bool:
     return bool(node.with_clause or node.order_by or node.limit or node.offset)
 
@@ -317,6 +326,9 @@ class QueryPrinter:
                 for call, alias in pairs
             )
         text = f"ROWS FROM({calls})" if item.rows_from else calls
+        if self.pretty and len(item.calls) > 1 and not any(item.definitions):
+            arrays = tuple(filter(None, map(_unnested, item.calls)))
+            text = f"UNNEST({self.expressions(arrays)})" if len(arrays) == len(item.calls) else text
         if item.lateral:
             text = f"LATERAL {text}"
         if item.ordinality:

@@ -45,6 +45,7 @@ LANGUAGE_OIDS: Final = {
     PYTHON_LANGUAGE: 13564,
 }
 LANGUAGE_NAMES: Final = {oid: name for name, oid in LANGUAGE_OIDS.items()}
+PLPGSQL_EXTENSION: Final = 13625
 
 MADE_UP_OID_MIN: Final = 0x40000000
 """OIDs from here on are made of others: of defaults, rules of views, triggers of foreign keys."""

@@ -43,6 +43,7 @@ from sql.functions import (
     statistics_objects,
     strings,
     system,
+    transitions,
     trigger_definitions,
     type_functions,
 )
@@ -120,6 +121,7 @@ MODULES: Final = (
     statistics_objects,
     strings,
     system,
+    transitions,
     trigger_definitions,
     type_functions,
 )

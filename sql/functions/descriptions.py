@@ -12,20 +12,43 @@ from sql.catalog.descriptor import (
     Descriptor,
     Role,
 )
+from sql.catalog.extensions import EXTENSIONS, AvailableExtension
 from sql.catalog.listed_parts import column_comments, listed_parts
-from sql.catalog.routines import PYTHON_LANGUAGE
-from sql.catalog.system_oids import LANGUAGE_OIDS, PG_LANGUAGE, PG_NAMESPACE, catalog_of
+from sql.catalog.routines import PYTHON_LANGUAGE, ProceduralLanguage
+from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.system_oids import (
+    LANGUAGE_OIDS,
+    PG_EXTENSION,
+    PG_LANGUAGE,
+    PG_NAMESPACE,
+    PLPGSQL_EXTENSION,
+    catalog_of,
+)
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements
 
-BUILT_IN_COMMENTS: Final = {
-    (PG_NAMESPACE, PG_CATALOG_ID): "system catalog schema",
-    (PG_LANGUAGE, LANGUAGE_OIDS["internal"]): "built-in functions",
-    (PG_LANGUAGE, LANGUAGE_OIDS["c"]): "dynamically-loaded C functions",
-    (PG_LANGUAGE, LANGUAGE_OIDS["sql"]): "SQL-language functions",
-    (PG_LANGUAGE, LANGUAGE_OIDS["plpgsql"]): "PL/pgSQL procedural language",
-    (PG_LANGUAGE, LANGUAGE_OIDS[PYTHON_LANGUAGE]): "PL/Python3U untrusted procedural language",
+ALL_EXTENSIONS: Final = {
+    "plpgsql": AvailableExtension("1.0", "PL/pgSQL procedural language"),
+    **EXTENSIONS,
 }
+_LANGUAGE_COMMENTS: Final = {
+    "internal": "built-in functions",
+    "c": "dynamically-loaded C functions",
+    "sql": "SQL-language functions",
+    **{name: ALL_EXTENSIONS[name].comment for name in ("plpgsql", PYTHON_LANGUAGE)},
+}
+
+
+def built_in_comments(snapshot: CatalogSnapshot, database_id: int) -> dict[tuple[int, int], str]:
+    """Return the comments on built-in objects, by (catalog, OID)."""
+    found = {
+        (PG_NAMESPACE, PG_CATALOG_ID): "system catalog schema",
+        (PG_EXTENSION, PLPGSQL_EXTENSION): ALL_EXTENSIONS["plpgsql"].comment,
+    }
+    for name, comment in _LANGUAGE_COMMENTS.items():
+        stored = snapshot.find(ProceduralLanguage, database_id, name)
+        found[PG_LANGUAGE, LANGUAGE_OIDS[name]] = (stored and stored.comment) or comment
+    return found
 
 
 def comments_of(owner: Descriptor) -> dict[tuple[int, int], str]:
@@ -41,7 +64,11 @@ def _object_description(context: ExecutionContext, oid: int, class_name: str = "
     owner = index.table if index else snapshot.get(oid) or snapshot.owner_of_part(oid)
     if isinstance(owner, Database | Role):
         return None
-    comments = BUILT_IN_COMMENTS if owner is None else comments_of(owner)
+    comments = (
+        built_in_comments(snapshot, context.catalog.database_id)
+        if owner is None
+        else comments_of(owner)
+    )
     if not class_name:
         return next((text for (_, each), text in comments.items() if each == oid), None)
     listing = context.catalog.relation_in(PG_CATALOG_ID, class_name)

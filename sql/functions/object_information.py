@@ -18,6 +18,7 @@ from sql.errors import (
     InvalidTextRepresentation,
     UndefinedObject,
 )
+from sql.functions.descriptions import ALL_EXTENSIONS
 from sql.functions.implementation import implements, register
 from sql.functions.system_acl import PG_READ_ALL_STATS
 from sql.types.array import ArrayValue
@@ -254,5 +255,7 @@ def _nothing(*_arguments: object) -> None:
     return
 
 
-register("pg_available_extensions()", lambda: [("plpgsql", "1.0", "PL/pgSQL procedural language")])
+register(
+    "pg_available_extensions()", lambda: [(name, *each) for name, each in ALL_EXTENSIONS.items()]
+)
 register("pg_safe_snapshot_blocking_pids(int4)", lambda _pid: ArrayValue((), (), ()))

@@ -17,8 +17,9 @@ from sql.catalog.descriptor import (
     View,
     ViewColumn,
 )
+from sql.catalog.routines import ProceduralLanguage
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
-from sql.catalog.system_oids import LANGUAGE_OIDS
+from sql.catalog.system_oids import LANGUAGE_NAMES, LANGUAGE_OIDS
 from sql.errors import (
     InvalidCatalogName,
     InvalidParameterValue,
@@ -256,6 +257,20 @@ def _type_privilege(
     return _granted_to_all("type")(context, role_id, target, privilege)
 
 
+def _language_privilege(
+    context: ExecutionContext, role_id: int, target: Any, privilege: str
+) -> bool | None:
+    name = target if isinstance(target, str) else LANGUAGE_NAMES.get(target)
+    if name is None:
+        return None
+    if name not in LANGUAGE_OIDS:
+        raise UndefinedObject(f'language "{name}" does not exist')
+    stored = context.catalog.snapshot.find(ProceduralLanguage, context.catalog.database_id, name)
+    if stored is not None:
+        return _holds_any(context, role_id, stored, _parse_privileges(privilege, "language"))
+    return _granted_to_all("language")(context, role_id, target, privilege)
+
+
 def _on_named(kind: str, shown: str, names: tuple[str, ...]) -> Callable[..., bool | None]:
     """Check privileges on built-in objects of which there are but these few."""
 
@@ -277,7 +292,7 @@ _CHECKS: Final[dict[str, Callable[..., bool | None]]] = {
     "has_schema_privilege": _schema_privilege,
     "has_database_privilege": _database_privilege,
     "has_parameter_privilege": _parameter_privilege,
-    "has_language_privilege": _on_named("language", "language", tuple(LANGUAGE_OIDS)),
+    "has_language_privilege": _language_privilege,
     "has_tablespace_privilege": _on_named("tablespace", "tablespace", ("pg_default", "pg_global")),
     "has_server_privilege": _on_named("server", "server", ()),
     "has_foreign_data_wrapper_privilege": _on_named(

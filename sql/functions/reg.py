@@ -16,6 +16,7 @@ from sql.ast.query import QualifiedName
 from sql.catalog.catalog import BindableRelation, Catalog, VirtualTable
 from sql.catalog.descriptor import Enum
 from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.row_types import fields_of
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.type_names import is_unsupported, missing_type, resolve_type
 from sql.catalog.user_types import Composite
@@ -49,6 +50,7 @@ from sql.parser import parse_type_name
 from sql.types.base import SqlType
 from sql.types.catalog import REGOPER, REGOPERATOR, REGTYPE
 from sql.types.enums import invalid_label
+from sql.types.record import Fields
 from sql.types.scalar_text import oid_in
 
 _PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".]+))\s*(\.|$)')
@@ -167,6 +169,10 @@ class RegResolver:
         """Return a type's SQL name as ``format_type`` does; None for an unknown OID."""
         is_known = type_place(self._catalog, oid) is not None
         return type_text(self._catalog, oid, typmod) if is_known else None
+
+    def fields(self, sql_type: SqlType, /) -> Fields | None:
+        """Return the fields of a composite type."""
+        return fields_of(self._catalog, sql_type)
 
     def is_type_visible(self, oid: int) -> bool | None:
         """Tell whether the bare name means this type; None for no such type."""

@@ -1350,10 +1350,12 @@ SIGNATURES: Final = """\
 6249 pg_database_collation_actual_version fvs-- 0 0 text oid - -
 2168 pg_database_size fvs-- 0 0 int8 name - -
 2324 pg_database_size fvs-- 0 0 int8 oid - -
+90 pg_ddl_command_send fis-- 0 0 bytea pg_ddl_command - -
 3537 pg_describe_object fss-- 0 0 text oid,oid,int4 - -
 3780 pg_drop_replication_slot fvs-- 0 0 void name - -
 2319 pg_encoding_max_length fis-- 0 0 int4 int4 - -
 1597 pg_encoding_to_char fss-- 0 0 name int4 - -
+4568 pg_event_trigger_ddl_commands fssr- 0 0 record - - classid:oid,objid:oid,objsubid:int4,command_tag:text,object_type:text,schema_name:text,object_identity:text,in_extension:bool,command:pg_ddl_command
 3566 pg_event_trigger_dropped_objects fssr- 0 0 record - - classid:oid,objid:oid,objsubid:int4,original:bool,normal:bool,is_temporary:bool,object_type:text,schema_name:text,object_name:text,object_identity:text,address_names:_text,address_args:_text
 4566 pg_event_trigger_table_rewrite_oid fss-- 0 0 oid - - oid:oid
 4567 pg_event_trigger_table_rewrite_reason fss-- 0 0 int4 - - -
@@ -1667,6 +1669,7 @@ SIGNATURES: Final = """\
 6168 pg_xact_commit_timestamp_origin fvs-- 0 0 record xid xid timestamp:timestamptz,roident:oid
 5066 pg_xact_status fvs-- 0 0 text xid8 - -
 1610 pi fis-- 0 0 float8 - - -
+13560 plpgsql_call_handler fv--- 0 0 language_handler - - -
 13562 plpgsql_validator fvs-- 0 0 void oid - -
 849 position fis-- 0 0 int4 text,text - -
 1698 position fis-- 0 0 int4 bit,bit - -
@@ -1872,6 +1875,7 @@ SIGNATURES: Final = """\
 2112 sum ai--- 0 0 money money - -
 2113 sum ai--- 0 0 interval interval - -
 2114 sum ai--- 0 0 numeric numeric - -
+1291 suppress_redundant_updates_trigger fvs-- 0 0 trigger - - -
 1606 tan fis-- 0 0 float8 float8 - -
 2737 tand fis-- 0 0 float8 float8 - -
 2464 tanh fis-- 0 0 float8 float8 - -

@@ -10,21 +10,21 @@ Source: PostgreSQL docs, "System Catalog Information Functions".
 from __future__ import annotations
 
 import re
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
 from sql.ast.column_names import with_column_names, with_key_expressions
 from sql.ast.deparse import deparse_expression, deparse_query
-from sql.ast.deparse_names import quote_literal
+from sql.ast.deparse_names import quote_identifier, quote_literal
 from sql.ast.deparse_pretty import deparse_indented, deparse_query_pretty
-from sql.ast.node import Node
 from sql.ast.query import (
     Alias,
     ColumnRef,
     CommonTable,
     DmlStatement,
     Expression,
+    FieldSelect,
     FunctionCall,
     Insert,
     JoinRef,
@@ -38,19 +38,23 @@ from sql.ast.query import (
 )
 from sql.ast.unique_names import with_unique_names
 from sql.ast.walk import AnyNode, transform, walk
-from sql.catalog.catalog import BindableRelation, Catalog
 from sql.catalog.descriptor import Check, Table, View
+from sql.catalog.row_types import attributes_in
 from sql.catalog.user_types import Domain
-from sql.functions.context import ExecutionContext
-from sql.functions.listed import operator_by_oid, routine_by_oid
+from sql.functions.listed import operator_by_oid
 from sql.functions.object_names import overload_name
 from sql.functions.reg import RegResolver
 from sql.types.catalog import DATE, TIMESTAMP, TIMESTAMPTZ, type_by_name
 from sql.types.io import text_input, text_output
 
+if TYPE_CHECKING:
+    from sql.ast.node import Node
+    from sql.catalog.catalog import BindableRelation, Catalog
+    from sql.functions.context import ExecutionContext
+
 _QUOTED: Final = r"""(?:'[^']*')+|(?:"[^"]*")+"""
 _NAMED_BY_OID: Final = re.compile(
-    r'"type (?P<type>\d+)"|"routine (?P<routine>\d+)"'
+    r'"type (?P<type>\d+)"|"routine (?P<routine>\d+)"|"field (?P<place>\d+) of (?P<row>\d+)"'
     r'|OPERATOR\("operator (?P<operator>\d+)"\.[^)]+\)'
     rf"""|'(?P<oid>\d+)'(?=::"?(?P<reg>reg(class|type|proc|procedure))\b)|{_QUOTED}"""
 )
@@ -111,6 +115,8 @@ def _with_oids(tree: AnyNode) -> AnyNode:
     def change(node: Node) -> Node:
         if isinstance(node, FunctionCall) and node.routine_id:
             return msgspec.structs.replace(node, name=(f"routine {node.routine_id}",), syntax="")
+        if isinstance(node, FieldSelect) and node.type_id:
+            return FieldSelect(node.operand, f"field {node.place} of {node.type_id}")
         if isinstance(node, OperatorName) and node.operator_id:
             return OperatorName(node.name, f"operator {node.operator_id}")
         return node
@@ -138,10 +144,14 @@ def with_names(catalog: Catalog, text: str) -> str:
 
 def _name(catalog: Catalog, match: re.Match[str]) -> str | None:
     snapshot = catalog.snapshot
-    if match["type"]:
-        return RegResolver(catalog).type_name(int(match["type"]))
-    if match["routine"] and (routine := routine_by_oid(snapshot, int(match["routine"]))):
+    if match["routine"] and (routine := snapshot.routine(int(match["routine"]))):
         return overload_name(catalog, routine)
+    if oid := match["type"] or match["routine"]:  # A range's constructor is stored as its type.
+        return RegResolver(catalog).type_name(int(oid))
+    if match["row"]:
+        owner = catalog.relation_by_id(int(match["row"])) or snapshot.get(int(match["row"]))
+        found = (attributes_in(owner) or ())[int(match["place"]) :]
+        return quote_identifier(found[0].name) if found else None
     if match["operator"] and (operator := operator_by_oid(snapshot, int(match["operator"]))):
         name = overload_name(catalog, operator)
         return name if name == operator.name else f"OPERATOR({name})"

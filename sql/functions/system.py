@@ -36,6 +36,7 @@ from sql.functions.implementation import implements, register
 from sql.functions.object_names import type_text
 from sql.functions.reg import RegResolver, split_name
 from sql.functions.system_acl import PG_READ_ALL_STATS
+from sql.functions.trigger_functions import called_directly
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.calendar import USECS_PER_SECOND
@@ -341,6 +342,7 @@ register("pg_is_in_recovery()", lambda: False)
 register("pg_is_wal_replay_paused()", lambda: False)
 register("pg_jit_available()", lambda: False)
 register("pg_trigger_depth()", lambda context: context.session.programs.trigger_depth, context=True)
+register("suppress_redundant_updates_trigger()", called_directly)
 register("pg_tablespace_location(oid)", lambda _oid: "")
 register("pg_get_partkeydef(oid)", lambda _oid: None)
 register("pg_get_partition_constraintdef(oid)", lambda _oid: None)

@@ -13,6 +13,7 @@ def virtual_tables() -> VirtualTables:
     from nodedb.catalog.virtual import (  # noqa: PLC0415 - importing them registers their producers
         cluster_views,
         dependencies,
+        extensions,
         information_schema,
         privileges,
         registry,
@@ -28,6 +29,6 @@ def virtual_tables() -> VirtualTables:
         views,
     )
 
-    assert all((dependencies, information_schema, privileges, relations, roles, static))
+    assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Relation, Sequence, Table, View
-from sql.catalog.routines import Routine
+from sql.catalog.extensions import Extension
+from sql.catalog.routines import ProceduralLanguage, Routine
 from sql.catalog.system_oids import MADE_UP_OID_MIN
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
@@ -121,8 +122,10 @@ class RowsByRelation:
 
     def _others(self, view: CatalogView, subject: Descriptor | None) -> tuple[object, ...]:
         """Return what rows follow from besides the subject and its targets."""
+        if subject is None and self._is_about_schemas:
+            return *view.schemas, *view.snapshot.all(ProceduralLanguage)
         if subject is None:
-            return (*view.roles, *(view.schemas if self._is_about_schemas else ()))
+            return view.roles
         columns = subject.columns if isinstance(subject, Table | View) else ()
         return view.roles if subject.acl or any(column.acl for column in columns) else ()
 
@@ -132,7 +135,7 @@ def _targets(subject: Descriptor) -> tuple[int, ...]:
     if isinstance(subject, Sequence):
         return () if subject.owned_by is None else (subject.owned_by[0],)
     if not isinstance(subject, Table | View):
-        return tuple({need.on for need in subject.needs()})
+        return tuple({need.on for need in subject.needed})
     stored = subject if isinstance(subject, View) else subject.stored_query
     found = [] if stored is None else [on for on, _ in stored.depends_on]
     if isinstance(subject, Table):
@@ -224,7 +227,8 @@ def _by_optional_oid(view: CatalogView, oid: int) -> list[Descriptor] | None:
 
 def _by_dependent(view: CatalogView, oid: int) -> list[Descriptor] | None:
     """Return what has an OID or a part with it; None for a made-up OID."""
-    return None if oid >= MADE_UP_OID_MIN else list(_by_part(view, oid))
+    extensions = filter(view.has, view.snapshot.all(Extension))  # They list their members.
+    return None if oid >= MADE_UP_OID_MIN else [*_by_part(view, oid), *extensions]
 
 
 def _by_reference(view: CatalogView, oid: int) -> list[Descriptor] | None:

@@ -22,12 +22,11 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.snapshot import DescriptorT
 from sql.catalog.system_oids import catalog_of
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
-    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
 
 
 class CatalogView:

@@ -21,6 +21,7 @@ from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.catalog.base import SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import Sequence, Table, View
+from sql.catalog.extensions import Extension
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.row_types import attributes_in
 from sql.catalog.system_oids import (
@@ -49,6 +50,7 @@ if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.catalog.base import Descriptor
     from sql.catalog.descriptor import ForeignKey, Index
+    from sql.catalog.snapshot import CatalogSnapshot
 
     Edges = Iterator[tuple[Reference, str, Iterable[Reference]]]
     """(an object, deptype, what it depends on in that way)"""
@@ -68,12 +70,12 @@ _COLUMNS: Final = (
 def pg_depend(view: CatalogView) -> Iterator[Record]:
     """Dependencies between objects of the database."""
     for subject in view.subjects:
-        for dependent, kind, references in _edges(view, subject):
+        for dependent, kind, references in _edges(view.snapshot, subject):
             for reference in distinct(references):
                 yield dict(zip(_COLUMNS, (*dependent, *reference, kind), strict=True))
 
 
-def _edges(view: CatalogView, subject: Descriptor) -> Edges:
+def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
     own = Reference(catalog_of(subject), subject.id)
     if isinstance(subject, SchemaObject):
         yield own, "n", [Reference(PG_NAMESPACE, subject.schema_id)]
@@ -82,14 +84,14 @@ def _edges(view: CatalogView, subject: Descriptor) -> Edges:
             yield _columns(subject, [position])[0], "n", types
     match subject:
         case Table() | View():
-            yield from _relation(view, subject)
+            yield from _relation(snapshot, subject)
         case Sequence(owned_by=(table_id, position)):
             kind = "i" if subject.identity else "a"
-            yield own, kind, column_references(view.snapshot, [(table_id, position)])
+            yield own, kind, column_references(snapshot, [(table_id, position)])
         case TypeDescriptor():
-            yield from _type(view, subject)
+            yield from _type(snapshot, subject)
         case Routine():
-            yield own, "n", routine_references(view.snapshot, subject)
+            yield own, "n", routine_references(snapshot, subject)
             if subject.language not in ("internal", "sql"):
                 yield own, "n", [Reference(PG_LANGUAGE, LANGUAGE_OIDS[subject.language])]
         case UserOperator():
@@ -99,6 +101,9 @@ def _edges(view: CatalogView, subject: Descriptor) -> Edges:
         case UserCast() | EventTrigger():
             yield own, "n", users_objects(PG_TYPE, *subject.signature)
             yield own, "n", users_objects(PG_PROC, subject.function_id)
+        case Extension():
+            for member in filter(None, map(snapshot.get, subject.member_ids)):
+                yield Reference(catalog_of(member), member.id), "e", [own]
         case _:
             pass
 
@@ -115,7 +120,7 @@ def _columns_in(relation: Table | View, *trees: Expression | None) -> list[Refer
     return _columns(relation, (at for at, a in enumerate(attributes or ()) if a.name in names))
 
 
-def _type(view: CatalogView, subject: TypeDescriptor) -> Edges:
+def _type(snapshot: CatalogSnapshot, subject: TypeDescriptor) -> Edges:
     own = Reference(PG_TYPE, subject.id)
     yield Reference(PG_TYPE, subject.array_id), "i", [own]
     if isinstance(subject, Composite):
@@ -124,46 +129,53 @@ def _type(view: CatalogView, subject: TypeDescriptor) -> Edges:
         yield (
             own,
             "n",
-            (*users_objects(PG_TYPE, subject.base_oid), *tree_references(subject.default)),
+            (
+                *users_objects(PG_TYPE, subject.base_oid),
+                *tree_references(snapshot, subject.default),
+            ),
         )
         for check in subject.checks:
             yield Reference(PG_CONSTRAINT, check.id), "a", [own]
-            yield Reference(PG_CONSTRAINT, check.id), "n", tree_references(check.expression)
+            yield (
+                Reference(PG_CONSTRAINT, check.id),
+                "n",
+                tree_references(snapshot, check.expression),
+            )
     elif isinstance(subject, Range):
         yield own, "n", users_objects(PG_TYPE, subject.subtype_oid)
         yield own, "n", users_objects(PG_PROC, subject.difference_oid)
     elif isinstance(subject, Multirange):
         yield own, "i", [Reference(PG_TYPE, subject.range_id)]
     for constructor in routines_of(subject):
-        yield from _edges(view, constructor)
+        yield from _edges(snapshot, constructor)
         yield Reference(PG_PROC, constructor.id), "i", [own]
     if cast := cast_of(subject):
-        yield from ((dependent, "i", on) for dependent, _, on in _edges(view, cast))
+        yield from ((dependent, "i", on) for dependent, _, on in _edges(snapshot, cast))
 
 
-def _relation(view: CatalogView, relation: Table | View) -> Edges:
+def _relation(snapshot: CatalogSnapshot, relation: Table | View) -> Edges:
     own, row = Reference(PG_CLASS, relation.id), Reference(PG_TYPE, relation.id)
     yield row, "i", [own]
     yield Reference(PG_TYPE, relation.id + ROW_ARRAY_OFFSET), "i", [row]
     if isinstance(relation, Table):
-        yield from _table(view, relation)
+        yield from _table(snapshot, relation)
     else:
         for position, column in enumerate(relation.columns):
-            yield from _default(relation, position, column.default, "a")
+            yield from _default(snapshot, relation, position, column.default, "a")
     if stored := relation if isinstance(relation, View) else relation.stored_query:
         rule = Reference(PG_REWRITE, rule_oid(relation.id))
         yield rule, "i", [own]
-        yield rule, "n", column_references(view.snapshot, stored.depends_on)
-        yield rule, "n", tree_references(stored.query)
+        yield rule, "n", column_references(snapshot, stored.depends_on)
+        yield rule, "n", tree_references(snapshot, stored.query)
     for each in relation.rules:
         rule = Reference(PG_REWRITE, each.id)
         yield rule, "a", [own]
-        yield rule, "n", column_references(view.snapshot, each.depends_on)
-        yield rule, "n", tree_references(each.condition, *each.actions)
-    yield from _triggers(relation)
+        yield rule, "n", column_references(snapshot, each.depends_on)
+        yield rule, "n", tree_references(snapshot, each.condition, *each.actions)
+    yield from _triggers(snapshot, relation)
 
 
-def _triggers(relation: Table | View) -> Edges:
+def _triggers(snapshot: CatalogSnapshot, relation: Table | View) -> Edges:
     for each in relation.triggers:
         trigger = Reference(PG_TRIGGER, each.id)
         yield trigger, "a", users_objects(PG_CLASS, relation.id, each.referenced_table_id)
@@ -172,7 +184,7 @@ def _triggers(relation: Table | View) -> Edges:
         yield (
             trigger,
             "n",
-            (*_columns_in(relation, each.condition), *tree_references(each.condition)),
+            (*_columns_in(relation, each.condition), *tree_references(snapshot, each.condition)),
         )
         if each.constraint_id:
             constraint = Reference(PG_CONSTRAINT, each.constraint_id)
@@ -180,36 +192,42 @@ def _triggers(relation: Table | View) -> Edges:
             yield constraint, "a", [Reference(PG_CLASS, relation.id)]
 
 
-def _default(relation: Table | View, position: int, tree: Expression | None, kind: str) -> Edges:
+def _default(
+    snapshot: CatalogSnapshot,
+    relation: Table | View,
+    position: int,
+    tree: Expression | None,
+    kind: str,
+) -> Edges:
     if tree is not None:
         [column] = _columns(relation, [position])
         default = Reference(PG_ATTRDEF, default_oid(relation.id, column.number))
         yield default, kind, [column]
-        yield default, "n", (*tree_references(tree), *_columns_in(relation, tree))
+        yield default, "n", (*tree_references(snapshot, tree), *_columns_in(relation, tree))
 
 
-def _table(view: CatalogView, table: Table) -> Edges:
+def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     own = Reference(PG_CLASS, table.id)
     yield own, "n", users_objects(PG_TYPE, table.of_type)
     for column in table.visible_columns:
-        yield from _default(table, column.position, column.default, "a")
-        yield from _default(table, column.position, column.generated, "i")
+        yield from _default(snapshot, table, column.position, column.default, "a")
+        yield from _default(snapshot, table, column.position, column.generated, "i")
     for index in all_indexes(table):
-        yield from _index(table, index)
+        yield from _index(snapshot, table, index)
     for check in table.checks:
         columns = _columns_in(table, check.expression)
         yield Reference(PG_CONSTRAINT, check.id), "a", columns or [own]
         yield (
             Reference(PG_CONSTRAINT, check.id),
             "n",
-            (*columns, *tree_references(check.expression)),
+            (*columns, *tree_references(snapshot, check.expression)),
         )
     for key in table.foreign_keys:
         yield Reference(PG_CONSTRAINT, key.id), "a", _columns(table, key.columns)
-        yield Reference(PG_CONSTRAINT, key.id), "n", _referenced_by_key(view, key)
+        yield Reference(PG_CONSTRAINT, key.id), "n", _referenced_by_key(snapshot, key)
 
 
-def _index(table: Table, index: Index) -> Edges:
+def _index(snapshot: CatalogSnapshot, table: Table, index: Index) -> Edges:
     own = Reference(PG_CLASS, index.id)
     columns = _columns(table, (key.position for key in index.keys if key.position >= 0))
     if index.constraint:
@@ -222,12 +240,12 @@ def _index(table: Table, index: Index) -> Edges:
         yield own, "a", [Reference(PG_CLASS, table.id)]
     # As in PostgreSQL, where all that an index reads directly goes when a column goes.
     yield own, "a", sorted(columns + _columns_in(table, *trees))
-    yield own, "n", tree_references(*trees)
+    yield own, "n", tree_references(snapshot, *trees)
 
 
-def _referenced_by_key(view: CatalogView, key: ForeignKey) -> Iterator[Reference]:
+def _referenced_by_key(snapshot: CatalogSnapshot, key: ForeignKey) -> Iterator[Reference]:
     """Yield what a foreign key needs of the other table: columns, and the key they are."""
-    referenced = view.snapshot.table(key.referenced_table_id)
+    referenced = snapshot.table(key.referenced_table_id)
     if referenced is None:
         return
     yield from _columns(referenced, key.referenced_columns)

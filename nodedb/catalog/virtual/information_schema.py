@@ -12,16 +12,13 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog import acl
 from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, role_table
 from nodedb.catalog.virtual.relations import all_indexes
-from sql.ast.query import Expression
-from sql.catalog.base import SchemaObject
-from sql.catalog.catalog import Catalog
 from sql.catalog.descriptor import PG_CATALOG_ID, Column, Relation, Sequence, Table, View
 from sql.catalog.user_types import Domain
 from sql.functions.builtin import REGISTRY
 from sql.functions.implementation import FUNCTIONS
 from sql.functions.object_names import type_place
 from sql.functions.stored_text import check_text, tree_text, with_names
-from sql.functions.updatable import writable_columns
+from sql.functions.updatable import EVENT_BITS, writable_events
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import (
     BIT,
@@ -50,6 +47,9 @@ from sql.types.typmod import numeric_precision_and_scale
 
 if TYPE_CHECKING:
     from nodedb.catalog.virtual.catalog_view import CatalogView
+    from sql.ast.query import Expression
+    from sql.catalog.base import SchemaObject
+    from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
     from sql.types.base import SqlType
 
@@ -224,14 +224,11 @@ def _tables(view: RoleView) -> Iterator[Record]:
         }
 
 
-def _writable_columns(view: RoleView, item: View) -> frozenset[str]:
-    return writable_columns(view.catalog.snapshot.get, REGISTRY, item) or frozenset()
-
-
-def _writable_events(view: RoleView, item: View) -> set[str]:
-    if _writable_columns(view, item):
-        return {"insert", "update", "delete"}
-    return {rule.event for rule in item.rules if rule.is_instead and rule.condition is None}
+def _writable_events(view: RoleView, item: View, column: str = "") -> set[str]:
+    """Return what can be done to a view, or to a column of it, without triggers."""
+    find, columns = view.catalog.snapshot.get, frozenset({column}) if column else None
+    bits = writable_events(find, REGISTRY, item, with_triggers=False, columns=columns)
+    return {event for event, bit in EVENT_BITS.items() if bits & bit}
 
 
 def data_type(sql_type: SqlType) -> str:
@@ -281,7 +278,6 @@ def _columns(view: RoleView) -> Iterator[Record]:
         for column in view.columns(table):
             yield _column(view, table, column)
     for item in view.views():
-        writable = _writable_columns(view, item)
         is_whole = view.may_use_all_columns(item)
         for number, out in enumerate(item.columns, 1):
             if not (is_whole or acl.held_on_column(out.acl, view.roles)):
@@ -291,7 +287,7 @@ def _columns(view: RoleView) -> Iterator[Record]:
             yield {
                 **view.place("table", item),
                 **_plain_column(view, out.name, number, sql_type, out.typmod),
-                "is_updatable": yes(out.name in writable),
+                "is_updatable": yes(_writable_events(view, item, out.name) >= {"update", "delete"}),
                 "column_default": view.text(out.default),
             }
     for system in () if view.catalog.is_part else listed_tables():

@@ -5,7 +5,6 @@ Source: PostgreSQL docs, "The Information Schema".
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -17,7 +16,7 @@ from sql.catalog.descriptor import AclItem, Role, Table, View
 from sql.catalog.user_types import Composite, Domain
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from nodedb.catalog.virtual.registry import Record
 

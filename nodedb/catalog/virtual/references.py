@@ -8,10 +8,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.catalog.virtual.relations import attribute_numbers
-from sql.ast.query import FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
+from sql.ast.query import FieldSelect, FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import walk
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_KEY_PLACE, Table
 from sql.catalog.system_oids import PG_CLASS, PG_CONSTRAINT, PG_OPERATOR, PG_PROC, PG_TYPE
+from sql.functions.listed import routines_of
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ def distinct(references: Iterable[Reference]) -> list[Reference]:
     return [each for each in found if each.number or each[:2] not in in_part]
 
 
-def tree_references(*trees: Node | None) -> Iterator[Reference]:
+def tree_references(snapshot: CatalogSnapshot, *trees: Node | None) -> Iterator[Reference]:
     """Yield the types, routines, operators and regclass constants in stored trees."""
     for node in (node for tree in trees if tree is not None for node in walk(tree)):
         match node:
@@ -50,13 +51,22 @@ def tree_references(*trees: Node | None) -> Iterator[Reference]:
                 array = known_type(node.type_id).array if node.array_dimensions else None
                 yield from users_objects(PG_TYPE, array.oid if array else node.type_id)
             case FunctionCall():
-                yield from users_objects(PG_PROC, node.routine_id)
+                yield from users_objects(PG_PROC, _called(snapshot, node))
+            case FieldSelect() if node.type_id >= FIRST_USER_ID:
+                yield from column_references(snapshot, [(node.type_id, node.place)])
             case OperatorName():
                 yield from users_objects(PG_OPERATOR, node.operator_id)
             case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
                 yield from users_objects(PG_CLASS, int(text))
             case _:
                 pass
+
+
+def _called(snapshot: CatalogSnapshot, call: FunctionCall) -> int:
+    """Return the OID of a user's routine; a range's constructor is stored as its type."""
+    found = routines_of(snapshot.get(call.routine_id))
+    fitting = [each for each in found if len(each.arguments) == len(call.args)] or found[-1:]
+    return fitting[0].id if fitting else 0
 
 
 def column_references(
@@ -76,9 +86,12 @@ def column_references(
 def routine_references(snapshot: CatalogSnapshot, routine: Routine) -> list[Reference]:
     """Return a routine's types, and what its defaults, its standard body or its steps name."""
     found = users_objects(PG_TYPE, routine.result_oid, *(a.type_oid for a in routine.arguments))
-    found += tree_references(*(each.default for each in routine.arguments))
+    found += tree_references(snapshot, *(each.default for each in routine.arguments))
     if body := routine.standard_body:
-        found += *tree_references(*body.statements), *column_references(snapshot, body.depends_on)
+        found += (
+            *tree_references(snapshot, *body.statements),
+            *column_references(snapshot, body.depends_on),
+        )
     if aggregate := routine.aggregate:
         found += users_objects(PG_OPERATOR, aggregate.sort_operator_id)
         found += users_objects(

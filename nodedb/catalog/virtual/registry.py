@@ -27,7 +27,6 @@ from nodedb.catalog.virtual.by_relation import (
 )
 from nodedb.catalog.virtual.catalog_view import CatalogView, catalog_view
 from nodedb.catalog.virtual.system_columns import system_tables
-from sql.catalog.base import Descriptor
 from sql.catalog.catalog import Catalog, VirtualTable
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
@@ -37,6 +36,7 @@ from sql.types.base import NO_TYPMOD, Datum, Row
 from sql.types.catalog import NAME, OID
 
 if TYPE_CHECKING:
+    from sql.catalog.base import Descriptor
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import SqlType
 

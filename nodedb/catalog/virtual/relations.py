@@ -14,7 +14,6 @@ from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.static import default_operator_class, static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
-from sql.ast.query import Expression
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     PG_CATALOG_ID,
@@ -28,7 +27,7 @@ from sql.catalog.descriptor import (
 from sql.catalog.listed_parts import column_comments
 from sql.catalog.system_oids import PG_CLASS, PG_NAMESPACE, default_oid
 from sql.catalog.user_types import Composite, Domain
-from sql.functions.descriptions import BUILT_IN_COMMENTS, comments_of
+from sql.functions.descriptions import built_in_comments, comments_of
 from sql.functions.stored_text import check_expression, stored_text
 from sql.types.array import ArrayValue
 from sql.types.catalog import (
@@ -49,6 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
+    from sql.ast.query import Expression
     from sql.types.base import SqlType
 
 HEAP: Final = 2
@@ -561,7 +561,8 @@ def pg_description(view: CatalogView) -> Iterator[Record]:
         return {"objoid": oid, "classoid": class_id, "objsubid": sub, "description": text}
 
     if not view.is_part:
-        yield from (row(oid, class_id, text) for (class_id, oid), text in BUILT_IN_COMMENTS.items())
+        for (class_id, oid), text in built_in_comments(view.snapshot, view.database_id).items():
+            yield row(oid, class_id, text)
     for owner in (*(() if view.is_part else view.schemas), *view.subjects):
         for (class_id, oid), text in comments_of(owner).items():
             yield row(oid, class_id, text)

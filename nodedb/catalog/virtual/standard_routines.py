@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog.virtual.information_schema import RoleView, data_type, information_table, yes
 from nodedb.catalog.virtual.references import distinct, routine_references, tree_references
 from nodedb.catalog.virtual.routines import listed_routines, source_of
-from sql.catalog.base import SchemaObject
 from sql.catalog.descriptor import Sequence, Table, View, is_plain_table
 from sql.catalog.routines import Routine
 from sql.catalog.system_oids import PG_CLASS
@@ -23,6 +22,7 @@ if TYPE_CHECKING:
 
     from nodedb.catalog.virtual.references import Reference
     from nodedb.catalog.virtual.registry import Record
+    from sql.catalog.base import SchemaObject
 
 _NAME_BYTES_MAX: Final = 63
 _MODES: Final = {"in": "IN", "variadic": "IN", "inout": "INOUT", "out": "OUT", "table": "OUT"}
@@ -102,7 +102,7 @@ def _routine_routine_usage(view: RoleView) -> Iterator[Record]:
 @information_table("view_routine_usage")
 def _view_routine_usage(view: RoleView) -> Iterator[Record]:
     for item in view.catalog.views:
-        for called in _own_routines(view, tree_references(item.query)):
+        for called in _own_routines(view, tree_references(view.catalog.snapshot, item.query)):
             yield {**view.place("table", item), **specific(view, called)}
 
 
@@ -113,7 +113,9 @@ def _check_constraint_routine_usage(view: RoleView) -> Iterator[Record]:
             continue
         for check in owner.checks:
             names = view.named("constraint", owner.schema_id, check.name)
-            for called in _own_routines(view, tree_references(check.expression)):
+            for called in _own_routines(
+                view, tree_references(view.catalog.snapshot, check.expression)
+            ):
                 yield {**names, **specific(view, called)}
 
 

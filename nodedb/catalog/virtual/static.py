@@ -1,4 +1,4 @@
-"""System tables about what is built in: access methods, collations, languages.
+"""System tables about what is built in: access methods, collations, tablespaces.
 
 Source: PostgreSQL docs, "System Catalogs"; the rows come from generated tables.
 """
@@ -12,8 +12,6 @@ from nodedb.catalog.virtual.registry import Record, built_in_table
 from nodedb.catalog.virtual.static_table import ROWS
 from nodedb.catalog.virtual.system_columns import system_tables
 from sql.catalog.descriptor import PG_CATALOG_ID, SUPERUSER_ID
-from sql.catalog.routines import PYTHON_LANGUAGE
-from sql.catalog.system_oids import LANGUAGE_OIDS
 from sql.types.catalog import (
     ANYENUM,
     ANYMULTIRANGE,
@@ -95,63 +93,8 @@ def default_operator_class(sql_type: SqlType, method: int) -> int:
     return _operator_classes().get((method, oid), 0)
 
 
-@built_in_table("pg_language")
-def pg_language() -> Iterator[Record]:
-    """Languages; Python is one without its extension."""
-    yield from static_rows("pg_language")
-    yield {
-        "oid": LANGUAGE_OIDS[PYTHON_LANGUAGE],
-        "lanname": PYTHON_LANGUAGE,
-        "lanowner": SUPERUSER_ID,
-        "lanispl": True,
-        "lanpltrusted": False,
-        "lanplcallfoid": 0,
-        "laninline": 0,
-        "lanvalidator": 0,
-    }
-
-
 @built_in_table("pg_tablespace")
 def pg_tablespace() -> Iterator[Record]:
     """List the two tablespaces every cluster has."""
     for oid, name in ((DEFAULT_TABLESPACE, "pg_default"), (1664, "pg_global")):
         yield {"oid": oid, "spcname": name, "spcowner": SUPERUSER_ID}
-
-
-@built_in_table("pg_extension")
-def pg_extension() -> Iterator[Record]:
-    """plpgsql, which clients expect to be there."""
-    yield {
-        "oid": 13625,
-        "extname": "plpgsql",
-        "extowner": SUPERUSER_ID,
-        "extnamespace": PG_CATALOG_ID,
-        "extrelocatable": False,
-        "extversion": "1.0",
-    }
-
-
-@built_in_table("pg_available_extensions")
-def pg_available_extensions() -> Iterator[Record]:
-    """List the extensions that can be named in CREATE EXTENSION."""
-    yield {
-        "name": "plpgsql",
-        "default_version": "1.0",
-        "installed_version": "1.0",
-        "comment": "PL/pgSQL procedural language",
-    }
-
-
-@built_in_table("pg_available_extension_versions")
-def pg_available_extension_versions() -> Iterator[Record]:
-    """Their versions."""
-    yield {
-        "name": "plpgsql",
-        "version": "1.0",
-        "installed": True,
-        "superuser": True,
-        "trusted": True,
-        "relocatable": False,
-        "schema": "pg_catalog",
-        "comment": "PL/pgSQL procedural language",
-    }

@@ -19,6 +19,7 @@ ROWS: Final = {
 28	xid	11	10	4	t	b	U	f	t	,	0	0	0	1011	50	51	2440	2441	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 29	cid	11	10	4	t	b	U	f	t	,	0	0	0	1012	52	53	2442	2443	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 30	oidvector	11	10	-1	f	b	A	f	t	,	0	6179	26	1013	54	55	2420	2421	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
+32	pg_ddl_command	11	10	8	t	p	P	f	t	,	0	0	0	0	86	87	88	90	0	0	0	d	p	f	0	-1	0	0	\N	\N	\N
 114	json	11	10	-1	f	b	U	f	t	,	0	0	0	199	321	322	323	324	0	0	0	i	x	f	0	-1	0	0	\N	\N	\N
 194	pg_node_tree	11	10	-1	f	b	Z	f	t	,	0	0	0	0	195	196	197	198	0	0	0	i	x	f	0	-1	0	100	\N	\N	\N
 199	_json	11	10	-1	f	b	A	f	t	,	0	6179	114	0	750	751	2400	2401	0	0	3816	i	x	f	0	-1	0	0	\N	\N	\N
@@ -77,6 +78,8 @@ ROWS: Final = {
 1562	varbit	11	10	-1	f	b	V	t	t	,	0	0	0	1563	1579	1580	2458	2459	2902	2921	0	i	x	f	0	-1	0	0	\N	\N	\N
 1563	_varbit	11	10	-1	f	b	A	f	t	,	0	6179	1562	0	750	751	2400	2401	2902	2921	3816	i	x	f	0	-1	0	0	\N	\N	\N
 1700	numeric	11	10	-1	f	b	N	f	t	,	0	0	0	1231	1701	1702	2460	2461	2917	2918	0	i	m	f	0	-1	0	0	\N	\N	\N
+1790	refcursor	11	10	-1	f	b	U	f	t	,	0	0	0	2201	46	47	2414	2415	0	0	0	i	x	f	0	-1	0	0	\N	\N	\N
+2201	_refcursor	11	10	-1	f	b	A	f	t	,	0	6179	1790	0	750	751	2400	2401	0	0	3816	i	x	f	0	-1	0	0	\N	\N	\N
 2202	regprocedure	11	10	4	t	b	N	f	t	,	0	0	0	2207	2212	2213	2446	2447	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 2203	regoper	11	10	4	t	b	N	f	t	,	0	0	0	2208	2214	2215	2448	2449	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 2204	regoperator	11	10	4	t	b	N	f	t	,	0	0	0	2209	2216	2217	2450	2451	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
@@ -93,6 +96,7 @@ ROWS: Final = {
 2277	anyarray	11	10	-1	f	p	P	f	t	,	0	0	0	0	2296	2297	2502	2503	0	0	0	d	x	f	0	-1	0	0	\N	\N	\N
 2278	void	11	10	4	t	p	P	f	t	,	0	0	0	0	2298	2299	3120	3121	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 2279	trigger	11	10	4	t	p	P	f	t	,	0	0	0	0	2300	2301	0	0	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
+2280	language_handler	11	10	4	t	p	P	f	t	,	0	0	0	0	2302	2303	0	0	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 2281	internal	11	10	8	t	p	P	f	t	,	0	0	0	0	2304	2305	0	0	0	0	0	d	p	f	0	-1	0	0	\N	\N	\N
 2283	anyelement	11	10	4	t	p	P	f	t	,	0	0	0	0	2312	2313	0	0	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 2287	_record	11	10	-1	f	p	P	f	t	,	0	6179	2249	0	750	751	2400	2401	0	0	3816	d	x	f	0	-1	0	0	\N	\N	\N
@@ -105,6 +109,7 @@ ROWS: Final = {
 3802	jsonb	11	10	-1	f	b	U	f	t	,	0	6098	0	3807	3806	3804	3805	3803	0	0	0	i	x	f	0	-1	0	0	\N	\N	\N
 3807	_jsonb	11	10	-1	f	b	A	f	t	,	0	6179	3802	0	750	751	2400	2401	0	0	3816	i	x	f	0	-1	0	0	\N	\N	\N
 3831	anyrange	11	10	-1	f	p	P	f	t	,	0	0	0	0	3832	3833	0	0	0	0	0	d	x	f	0	-1	0	0	\N	\N	\N
+3838	event_trigger	11	10	4	t	p	P	f	t	,	0	0	0	0	3594	3595	0	0	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 3904	int4range	11	10	-1	f	r	R	f	t	,	0	0	0	3905	3834	3835	3836	3837	0	0	3916	i	x	f	0	-1	0	0	\N	\N	\N
 3905	_int4range	11	10	-1	f	b	A	f	t	,	0	6179	3904	0	750	751	2400	2401	0	0	3816	i	x	f	0	-1	0	0	\N	\N	\N
 3906	numrange	11	10	-1	f	r	R	f	t	,	0	0	0	3907	3834	3835	3836	3837	0	0	3916	i	x	f	0	-1	0	0	\N	\N	\N

@@ -22,7 +22,6 @@ from sql.catalog.descriptor import Enum
 from sql.catalog.user_types import Domain, Range
 from sql.functions.object_names import array_type_name
 from sql.functions.stored_text import stored_text, with_names
-from sql.types.base import SqlType
 from sql.types.catalog import ROW_ARRAY_OFFSET, known_type
 from sql.types.enums import FIRST_POSITION, GAP
 
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
+    from sql.types.base import SqlType
 
 _FUNCTION_COLUMNS: Final = (
     "typinput",

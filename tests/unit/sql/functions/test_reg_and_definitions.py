@@ -98,7 +98,7 @@ class SmallCatalog:
     def schema_id(self, name: str) -> int | None:
         return {"pg_catalog": 11, "public": 2200, "other": 16385}.get(name)
 
-    def find_enum(self, _name: str, _schema: str = "") -> None:
+    def find_type(self, _name: str, _schema: str = "") -> None:
         """There are none."""
 
     def find_relation(self, name: QualifiedName):
