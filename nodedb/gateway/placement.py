@@ -201,7 +201,7 @@ def checks_call_routines(catalog: Catalog, types: Iterable[SqlType]) -> bool:
     find = catalog.snapshot.get
     domains = (find(part.oid) for each in types for part in types_within(catalog, each))
     return any(
-        isinstance(find(need[0]), (Routine, UserOperator))
+        isinstance(find(need.on), (Routine, UserOperator))
         for domain in domains
         if isinstance(domain, Domain)
         for need in domain.needed

@@ -6,6 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.plpython.language import PythonLanguage
+from nodedb.waiter import Waiter
 from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import FeatureNotSupported, UndefinedFunction
 from sql.functions.programs import RoutineCall, TriggerCall
@@ -67,6 +68,15 @@ class ProgramCache:
         """What is known to be good for that catalog."""
         self._compiled: dict[object, CompiledProgram] = {}
         self._languages: dict[str, Language] = {"plpgsql": plpgsql}
+        ended: Waiter[bool] = Waiter()
+        ended.on_done(self._forget)
+        host.session.on_end.append(ended)
+
+    def _forget(self) -> None:
+        """Let go of all: what is left of a session waits for the collector."""
+        self._snapshot = None
+        self._current.clear()
+        self._compiled.clear()
 
     def find(self, call: ProgramCall, caller: ExecutionContext) -> CompiledProgram:
         """Return the program for a call, by the newest definition."""

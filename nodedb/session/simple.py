@@ -14,6 +14,7 @@ from nodedb.gateway.plan_cache import is_dml
 from nodedb.session import reading
 from nodedb.session.fast_path import FastStatement, fast_path_of
 from sql.errors import SqlError
+from sql.functions.domains import has_domains
 from sql.parser import parse_statements
 from sql.parser.normalize import normalize_literals
 from sql.parser.rules import STANDARD
@@ -114,7 +115,7 @@ class SimpleQueries:
                     plans.normalized.store((template, kinds, prepared.plan_key), prepared)
         except SqlError:
             return None
-        if _needs_column(prepared):
+        if _needs_column(prepared) or self._reads_domains(prepared):
             return None
         values = self._values(literals, prepared)
         if values is None:
@@ -124,6 +125,13 @@ class SimpleQueries:
         assert prepared.statement is not None
         self._request.statistics_text = template
         return ParsedSimple(prepared.statement, text, Portal("", prepared, values, ()))
+
+    def _reads_domains(self, prepared: PreparedStatement) -> bool:
+        """Tell whether a literal holds values of a domain, whose errors point to the literal."""
+        return any(
+            each.descriptor_id and has_domains(self._session.catalog(), each.base)
+            for each in prepared.parameter_types
+        )
 
     def fast_path(self, text: str) -> tuple[FastStatement, tuple[Datum, ...]] | None:
         """Return the fast path of a simple query that has run before, and its literals."""
