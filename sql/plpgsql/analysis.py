@@ -63,9 +63,14 @@ def analyze(
     except SqlError as error:
         error.within(source.body)
         if not (is_sent and error.internal_position):
-            name = source.name if source.oid else source.signature
-            error.add_context(f'compilation of PL/pgSQL function "{name}" near line {parser.line}')
+            in_compilation(error, source, parser.line)
         raise
+
+
+def in_compilation(error: SqlError, source: ProgramSource, line: int) -> SqlError:
+    """Add to an error's context that a body was being read."""
+    name = source.name if source.oid else source.signature
+    return error.add_context(f'compilation of PL/pgSQL function "{name}" near line {line}')
 
 
 def _is_polymorphic(source: ProgramSource, host: ProgramHost) -> bool:

@@ -9,7 +9,7 @@ from sql.binder.expression import COLLATIONS
 from sql.catalog.row_types import RowRelation, attributes_of, row_type
 from sql.catalog.type_names import resolve_type
 from sql.catalog.types import find_user_type
-from sql.errors import SqlError, UndefinedObject, UndefinedTable, WrongObjectType
+from sql.errors import InvalidSchemaName, SqlError, UndefinedObject, UndefinedTable, WrongObjectType
 from sql.parser.cursor import qualified
 from sql.span import NO_SPAN
 from sql.types.base import NO_TYPMOD, SqlType
@@ -89,6 +89,8 @@ class DeclaredTypes:
 
     def _row_type(self, parts: list[str]) -> SqlType:
         catalog, name = self._context.catalog, qualified(parts, NO_SPAN)
+        if name.schema and catalog.schema_id(name.schema) is None:
+            raise InvalidSchemaName(f'schema "{name.schema}" does not exist')
         relation = catalog.find_relation(name)
         if isinstance(relation, RowRelation):
             return row_type(relation)

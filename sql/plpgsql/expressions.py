@@ -103,7 +103,7 @@ class ExpressionWriter:
                 expression = Inliner(self.state).rewrite(expression)
             if self.state.collated:
                 expression = assign_to_expression(expression, (), ())
-            return folded(expression)
+            return folded(expression, self._host.context)
 
     def emit(self, expression: b.BoundExpr) -> Value:
         """Write what computes an expression; 42501 for a function that may not be called."""

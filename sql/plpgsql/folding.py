@@ -6,38 +6,43 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sql.binder.bound import ArrayExpr, BoundExpr, CallExpr, CastExpr, Const
+from sql.binder.statement import is_immutable
 from sql.planner.codegen import value_function
 
 if TYPE_CHECKING:
+    from sql.functions.context import ExecutionContext
     from sql.functions.registry import Function
 
 
-def folded(expression: BoundExpr) -> BoundExpr:
+def folded(expression: BoundExpr, context: ExecutionContext) -> BoundExpr:
     """Replace calls of constants by their values, and raise what they raise.
 
     CASE, AND and their like are left alone: their operands may never be evaluated.
     """
     match expression:
         case CallExpr():
-            operands = tuple(map(folded, expression.args))
+            operands = tuple(folded(each, context) for each in expression.args)
             is_pure = _is_pure(expression.function)
             expression = replace(expression, args=operands)
         case CastExpr():
-            operands, function = (folded(expression.operand),), None
-            if expression.cast is not None:
-                function = expression.cast.function
-            is_pure = _is_pure(function) if function else expression.method in ("relabel", "typmod")
+            operands, is_pure = (folded(expression.operand, context),), _is_pure_cast(expression)
             expression = replace(expression, operand=operands[0])
         case ArrayExpr():
-            operands, is_pure = tuple(map(folded, expression.elements)), True
+            operands, is_pure = tuple(folded(each, context) for each in expression.elements), True
             expression = replace(expression, elements=operands)
         case _:
             return expression
     if not is_pure or not all(isinstance(operand, Const) for operand in operands):
         return expression
-    value = value_function([expression], None, single=True).call(None)
+    value = value_function([expression], None, single=True).call(context)
     return Const(value, expression.type, expression.typmod)
 
 
 def _is_pure(function: Function) -> bool:
     return function.volatility == "immutable" and not (function.needs_context or function.is_async)
+
+
+def _is_pure_cast(cast: CastExpr) -> bool:
+    if cast.cast is not None and cast.cast.function is not None:
+        return _is_pure(cast.cast.function)
+    return is_immutable(cast) if cast.method == "text" else cast.method != "array"

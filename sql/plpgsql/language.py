@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
-from sql.errors import FunctionExecutedNoReturn
-from sql.plpgsql.analysis import analyze, check_types, with_stand_ins
+from sql.errors import FeatureNotSupported, FunctionExecutedNoReturn
+from sql.plpgsql.analysis import analyze, check_types, in_compilation, with_stand_ins
 from sql.plpgsql.checks import setting
 from sql.plpgsql.control import FlowCompiler
 from sql.plpgsql.frame import PLACE, RESULT, Frame, new_frame
@@ -37,6 +37,9 @@ def validate(source: ProgramSource, host: ProgramHost, *, check_body: bool) -> N
 
 def compile_routine(source: ProgramSource, host: ProgramHost) -> Callable[..., Datum]:
     """Return a function, procedure or DO block as a callable of its input arguments."""
+    if source.kind in ("trigger", "event_trigger"):
+        error = FeatureNotSupported("trigger functions can only be called as triggers")
+        raise in_compilation(error, source, 1)
     return _Routine(source, host).call
 
 

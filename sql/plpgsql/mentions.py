@@ -95,7 +95,9 @@ class Mentions:
             return self.parameters[reference]
         (variable, field), index = reference, len(self.parameters)
         if variable.kind == "scalar":
-            return ProgramVariable(index, variable.type, variable.typmod)
+            return ProgramVariable(
+                index, variable.type, variable.typmod, collation=variable.collation
+            )
         shape = self.shapes.get(variable)
         if variable.kind == "operand":
             return ProgramVariable(index, self.shapes[variable])

@@ -189,13 +189,13 @@ class BodyReader(TokenCursor):
         """Go to the first of ``ends`` outside parentheses; return the token that SQL began at."""
         start, depth = self.pos, 0
         noun = "SQL expression" if kind == "SQL expression" else "SQL statement"
-        while (word := self.word()) not in ends or depth:
+        while (word := self.word()) not in (*ends, "EOF") or depth:
             depth += (word in ("(", "[")) - (word in (")", "]"))
             if word == "ERROR":
                 raise self.unexpected()
             if depth < 0 or (depth and word in (";", "EOF")):
                 raise self.fault("mismatched parentheses")
-            if word in (";", "EOF"):
+            if word == ";":
                 expected = shown or " or ".join(ends).upper()
                 raise self.error_at(f'missing "{expected}" at end of {noun}', self.pos)
             self.pos += 1
