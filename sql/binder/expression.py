@@ -175,7 +175,8 @@ def _null(_: BindState, node: NullLiteral, __: Scope) -> BoundExpr:
 def _parameter(state: BindState, node: Parameter, __: Scope) -> BoundExpr:
     if state.variables is not None:
         return bind_numbered(state, node)
-    if state.fixed_parameters or not 0 < node.number <= PARAMETERS_MAX:
+    is_beyond = state.fixed_parameters and node.number > len(state.parameters)
+    if is_beyond or not 0 < node.number <= PARAMETERS_MAX:
         raise UndefinedParameter(f"there is no parameter ${node.number}", span=node.span)
     reference = state.parameter(node.number, node.span)
     return checked_input(state, reference) if reference.type.descriptor_id else reference

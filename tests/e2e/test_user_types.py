@@ -57,7 +57,9 @@ def test_asyncpg_finds_them_by_itself(node: NodeProcess, shop: psycopg.Connectio
             host=info.host, port=info.port, user=info.user, database=info.dbname
         )
         try:
-            insert = await client.prepare("INSERT INTO orders VALUES ($1, $2, $3, $4) RETURNING orders")
+            insert = await client.prepare(
+                "INSERT INTO orders VALUES ($1, $2, $3, $4) RETURNING orders"
+            )
             row = await insert.fetchval(2, ("nut", 1), [("pin", 3)], Decimal("0.125"))
             assert (row["rest"][0]["count"], row["total"]) == (3, Decimal("0.13"))
             with pytest.raises(asyncpg.CheckViolationError):
@@ -147,14 +149,16 @@ def test_they_are_there_after_a_restart(store: Path) -> None:
         connection.execute("CREATE TABLE kept AS SELECT o::paid, NULL::pg_am AS a FROM orders o")
         connection.execute("ALTER TYPE item DROP ATTRIBUTE name, ADD ATTRIBUTE cost price")
     with running(store) as node:
-        assert query(node, "SELECT o, a FROM kept") == [('(1,"(5,)","{""(2,)""}",1.50,"[a,c)")', None)]
+        assert query(node, "SELECT o, a FROM kept") == [
+            ('(1,"(5,)","{""(2,)""}",1.50,"[a,c)")', None)
+        ]
         assert query(node, "SELECT id FROM orders WHERE first = '(5,)'::item") == [(1,)]
         with pytest.raises(errors.CheckViolation):
             query(node, "UPDATE kept SET o.total = 0")
 
 
 def test_every_node_follows_their_changes(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--data-groups", "2") as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "2") as cluster:
         cluster.nodes[0].connect().execute(SCHEMA)
         for number, node in enumerate(cluster.nodes, 2):
             node.connect().execute(f"ALTER TYPE item ADD ATTRIBUTE a{number} price")

@@ -82,7 +82,10 @@ def columns_holding(env: DdlEnvironment, sql_type: SqlType) -> list[tuple[Table,
         (table, column)
         for table in holders_of(env.overlay.snapshot, sql_type)
         if isinstance(table, Table)
-        for column in table.visible_columns
+        # PostgreSQL names a column of arrays first.
+        for column in sorted(
+            table.visible_columns, key=lambda each: each.type is not sql_type.array
+        )
         if sql_type in types_within(env.catalog, column.type)
     ]
 

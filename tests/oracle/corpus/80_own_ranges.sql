@@ -34,7 +34,7 @@ select steps(1, 5)::int4range;
 select steps(1, 9) - steps(3, 4);
 select floatmultirange(), alphabet(letters('a', 'c')), steps_multirange(steps(4, 6), steps(1, 4)), multirange(steps(1, 2)), steps(1, 2)::steps_multirange;
 select '{[1 day,3 days],[30 hours,100 hours]}'::pause_multirange;
-select '{[a,z]}'::alphabet - '{[c,d)}', pg_typeof(unnest('{[a,b]}'::alphabet));
+select '{[a,z]}'::alphabet - '{[c,d)}', pg_typeof(unnest('{[a,b]}'::alphabet))::text;
 select alphabet(steps(1, 2));
 select '{[a,b]'::alphabet;
 create table bands (r floatrange primary key, m alphabet, p pause[]);
@@ -42,7 +42,7 @@ insert into bands values ('[1,2)', '{[a,b]}', array[pause('1 day', null)]), ('em
 insert into bands values (floatrange(1, 2));
 select * from bands order by r;
 select m from bands where r = '[1,2)';
-select range_agg(r), range_intersect_agg(r), pg_typeof(range_agg(r)) from bands;
+select range_agg(r), range_intersect_agg(r), pg_typeof(range_agg(r))::text from bands;
 create domain digit as int check (value between 0 and 9);
 create type digits as range (subtype = digit);
 select digits(1, 9), '[1,4]'::digits @> 2::digit;
