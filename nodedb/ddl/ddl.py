@@ -13,10 +13,12 @@ changed or relies on before this one ends. Sequences drawn from or set are locke
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.claims import claims
 from nodedb.catalog.ddl.command_names import command_name
+from nodedb.catalog.ddl.event_triggers import is_watched
 from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.catalog.ddl.newer import (
     PROGRAMS_VERSION,
@@ -29,9 +31,12 @@ from nodedb.catalog.ddl.row_changes import follow_row_changes
 from nodedb.context.cluster_version import require_version
 from nodedb.ddl import online_index
 from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
+from nodedb.ddl.events import WatchedCommand
 from nodedb.execution import constraints
 from nodedb.kv.locks import ROW_EXCLUSIVE
+from sql.ast.ddl import CreateIndex
 from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.routines import EventTrigger
 from sql.errors import InternalError, SerializationFailure
 
 if TYPE_CHECKING:
@@ -53,13 +58,25 @@ async def run_ddl(
     """
     transaction = session.block.ensure_transaction(session.query_start)
     session.check_writable(command_name(statement))
-    tag = await change_catalog(
-        session,
-        lambda environment: execute_ddl(statement, environment),
-        in_block=session.block.state == "open" or in_multi_statement or session.is_pipelined,
-    )
+    in_block = session.block.state == "open" or in_multi_statement or session.is_pipelined
+    if session.catalog().snapshot.has_any(EventTrigger) and is_watched(statement):
+        tag = await _run_watched(session, statement, in_block=in_block)
+    else:
+        tag = await change_catalog(session, partial(execute_ddl, statement), in_block=in_block)
     session.has_on_commit_tables |= bool(getattr(statement, "on_commit", ""))
     session.node.transactions.end_statement(transaction)
+    return tag
+
+
+async def _run_watched(session: SessionContext, statement: DdlStatement, *, in_block: bool) -> str:
+    """Run a statement between its event triggers."""
+    command = WatchedCommand(session, statement)
+    command.start()
+    if isinstance(statement, CreateIndex) and not statement.concurrently:
+        # An online build commits, and then a trigger could no longer refuse the index.
+        in_block |= command.has_end_triggers
+    tag = await change_catalog(session, command.plan, in_block=in_block)
+    command.end()
     return tag
 
 

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping
 
     from nodedb.catalog.changes import CatalogOverlay
+    from nodedb.catalog.ddl.address import DroppedObject
     from nodedb.catalog.ddl.environment import PendingBuild
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
@@ -56,6 +57,9 @@ class SessionDdlEnvironment:
         self._claimed: set[Claim] = set()
         self._taken: set[Claim] = set()
         self.pending_build: PendingBuild | None = None
+        self.dropped: list[DroppedObject] = []
+        self.before_rewrite: Callable[[Table, Table, Collection[int]], None] | None = None
+        """Told of a table as it was and will be, and of the positions that are converted."""
 
     @property
     def catalog(self) -> SessionCatalog:
@@ -201,6 +205,7 @@ class SessionDdlEnvironment:
         """Forget what the last attempt has asked for; what it has locked stays locked."""
         self.pending_build = None
         self._claimed.clear()
+        self.dropped.clear()
 
     def release_unclaimed(self) -> None:
         """Let go of what only attempts in vain have locked: the name means something else now."""
@@ -237,6 +242,8 @@ class SessionDdlEnvironment:
         self, old: Table, new: Table, conversions: Mapping[int, Expression]
     ) -> None:
         """Write all rows of ``old`` under ``new.storage_id``."""
+        if self.before_rewrite is not None:
+            self.before_rewrite(old, new, conversions)
         with self._reading_newest():
             await schema_rows.rewrite_table(self._session, old, new, conversions)
 

@@ -13,7 +13,7 @@ import msgspec
 
 from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.context.roles import acting_as
-from nodedb.ddl.ddl import change_catalog, run_ddl
+from nodedb.ddl.ddl import change_catalog
 from nodedb.kv.keys import storage_prefix
 from sql.ast.ddl import Drop
 from sql.ast.query import QualifiedName
@@ -49,11 +49,9 @@ async def before_commit(session: SessionContext) -> None:
         QualifiedName(table.name, "pg_temp") for table in tables if table.on_commit == "drop"
     )
     if dropped:
-        await run_ddl(
-            session,
-            Drop("table", dropped, if_exists=False, behavior="cascade"),
-            in_multi_statement=True,
-        )
+        drop = Drop("table", dropped, behavior="cascade")
+        await change_catalog(session, partial(execute_ddl, drop), in_block=True)
+        session.node.transactions.end_statement(transaction)
 
 
 async def drop_temporary(session: SessionContext) -> None:

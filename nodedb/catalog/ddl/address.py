@@ -14,3 +14,11 @@ class ObjectAddress(NamedTuple):
     kind: PartKind
     id: int
     part: int = 0
+
+
+class DroppedObject(NamedTuple):
+    """What a statement has dropped: named by it (``is_original``), by CASCADE, or by neither."""
+
+    address: ObjectAddress
+    is_original: bool
+    is_cascaded: bool

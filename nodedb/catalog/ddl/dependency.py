@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from nodedb.catalog.ddl.address import ObjectAddress
+from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
 from nodedb.catalog.ddl.objects import describe, programs_of, qualified, shown_name
 from nodedb.catalog.ddl.parts import without_parts
 from nodedb.catalog.ddl.rewrite import columns_in
@@ -37,9 +37,9 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.routines import UserOperator
+from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange
-from sql.errors import DependentObjectsStillExist
+from sql.errors import DependentObjectsStillExist, FeatureNotSupported
 from sql.types.catalog import INT8, ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
@@ -355,6 +355,11 @@ class DropPlan:
 
     async def execute(self) -> None:
         """Remove everything in the plan from the overlay and mark storages for clearing."""
+        for address in reversed(self._order):
+            is_root = address in self.roots
+            if not self._is_inside(address):
+                is_cascaded = not is_root and not self._targets[address].automatic
+                self.env.dropped.append(DroppedObject(address, is_root, is_cascaded))
         whole = {a.id for a in self._targets if a.kind == "object"}
         parts: dict[int, list[ObjectAddress]] = {}
         for address in self._targets:
@@ -415,6 +420,26 @@ class DropPlan:
         elif isinstance(found, UserOperator):
             _unlink_operator(self.env, found)
         self.env.overlay.delete(descriptor_id)
+
+
+def refuse_retyping(env: DdlEnvironment, table: Table, column: Column) -> None:
+    """Raise 0A000 if a view, rule, trigger or routine relies on the type of a column."""
+    for dependent in _needing(env.overlay.snapshot, table, column.position):
+        address = dependent.address
+        user, shown = env.overlay.snapshot.get(address.id), describe_address(env, address)
+        if address.kind == "trigger":
+            how = "in a trigger definition"
+        elif isinstance(user, Routine):
+            how = "by a function or procedure"
+        elif isinstance(user, Table | View) and address.kind in ("object", "rule"):
+            how = "by a view or rule"
+            shown = shown if address.kind == "rule" else f"rule _RETURN on {shown}"
+        else:
+            continue
+        raise FeatureNotSupported(
+            f"cannot alter type of a column used {how}",
+            detail=f'{shown} depends on column "{column.name}"',
+        )
 
 
 async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, cascade: bool) -> None:

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
     from nodedb.catalog.changes import CatalogOverlay
+    from nodedb.catalog.ddl.address import DroppedObject
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.ast.ddl import OptionValue
     from sql.ast.query import Expression, Query
@@ -44,6 +45,9 @@ class PendingBuild(NamedTuple):
 
 class DdlEnvironment(Protocol):
     """One session's services for one DDL statement."""
+
+    dropped: list[DroppedObject]
+    """What the statement has dropped so far, for event triggers."""
 
     @property
     def catalog(self) -> SessionCatalog:

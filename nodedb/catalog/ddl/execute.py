@@ -13,6 +13,7 @@ from nodedb.catalog.ddl import (
     collections,
     composites,
     domains,
+    event_triggers,
     extensions,
     operators,
     ranges,
@@ -105,6 +106,7 @@ _HANDLERS: Final[Handlers] = {
     **aggregates.HANDLERS,
     **operators.HANDLERS,
     **casts.HANDLERS,
+    **event_triggers.HANDLERS,
     **schedules.HANDLERS,
     **collections.HANDLERS,
 }

@@ -18,6 +18,7 @@ from sql.errors import SqlError, UndefinedObject
 from sql.parser.statements import parse_statements
 
 if TYPE_CHECKING:
+    from nodedb.catalog.ddl.address import DroppedObject
     from sql.ast.query import Query
     from sql.binder.bound import OutputColumn
 
@@ -26,6 +27,7 @@ class FakeEnvironment:
     def __init__(self, base=None, user_id=SUPERUSER_ID):
         if base is None:
             base = apply_change(CatalogSnapshot(), bootstrap_catalog(), 1)
+        self.dropped: list[DroppedObject] = []
         self.overlay = CatalogOverlay(base)
         self.user_id = user_id
         self.session_user_id = user_id
@@ -140,6 +142,9 @@ class FakeEnvironment:
 
     def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
         return bind_statement(query, self.catalog).columns
+
+    async def fire_truncate(self, tables: object, timing: str) -> None:
+        pass
 
     def validate_routine(self, routine_id: int) -> None:
         pass
