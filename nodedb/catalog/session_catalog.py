@@ -221,14 +221,6 @@ class SessionCatalog:
         found = (self.snapshot.user_type(each, name) for each in self._searched(name, schema))
         return next(filter(None, found), None)
 
-    def find_routines(self, name: str, schema: str = "") -> list[Routine]:
-        """Return users' routines of a name in path order, those that others hide included."""
-        return self._overloads(Routine, name, schema)
-
-    def find_operators(self, name: str, schema: str = "") -> list[UserOperator]:
-        """Return users' operators of a name in path order, shells and hidden ones included."""
-        return self._overloads(UserOperator, name, schema)
-
     def routines_named(self, name: str) -> tuple[Routine, ...]:
         """Return users' routines of a name, of all schemas of the database."""
         return self._by_name(Routine).get(name, ())
@@ -251,15 +243,6 @@ class SessionCatalog:
             return result
 
         return derived(self.snapshot, ("by name", kind, self.database_id), gather)
-
-    def _overloads(self, kind: type[DescriptorT], name: str, schema: str) -> list[DescriptorT]:
-        """Temporary ones are found only by their schema: nobody may plant one for another role."""
-        return [
-            found
-            for schema_id in self._searched(name, schema)
-            if schema or schema_id != self.temp_schema_id
-            for found in self.snapshot.named(kind, schema_id, name)
-        ]
 
     def _searched(self, name: str, schema: str) -> tuple[int, ...]:
         if not schema:

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "System Catalog Information Functions" (``pg_get_viewde
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
@@ -26,7 +26,7 @@ from sql.ast.query import (
     Target,
     Values,
 )
-from sql.ast.walk import transform
+from sql.ast.walk import AnyNode, transform
 
 if TYPE_CHECKING:
     from sql.ast.node import Node
@@ -34,15 +34,13 @@ if TYPE_CHECKING:
 _VALUES: Final = "*VALUES*"
 
 
-def with_key_expressions(query: Query) -> Query:
+def with_key_expressions(query: AnyNode) -> AnyNode:
     """Return a stored query that sorts and groups by expressions, not by the names of its columns.
 
     Set operations sort by the numbers of their columns. Also NOT IN becomes NOT ... IN, and
     = ANY IN, as PostgreSQL has it.
     """
-    changed = transform(query, _spelled_out)
-    assert isinstance(changed, Select | SetOperation | Values), query
-    return changed
+    return cast("AnyNode", transform(query, _spelled_out))
 
 
 def _spelled_out(node: Node) -> Node:

@@ -21,6 +21,7 @@ from nodedb.catalog.ddl.lookup import (
 from nodedb.catalog.ddl.objects import (
     creation_schema,
     find_in,
+    is_built_in,
     is_temporary,
     programs_of,
     require_changeable,
@@ -31,7 +32,7 @@ from nodedb.catalog.ddl.owner import change_owner
 from nodedb.catalog.ddl.routine_names import shown_types
 from sql.ast.ddl import AlterOwner, Comment, Rename, SetSchema
 from sql.ast.query import QualifiedName
-from sql.catalog.base import FIRST_USER_ID, TypeDescriptor
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.descriptor import AnyDescriptor, Table, View
 from sql.catalog.routines import EventTrigger, Routine, UserOperator
 from sql.catalog.user_types import Composite, Domain
@@ -59,7 +60,7 @@ async def alter_object(
         await _alter_part(env, statement)
         return
     found = find_object(env, kind, statement.name, statement.detail)
-    if found.id < FIRST_USER_ID:
+    if is_built_in(env, found):
         require_changeable(env, found)
     match statement:
         case Rename():

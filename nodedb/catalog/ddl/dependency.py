@@ -38,9 +38,9 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.routines import Routine, UserOperator
-from sql.catalog.user_types import Composite, Domain, Multirange
+from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.errors import DependentObjectsStillExist, FeatureNotSupported
-from sql.types.catalog import INT8, ROW_ARRAY_OFFSET
+from sql.types.catalog import INT8, ROW_ARRAY_OFFSET, type_by_oid
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -86,6 +86,8 @@ def _needing(
 ) -> Iterator[Dependent]:
     """Yield what says that it needs an object or a type of it, or one ``column``."""
     oids = found.type_oids if isinstance(found, TypeDescriptor) else (found.id,)
+    if isinstance(found, Range | Multirange):
+        oids += found.constructor_ids
     users = {user.id: user for oid in oids for user in snapshot.users(oid, Descriptor)}
     for user in users.values():
         for need in user.needed:
@@ -96,7 +98,7 @@ def _needing(
                 ObjectAddress(need.kind, user.id, need.part),
                 need.automatic,
                 _creation_order(user, need),
-                need.on if is_row or need.on != found.id else 0,
+                need.on if is_row or (need.on != found.id and type_by_oid(need.on)) else 0,
             )
 
 

@@ -21,10 +21,10 @@ from nodedb.catalog.ddl.lookup import (
     is_view_rule,
     require_object_owner,
 )
-from nodedb.catalog.ddl.objects import describe, require_owner, required_by
+from nodedb.catalog.ddl.objects import describe, is_built_in, require_owner, required_by
 from nodedb.catalog.ddl.routine_names import shown_types, written_name, written_type
 from sql.ast.drops import DropDetail
-from sql.catalog.base import FIRST_USER_ID, TypeDescriptor
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.descriptor import Schema
 from sql.catalog.routines import Routine
 from sql.catalog.user_types import Multirange
@@ -76,8 +76,9 @@ def _root(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetai
     schema = env.overlay.snapshot.get(found.parent_id)
     if not (isinstance(schema, Schema) and env.catalog.owns(schema)):
         require_object_owner(env, found, kind, name)
-    if found.id < FIRST_USER_ID:
-        raise required_by(describe(env, found))
+    if is_built_in(env, found):
+        whole = env.overlay.snapshot.owner_of_part(found.id)
+        raise required_by(describe(env, found), "" if whole is None else describe(env, whole))
     return ObjectAddress("object", found.id)
 
 

@@ -18,9 +18,11 @@ from sql.ast.query import QualifiedName
 from sql.catalog import system_oids as oids
 from sql.catalog.base import Descriptor, TypeDescriptor
 from sql.catalog.descriptor import AnyDescriptor, Sequence, Table, View, is_plain_table
+from sql.catalog.listed_parts import listed_parts
 from sql.catalog.routines import EventTrigger
 from sql.catalog.row_types import attributes_in
 from sql.catalog.user_types import Composite
+from sql.functions.object_identity import ObjectIdentity, identify
 from sql.types.array import ArrayValue
 from sql.types.catalog import ROW_ARRAY_OFFSET
 

@@ -14,6 +14,7 @@ from nodedb.catalog.ddl.languages import TRUSTED_LANGUAGES
 from nodedb.catalog.ddl.lookup import ROUTINE_KINDS, TYPE_KINDS, find_object, find_sql_type
 from nodedb.catalog.ddl.objects import (
     find_any,
+    is_built_in,
     kind_of,
     refuse_system,
     require_changeable,
@@ -24,7 +25,6 @@ from nodedb.catalog.ddl.routine_names import is_of_kind
 from nodedb.catalog.derived import relations
 from sql.ast.drops import DropDetail
 from sql.ast.query import QualifiedName
-from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import (
     AclItem,
@@ -128,7 +128,7 @@ def _program_or_type(
         if kind == "domain" and sql_type.kind != "d":
             raise WrongObjectType(f'"{name.name}" is not a domain')
     found = find_object(env, kind, name, detail)
-    if found.id < FIRST_USER_ID:
+    if is_built_in(env, found):
         require_changeable(env, found)
     if kind == "language" and found.name not in TRUSTED_LANGUAGES:
         raise WrongObjectType(

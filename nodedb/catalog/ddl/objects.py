@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
-from nodedb.catalog.ddl.routine_names import shown_signature, shown_types
+from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.session_catalog import undefined_relation
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
@@ -42,6 +42,7 @@ from sql.errors import (
     UndefinedObject,
     WrongObjectType,
 )
+from sql.functions.object_names import signature_text
 from sql.functions.reg import RegResolver
 
 if TYPE_CHECKING:
@@ -119,12 +120,17 @@ def require_owner(
         raise InsufficientPrivilege(f"must be owner of {shown} {name or descriptor.name}")
 
 
+def is_built_in(env: DdlEnvironment, found: Descriptor) -> bool:
+    """Tell whether nodedb has made an object: for everybody, or as a range's constructor."""
+    return found.id < FIRST_USER_ID or env.overlay.snapshot.owner_of_part(found.id) is not None
+
+
 def require_changeable(
     env: DdlEnvironment, found: Descriptor, kind: str = "", name: str = ""
 ) -> None:
     """As ``require_owner``; what is built in not even a superuser can change (0A000)."""
     require_owner(env, found, kind, name)
-    if found.id < FIRST_USER_ID:
+    if is_built_in(env, found):
         raise FeatureNotSupported(f"built-in {describe(env, found)} cannot be changed")
 
 
@@ -148,7 +154,7 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
     if isinstance(descriptor, TypeDescriptor):
         return f"type {RegResolver(env.catalog).type_name(descriptor.id)}"
     if isinstance(descriptor, Routine | UserOperator):
-        return f"{descriptor.NAMES} {shown_signature(env, descriptor)}"
+        return f"{descriptor.NAMES} {signature_text(env.catalog, descriptor)}"
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"

@@ -1,6 +1,6 @@
 """Routines and operators as DDL names them: found by signature, and shown in messages.
 
-What is built in comes as a descriptor too, of pg_catalog and never stored, so that callers ask
+What is built in comes as a descriptor too (``sql.functions.listed``), so that callers ask
 both kinds the same questions.
 
 Source: PostgreSQL docs, "DROP FUNCTION", "DROP PROCEDURE", "DROP OPERATOR".
@@ -8,18 +8,14 @@ Source: PostgreSQL docs, "DROP FUNCTION", "DROP PROCEDURE", "DROP OPERATOR".
 
 from __future__ import annotations
 
-from functools import cache
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from nodedb.catalog.session_catalog import undefined_relation
-from sql.ast.deparse_names import quote_identifier
 from sql.ast.drops import ColumnTypeName, DropDetail, WrittenType
 from sql.ast.query import QualifiedName
 from sql.catalog.base import TypeDescriptor
-from sql.catalog.descriptor import PG_CATALOG_ID
-from sql.catalog.routines import Routine, RoutineArgument, UserOperator
 from sql.catalog.row_types import fields_of
 from sql.catalog.type_names import resolve_type
 from sql.catalog.types import find_user_type
@@ -33,16 +29,16 @@ from sql.errors import (
     UndefinedFunction,
     WrongObjectType,
 )
+from sql.functions.listed import operators_in, routine_by_oid, routines_in
 from sql.functions.reg import RegResolver
-from sql.functions.tables import LISTED_FUNCTIONS, OPERATOR_ROWS
 from sql.span import NO_SPAN
-from sql.types.catalog import type_by_name
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from nodedb.catalog.ddl.environment import DdlEnvironment
-    from sql.catalog.snapshot import DescriptorT
+    from sql.catalog.routines import Routine, UserOperator
+    from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
     from sql.types.base import SqlType
 
 
@@ -119,52 +115,34 @@ def require_execute(env: DdlEnvironment, routine: Routine) -> None:
 # --- routines ---
 
 
-@cache
-def _builtin_routine(oid: int) -> Routine:
-    row = LISTED_FUNCTIONS[oid]
-    arguments = [RoutineArgument("", sql_type.oid) for sql_type in row.arguments]
-    if row.variadic:
-        arguments[-1] = replace(arguments[-1], mode="variadic")
-    return Routine(
-        id=oid,
-        name=row.name,
-        schema_id=PG_CATALOG_ID,
-        kind="function" if row.kind == "f" else "window" if row.kind == "w" else "aggregate",
-        arguments=tuple(arguments),
-        result_oid=row.result.oid,
-        returns_set=row.returns_set,
-        language="internal",
-        volatility=row.volatility,
-        strict=row.strict,
-    )
-
-
-def builtin_routines(name: str) -> list[Routine]:
-    """Return the built-in functions and aggregates of a name."""
-    return [_builtin_routine(oid) for oid, row in LISTED_FUNCTIONS.items() if row.name == name]
-
-
 def routine_by_id(env: DdlEnvironment, oid: int) -> Routine:
     """Return a routine that is known to exist, built in or not."""
-    return env.overlay.snapshot.routine(oid) or _builtin_routine(oid)
+    found = routine_by_oid(env.overlay.snapshot, oid)
+    assert found is not None, oid
+    return found
 
 
-def _unhidden(
-    env: DdlEnvironment, name: QualifiedName, made: list[DescriptorT], built_in: list[DescriptorT]
+def _visible(
+    env: DdlEnvironment,
+    name: QualifiedName,
+    named_in: Callable[[CatalogSnapshot, int, str], list[DescriptorT]],
 ) -> list[DescriptorT]:
-    """Return for each signature what comes first on the search path."""
+    """Return for each signature what comes first on the search path.
+
+    Temporary ones are found only by their schema: nobody may plant one for another role.
+    """
     require_schema(env, name)
+    catalog = env.catalog
+    path = [each for each in catalog.search_path_ids() if each != catalog.temp_schema_id]
     if name.schema:
-        return built_in if name.schema == "pg_catalog" else made
-    path = env.catalog.search_path_ids()
-    last_first = sorted((*made, *built_in), key=lambda each: -path.index(each.parent_id))
-    return list({each.signature: each for each in last_first}.values())
+        path = [catalog.schema_id(name.schema) or 0]
+    found = (each for at in reversed(path) for each in named_in(catalog.snapshot, at, name.name))
+    return list({each.signature: each for each in found}.values())
 
 
 def visible_routines(env: DdlEnvironment, name: QualifiedName) -> list[Routine]:
     """Return the routines that a name may mean."""
-    made = env.catalog.find_routines(name.name, name.schema)
-    return _unhidden(env, name, made, builtin_routines(name.name))
+    return _visible(env, name, routines_in)
 
 
 def find_function(env: DdlEnvironment, name: QualifiedName, type_oids: Iterable[int]) -> Routine:
@@ -228,33 +206,11 @@ def _only(found: list[Routine], kind: str, name: QualifiedName, hint: str = "") 
 # --- operators ---
 
 
-def visible_operators(env: DdlEnvironment, name: QualifiedName) -> list[UserOperator]:
-    """Return the operators that a name may mean, shells included."""
-    built_in = [
-        UserOperator(
-            id=row.oid,
-            name=row.name,
-            schema_id=PG_CATALOG_ID,
-            left_oid=_builtin_oid(row.left),
-            right_oid=_builtin_oid(row.right),
-            function_id=row.function,
-        )
-        for row in OPERATOR_ROWS
-        if row.name == name.name
-    ]
-    return _unhidden(env, name, env.catalog.find_operators(name.name, name.schema), built_in)
-
-
-def _builtin_oid(type_name: str) -> int:
-    found = type_by_name(type_name)
-    return 0 if found is None else found.oid
-
-
 def operator_for(
     env: DdlEnvironment, name: QualifiedName, signature: tuple[int, ...]
 ) -> UserOperator:
     """Find the operator with exactly these operands; UndefinedFunction (42883)."""
-    for operator in visible_operators(env, name):
+    for operator in _visible(env, name, operators_in):
         if operator.signature == signature:
             return operator
     left, right = (shown_types(env, oid) if oid else "" for oid in signature)
@@ -268,15 +224,3 @@ def operator_for(
 def operand_oids(env: DdlEnvironment, detail: DropDetail) -> tuple[int, ...]:
     """Return the types that name an operator or a cast; 0 for NONE."""
     return tuple(0 if n is None else named_type(env, n).oid for n in detail.arguments or ())
-
-
-def shown_signature(env: DdlEnvironment, found: Routine | UserOperator) -> str:
-    """Return ``name(type,type)``, with the schema unless the search path finds it."""
-    is_routine = isinstance(found, Routine)
-    visible = (visible_routines if is_routine else visible_operators)(
-        env, QualifiedName(found.name)
-    )
-    name = quote_identifier(found.name) if is_routine else found.name
-    if all(each.id != found.id for each in visible):
-        name = f"{quote_identifier(env.catalog.schema_name(found.schema_id))}.{name}"
-    return f"{name}({shown_types(env, *found.signature, separator=',')})"

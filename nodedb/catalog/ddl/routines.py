@@ -26,14 +26,13 @@ from nodedb.catalog.ddl.routine_arguments import (
     resolve_result,
 )
 from nodedb.catalog.ddl.routine_names import (
-    builtin_routines,
     find_routine,
-    shown_signature,
     written_name,
 )
 from sql.ast.query import DmlStatement, Select, Target
 from sql.ast.routines import AlterRoutine, CreateRoutine, RoutineOption, RoutineSetting
 from sql.binder.names import ArgumentNames
+from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.routines import Routine, StandardBody
 from sql.errors import (
     DuplicateFunction,
@@ -45,6 +44,8 @@ from sql.errors import (
     UndefinedFunction,
     WrongObjectType,
 )
+from sql.functions.listed import routines_in
+from sql.functions.object_names import signature_text
 from sql.types.catalog import RECORD, known_type
 
 if TYPE_CHECKING:
@@ -85,7 +86,7 @@ async def create_routine(env: DdlEnvironment, statement: CreateRoutine) -> None:
     if is_standard:
         routine = replace(routine, standard_body=_standard_body(env, statement, routine))
     if language == "internal":
-        routine = _aliasing(routine)
+        routine = _aliasing(env, routine)
     routine = store_routine(env, routine, or_replace=statement.or_replace)
     if language != "internal":
         env.validate_routine(routine.id)
@@ -192,10 +193,14 @@ def _standard_body(env: DdlEnvironment, statement: CreateRoutine, routine: Routi
     return StandardBody(tuple(stored), returned is not None, tuple(sorted(depends_on)))
 
 
-def _aliasing(routine: Routine) -> Routine:
+def _aliasing(env: DdlEnvironment, routine: Routine) -> Routine:
     """Return a routine of LANGUAGE internal with the built-in function that its body names."""
     name = routine.source or routine.name
-    named = [found for found in builtin_routines(name) if found.kind == "function"]
+    named = [
+        found
+        for found in routines_in(env.overlay.snapshot, PG_CATALOG_ID, name)
+        if found.kind == "function"
+    ]
     if not named:
         raise UndefinedFunction(f'there is no built-in function named "{name}"')
     own = (routine.result_oid, *routine.signature)
@@ -249,7 +254,7 @@ def _check_replacement(env: DdlEnvironment, old: Routine, new: Routine) -> None:
 
     def refusal(message: str, detail: str = "") -> InvalidFunctionDefinition:
         word = "FUNCTION" if old.kind == "window" else old.kind.upper()
-        hint = f"Use DROP {word} {shown_signature(env, old)} first."
+        hint = f"Use DROP {word} {signature_text(env.catalog, old)} first."
         return InvalidFunctionDefinition(message, detail=detail, hint=hint)
 
     other_result = "cannot change return type of existing function"
