@@ -43,6 +43,7 @@ from nodedb.clock import (
 from nodedb.config.node_config import RELOADED_SETTINGS, Address, changed_settings
 from nodedb.config.node_facts import node_facts
 from nodedb.console.console import Console
+from nodedb.cron.scheduler import Scheduler
 from nodedb.descriptors import take_budget
 from nodedb.disk_room import RoomKeeper
 from nodedb.drain import Drain, DrainSettings
@@ -83,6 +84,7 @@ from nodedb.metrics.cluster import (
 from nodedb.metrics.logins import collect_logins
 from nodedb.metrics.memory import collect_memory
 from nodedb.metrics.processor import collect_processor
+from nodedb.metrics.schedules import collect_schedules
 from nodedb.metrics.sql import collect_sql
 from nodedb.metrics.storage import collect_storage, collect_wal
 from nodedb.node_data import NodeData
@@ -253,6 +255,7 @@ class NodeServer:
             await self._take_part(schedule, timekeeping)
         else:
             self.sessions.schema_changes.resume()
+            self._scheduler.resume()
             if config.fault_injection and os.environ.get(FAULT_FORWARD):
                 forward_to_itself(self.sessions, self._sql_settings())
         await self._start_sql()
@@ -352,6 +355,8 @@ class NodeServer:
             temporary_files=TemporaryFiles(config.store, config.disk_reserve_bytes, self.node_id),
             room=self.room,
         )
+        self._scheduler = Scheduler(self.sessions)
+        self.metrics.add("schedules", lambda: collect_schedules(self._scheduler))
         self.metrics.add("sql", lambda: collect_sql(self.sessions))
         self.metrics.add("storage", lambda: collect_storage(self.transactions))
         self.metrics.add("wal", lambda: collect_wal(self.wal, self.room))
@@ -406,8 +411,8 @@ class NodeServer:
         ).start()
         leadership.on_begin.append(timekeeping.step)
         leadership.on_begin.append(sessions.sequences.forget_all)
-        leadership.on_begin.append(sessions.schema_changes.resume)
-        leadership.on_end.append(sessions.schema_changes.stop)
+        leadership.on_begin += sessions.schema_changes.resume, self._scheduler.resume
+        leadership.on_end += sessions.schema_changes.stop, self._scheduler.stop
         member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer
@@ -655,6 +660,7 @@ class NodeServer:
     async def _stop(self) -> None:
         """Everything that still has to be said, after the drain."""
         self.sessions.auto_analyze.stop()
+        self._scheduler.stop()
         if self._fatal is None:
             self.sessions.schema_changes.stop()
             if self.transactions.leader_term:

@@ -36,7 +36,7 @@ class Interpreter:
             self._saving_ended = Waiter()
             await interrupts.wait(self._saving_ended)
         process = self._process = PythonProcess()
-        self._session.on_statement_end.append(self._end_statement)
+        self._session.on_request_end.append(self._end_statement)
         if self._saved:
             try:
                 await process.exchange(("restore", self._saved), interrupts)

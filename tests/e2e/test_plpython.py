@@ -1,0 +1,214 @@
+"""Python functions: values, plpy, and the life of their process."""
+
+import contextlib
+import textwrap
+from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+from psycopg import Connection, errors
+
+from tests.e2e.cluster_process import query, wait_for
+from tests.e2e.node_process import NodeProcess, running
+
+SECONDS = 20
+
+
+def define(connection: Connection, head: str, body: str) -> None:
+    connection.execute(f"CREATE {head} LANGUAGE plpython3u AS $py${textwrap.dedent(body)}$py$")
+
+
+def block(body: str) -> str:
+    return f"DO LANGUAGE plpython3u $py${textwrap.dedent(body)}$py$"
+
+
+def value(connection: Connection, expression: str) -> Any:
+    return connection.execute(f"SELECT {expression}").fetchone()[0]
+
+
+def has_ended(process_id: int | str) -> bool:
+    with contextlib.suppress(OSError):
+        return ") Z " in Path(f"/proc/{process_id}/stat").read_text()
+    return True
+
+
+def test_values_there_and_back(connection: Connection) -> None:
+    connection.execute("CREATE DOMAIN small AS int CHECK (VALUE < 9)")
+    connection.execute("CREATE TYPE bag AS (n numeric, b bytea, d date, grid small[], t bool)")
+    define(connection, "FUNCTION seen(x bag) RETURNS text", "return x")
+    define(
+        connection,
+        "FUNCTION made(n int) RETURNS bag[]",
+        "return [(1.5, b'a', '2020-02-03', [[1], [n]], [])]",
+    )
+    expected = {
+        "n": Decimal("1.5"),
+        "b": b"a",
+        "d": "2020-02-03",
+        "grid": [[1], [None]],
+        "t": False,
+    }
+    assert value(connection, "seen((made(NULL))[1])") == str(expected)
+    with pytest.raises(errors.CheckViolation, match="while creating return value"):
+        value(connection, "made(9)")
+    define(connection, "FUNCTION twice(t text) RETURNS text", "return t * 2")
+    assert value(connection, "length(twice(repeat('é', 1000000)))") == 2_000_000
+
+
+def test_sets_cursors_and_nested_calls(connection: Connection) -> None:
+    define(
+        connection,
+        "FUNCTION product(n int) RETURNS int",
+        "return plpy.execute(f'SELECT product({n - 1}) p')[0]['p'] * n if n else 1",
+    )
+    define(
+        connection,
+        "FUNCTION products(top int) RETURNS TABLE (n int, p int)",
+        """
+        text = 'SELECT n, product(n % 4) p FROM generate_series(1, $1) n'
+        yield from plpy.prepare(text, ['int']).cursor([top])
+        """,
+    )
+    assert value(connection, "array[count(*), sum(p)] FROM products(120)") == [120, 300]
+
+
+def test_subtransactions_and_commits(connection: Connection) -> None:
+    connection.execute("CREATE TABLE t (k int PRIMARY KEY)")
+    define(
+        connection,
+        "PROCEDURE fill(OUT told text)",
+        """
+        add = plpy.prepare('INSERT INTO t VALUES ($1)', ['int'])
+        add.execute([1])
+        plpy.commit()
+        add.execute([2])
+        plpy.rollback()
+        try:
+            with plpy.subtransaction():
+                add.execute([3])
+                add.execute([1])
+        except plpy.spiexceptions.UniqueViolation as error:
+            return [f'{error.sqlstate} {error.constraint_name} {add.execute([4]).nrows()}']
+        """,
+    )
+    assert connection.execute("CALL fill(NULL)").fetchall() == [("23505 t_pkey 1",)]
+    assert value(connection, "array_agg(k ORDER BY k) FROM t") == [1, 4]
+
+
+def test_a_trigger(connection: Connection) -> None:
+    connection.execute("CREATE TABLE t (k int PRIMARY KEY, note text)")
+    define(
+        connection,
+        "FUNCTION note() RETURNS trigger",
+        """
+        TD['new']['note'] = ' '.join([TD['event'], *map(plpy.quote_ident, TD['args'])])
+        return 'MODIFY' if TD['new']['k'] % 2 else 'SKIP'
+        """,
+    )
+    connection.execute(
+        "CREATE TRIGGER n BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION note('user')"
+    )
+    for key in range(4):
+        connection.execute("INSERT INTO t VALUES (%s)", (key,), prepare=True)
+    rows = connection.execute("TABLE t ORDER BY k").fetchall()
+    assert rows == [(1, 'INSERT "user"'), (3, 'INSERT "user"')]
+
+
+def test_messages_and_tracebacks(connection: Connection) -> None:
+    told = []
+    connection.add_notice_handler(lambda n: told.append((n.message_primary, n.message_hint)))
+    define(connection, "FUNCTION f() RETURNS int", "plpy.warning('w', hint=1)\nreturn {}['k']")
+    with pytest.raises(errors.ExternalRoutineException, match="KeyError: 'k'") as caught:
+        value(connection, "f()")
+    assert told == [("w", "1")]
+    assert caught.value.diag.context.splitlines() == [
+        "Traceback (most recent call last):",
+        '  PL/Python function "f", line 2, in <module>',
+        "    return {}['k']",
+        'PL/Python function "f"',
+    ]
+    with pytest.raises(errors.ExternalRoutineException, match="could not compile"):
+        define(connection, "FUNCTION g() RETURNS int", "return (")
+
+
+def test_the_process_ends_with_its_statement_and_its_dictionaries_go_on(node: NodeProcess) -> None:
+    connection = node.connect()
+    define(
+        connection,
+        "FUNCTION count_up() RETURNS int[]",
+        """
+        import os, socket
+        SD['socket'] = socket.socket()
+        SD.setdefault('plan', plpy.prepare('SELECT $1 + 1 n', ['int']))
+        GD['n'] = GD.setdefault('next', lambda: SD['plan'].execute([GD.get('n', 0)])[0]['n'])()
+        return [GD['n'], os.getpid()]
+        """,
+    )
+    for expected in (1, 2, 3):
+        count, process_id = value(connection, "count_up()")
+        assert count == expected
+    wait_for(lambda: has_ended(process_id), SECONDS, "the end of the process")
+    assert value(node.connect(), "count_up()")[0] == 1
+
+
+@pytest.mark.parametrize("work", ["pass", "plpy.execute('SELECT pg_sleep(60)')"])
+def test_statement_timeout_cannot_be_caught(connection: Connection, work: str) -> None:
+    connection.execute("SET statement_timeout = '500ms'")
+    with pytest.raises(errors.QueryCanceled, match="statement timeout"):
+        connection.execute(block(f"while True:\n try: {work}\n except BaseException: pass"))
+    connection.execute("RESET statement_timeout")
+    connection.execute(block("pass"))
+
+
+def test_cancel_and_the_nodes_death_kill_all_that_it_started(store: Path) -> None:
+    ids = store.parent / "ids"
+    endless = block(f"""
+        import os, pathlib, subprocess
+        child = subprocess.Popen(['sleep', '600'])
+        pathlib.Path('{ids}').write_text(f'{{os.getpid()}} {{child.pid}}')
+        sum(range(10**14))
+    """)
+    with ThreadPoolExecutor() as pool, running(store) as node:
+        connection = node.connect()
+        for end in (connection.cancel, node.kill):
+            ids.write_text("")
+            answer = pool.submit(connection.execute, endless)
+            wait_for(ids.read_text, SECONDS, "the function")
+            assert query(node, "SELECT 1") == [(1,)]
+            end()
+            assert isinstance(answer.exception(SECONDS), psycopg.OperationalError)
+            wait_for(lambda: all(map(has_ended, ids.read_text().split())), SECONDS, "their end")
+
+
+def test_a_crash_fails_only_its_statement(connection: Connection) -> None:
+    connection.execute("CREATE TABLE t (k int)")
+    crash = block("import os\nplpy.execute('INSERT INTO t VALUES (1)')\nos.kill(os.getpid(), 9)")
+    with pytest.raises(errors.ExternalRoutineException, match="ended unexpectedly"):
+        connection.execute(crash)
+    define(connection, "FUNCTION size() RETURNS int", "return len(plpy.execute('TABLE t'))")
+    assert value(connection, "size()") == 0
+
+
+def test_it_inherits_no_descriptors(connection: Connection) -> None:
+    define(
+        connection,
+        "FUNCTION opened() RETURNS text[]",
+        """
+        import glob, os
+        paths = filter(os.path.exists, glob.glob('/proc/self/fd/*'))
+        return sorted(os.readlink(path).split(':')[0] for path in paths)
+        """,
+    )
+    assert value(connection, "opened()") == [*["/dev/null"] * 3, "pipe", "socket"]
+
+
+@pytest.mark.parametrize(
+    "text", [block("pass"), "CREATE FUNCTION f() RETURNS int LANGUAGE plpython3u AS 'pass'"]
+)
+def test_only_superusers_write_python(connection: Connection, text: str) -> None:
+    with pytest.raises(errors.InsufficientPrivilege, match="language"), connection.transaction():
+        connection.execute("CREATE ROLE coder; GRANT ALL ON SCHEMA public TO coder; SET ROLE coder")
+        connection.execute(text)
