@@ -89,15 +89,18 @@ class ScheduledRun:
             now = session.context.now()
             self.record = replace(self.record, status="succeeded", ended_at=now, message=message)
             await session.sync()
-        except SqlError as error:
+        except Exception as error:
             await session.on_error(error)
+            await self._close(session)
             raise
-        finally:
-            self._session = session.context.block.on_each_commit = None
-            if self._timer is not None:
-                self._timer.cancel()
-            session.context.interrupts.clear()
-            await session.close()
+        await self._close(session)
+
+    async def _close(self, session: Session) -> None:
+        self._session = session.context.block.on_each_commit = None
+        if self._timer is not None:
+            self._timer.cancel()
+        session.context.interrupts.clear()
+        await session.close()
 
     def _open_session(self) -> Session:
         parameters = {
@@ -114,7 +117,7 @@ class ScheduledRun:
         )
         session.context.block.on_each_commit = self._record_with
         session.context.end_without_client = self.abort
-        self._runner.on_pause = session.pause
+        self._runner.on_pause, self._runner.index_caller = session.pause, session.index_caller
         self.record = replace(self.record, process_id=session.process_id)
         return session
 
