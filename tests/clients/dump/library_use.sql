@@ -1,0 +1,30 @@
+-- Uses each object of library.sql; what psql prints is compared.
+\set VERBOSITY terse
+INSERT INTO book DEFAULT VALUES RETURNING *;
+INSERT INTO book (code) VALUES ('lower');
+INSERT INTO book (code, title) VALUES ('D4', 'Untitled');
+INSERT INTO book (code, place) VALUES ('D4', ROW('loft', 3, 'new'));
+INSERT INTO loan VALUES (1, 'eve', 100);
+INSERT INTO loan VALUES (99, 'eve', 1);
+SELECT 100000::cents;
+SELECT 'B1'::a_code;
+SELECT * FROM bargain ORDER BY id;
+SELECT * FROM all_bargains, answer, ends(ARRAY[1, 2, 3]), added(1, 2), spare_shelf;
+SELECT * FROM heights ORDER BY id;
+SELECT topmost(id), 'new'::wear::bytea, wear_range('new', 'torn') @> 'used'::wear FROM book;
+CALL lend(3, 'ann');
+CALL tidy();
+SELECT * FROM by_reader() ORDER BY 1;
+SELECT * FROM loans_per_book() ORDER BY 1;
+UPDATE book SET price = price + 1 WHERE id = 3 RETURNING place, marks;
+UPDATE loan SET days = 7;
+INSERT INTO desk VALUES ('Kim', 'joe');
+DELETE FROM desk WHERE reader = 'ann';
+DELETE FROM book WHERE id = 2;
+DELETE FROM archive;
+SELECT * FROM archive ORDER BY (was).id;
+SELECT * FROM tallies ORDER BY 1;
+CREATE INDEX ON loan (days);
+SELECT * FROM "Back Office".journal ORDER BY n;
+SET ROLE librarian;
+SELECT note('denied');
