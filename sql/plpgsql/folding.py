@@ -45,4 +45,6 @@ def _is_pure(function: Function) -> bool:
 def _is_pure_cast(cast: CastExpr) -> bool:
     if cast.cast is not None and cast.cast.function is not None:
         return _is_pure(cast.cast.function)
-    return is_immutable(cast) if cast.method == "text" else cast.method != "array"
+    if cast.method == "text":
+        return is_immutable(cast) and not cast.type.is_array
+    return cast.method != "array"

@@ -78,9 +78,11 @@ class Mentions:
             return None
         reference = _reference(*found)
         parameter = self.parameter(reference)
-        if reference not in self.parameters:
-            return None  # The name is not from the program's text.
-        return parameter, len(parts) - (parts[-1] == "*")
+        if reference in self.parameters:
+            return parameter, len(parts) - (parts[-1] == "*")
+        # The name is not in the program's text: the binder has spelled out ``record.*``.
+        whole = self.parameters.get(VariableRef(reference.variable))
+        return None if whole is None else (whole, len(parts) - 1)
 
     def numbered(self, number: int) -> ProgramVariable | None:
         """Find ``$number``."""
