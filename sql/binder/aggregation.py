@@ -51,7 +51,7 @@ def bind_aggregate_or_window(
 
     Returns None when the arguments choose a plain function that shares the name.
     """
-    tracker = Tracker()
+    tracker = Tracker(scope.depth)
     state.trackers.append(tracker)
     try:
         args = bind_arguments(state, node.args, scope)
@@ -139,7 +139,6 @@ def _propagate(state: BindState, tracker: Tracker) -> None:
     for outer in state.trackers:
         outer.depths |= tracker.depths
         outer.aggregates.extend(tracker.aggregates)
-        outer.windows.extend(tracker.windows)
 
 
 def _register(
@@ -282,7 +281,7 @@ def _check_placement(node: FunctionCall, tracker: Tracker, target: Scope, depth:
 
 def bind_grouping_call(state: BindState, node: FunctionCall, scope: Scope) -> BoundExpr:
     """Bind GROUPING(...); its arguments are matched to the grouping expressions later."""
-    tracker = Tracker()
+    tracker = Tracker(scope.depth)
     state.trackers.append(tracker)
     try:
         args = bind_arguments(state, node.args, scope)

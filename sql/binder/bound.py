@@ -499,6 +499,8 @@ class ProjectPlan:
     input: LogicalPlan
     expressions: tuple[BoundExpr, ...]
     columns: tuple[OutputColumn, ...]
+    is_barrier: bool = False
+    """Only leakproof conditions may go below it (``sql.binder.barriers``)."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sql.ast.query import Expression, FunctionCall
+from sql.ast.query import Expression, FieldSelect, FunctionCall
 from sql.binder.aggregation import bind_aggregate_or_window, bind_grouping_call
 from sql.binder.bound import BoundExpr, CallExpr, ColumnVar
 from sql.binder.candidates import Candidate
@@ -86,6 +86,8 @@ def _may_aggregate(state: BindState, node: FunctionCall) -> bool:
 def _bind_plain_call(state: BindState, node: FunctionCall, scope: Scope) -> BoundExpr:
     """Bind a call whose name means no aggregate here."""
     args = bind_arguments(state, node.args, scope)
+    if _means_field(state, node, args):
+        return bind(state, FieldSelect(node.args[0], node.name[0], node.span), scope)
     candidate = resolve_call(state, node, args)
     if isinstance(candidate, SqlType):
         return _function_cast(state, args[0], candidate, node.span)
@@ -97,6 +99,16 @@ def _bind_plain_call(state: BindState, node: FunctionCall, scope: Scope) -> Boun
     if routine.returns_set:
         return _register_set(state, candidate, args, node, scope)
     return build_call(state, candidate, args, node.span)
+
+
+def _means_field(state: BindState, node: FunctionCall, args: tuple[BoundExpr, ...]) -> bool:
+    """Tell whether ``name(row)`` is ``(row).name``: a function of that name comes first."""
+    if len(args) != 1 or not is_row(args[0].type):
+        return False
+    if node != FunctionCall(node.name[:1], node.args, span=node.span):
+        return False
+    fields = [name for name, _, _ in record_shape(state, args[0]) or ()]
+    return node.name[0] in fields and choose_routine(state, node, (args[0].type,)) is None
 
 
 HANDLERS[FunctionCall] = _call
@@ -206,7 +218,8 @@ def _register_set(
             f"set-returning functions are not allowed in {noun}", span=node.span
         )
     for tracker in state.trackers:
-        tracker.sets.append(node.span)
+        if tracker.level == scope.depth:
+            tracker.sets.append(node.span)
     return _add_set(state, select, call, node.name[-1])
 
 

@@ -19,6 +19,7 @@ from sql.ast.query import (
     SubqueryRef,
     TableRef,
 )
+from sql.binder.barriers import is_barrier
 from sql.binder.bound import (
     BoolExpr,
     BoundExpr,
@@ -297,7 +298,9 @@ def _bind_view(
         for i, (c, n) in enumerate(zip(bound.columns, names, strict=True), 1)
     )
     state.origins.update((c.id, (c.table_oid, c.column_number)) for c in columns)
-    plan = ProjectPlan(bound.plan, tuple(var_of(c) for c in bound.columns), columns)
+    plan = ProjectPlan(
+        bound.plan, tuple(var_of(c) for c in bound.columns), columns, is_barrier(view)
+    )
     known = columns[: node.width or None]
     renamed = renamed_by(names[: len(known)], node.alias, alias)
     item = item_over(

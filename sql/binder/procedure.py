@@ -36,7 +36,7 @@ class BoundCall(NamedTuple):
     arguments: BoundStatement
     """A query whose one row has the input values; the procedure is among its ``routines``."""
     outputs: tuple[tuple[str, int | None], ...]
-    """The name of each output parameter, and the index of the parameter that is passed for it."""
+    """What messages call each output, and the index of the parameter that is passed for it."""
 
 
 def bind_call(
@@ -66,7 +66,11 @@ def bind_call(
     inputs = tuple(value for each, value in passed if each.is_input)
     columns = tuple(state.new_column("", value.type) for value in inputs)
     query = BoundQuery(ProjectPlan(OneRow(), inputs, columns), columns)
-    outputs = tuple((each.name, _index_of(value)) for each, value in passed if each.is_output)
+    outputs = tuple(
+        (f'"{each.name}"' if each.name else str(number), _index_of(value))
+        for number, (each, value) in enumerate(passed, 1)
+        if each.is_output
+    )
     return BoundCall(call, finish_statement(state, query), outputs)
 
 

@@ -295,7 +295,7 @@ def _gap(declared: SqlType) -> BoundExpr:
 def _argument(state: BindState, argument: BoundExpr, declared: SqlType) -> BoundExpr:
     if argument.type is declared:
         return argument
-    if declared is ANY or declared is RECORD:
+    if declared is ANY or (declared is RECORD and argument.type is not UNKNOWN):
         return _unknown_any(state, argument)
     return coerce(state, argument, declared)
 

@@ -42,6 +42,8 @@ class Tracker:
     Depths of the columns and calls.
     """
 
+    level: int
+    """Where the aggregate is written: windows and sets in its sub-queries are not in it."""
     depths: set[int] = field(default_factory=set)
     aggregates: list[tuple[int, Span]] = field(default_factory=list)
     windows: list[Span] = field(default_factory=list)

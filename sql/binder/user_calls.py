@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.binder.coerce import coerce
+from sql.binder.coerce import coerce_to_required
 from sql.binder.dispatch import bind
 from sql.binder.scope import Scope
 from sql.binder.user_aggregates import aggregate_of
@@ -48,7 +48,7 @@ def instantiate(state: BindState, chosen: Candidate, actual: Types) -> Candidate
         callee = function_of(state.catalog, routine_call(routine, deduction))
     state.routines[routine.id] = None
     coerced = tuple(
-        coerce(state, value, deduction.concrete(sql_type), "assignment")
+        coerce_to_required(state, value, deduction.concrete(sql_type), "DEFAULT")
         for value, sql_type in zip(defaults, declared, strict=True)
     )
     return chosen._replace(routine=callee, types=types, defaults=coerced)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from sql.binder.bound import BoundExpr, FieldExpr, ParameterRef
 from sql.binder.row_shapes import record_shape
 from sql.binder.scope import find_column, find_item
-from sql.errors import AmbiguousColumn, SqlError, UndefinedColumn, UndefinedParameter
+from sql.errors import AmbiguousColumn, UndefinedColumn, UndefinedParameter
 from sql.functions.collated import collatable
 
 if TYPE_CHECKING:
@@ -35,12 +35,7 @@ def bind_variable(
     is_column = variables.conflict != "use_variable" and _is_column(parts, span, scope)
     if is_column and variables.conflict == "use_column":
         return None
-    try:
-        found = variables.named(parts)
-    except SqlError:
-        if _is_column(parts, span, scope):
-            return None  # A record lacks the field, and a table of its name has it.
-        raise
+    found = variables.named(parts)
     if found is None or len(parts) > found[1] + 1:
         return None
     variable, count = found

@@ -162,7 +162,8 @@ def _bind_over(
     note_shape(state, column, args)
     spec.calls.append((column, call))
     for outer in state.trackers:
-        outer.windows.append(node.span)
+        if outer.level == scope.depth:
+            outer.windows.append(node.span)
     return var_of(column, span=node.span)
 
 

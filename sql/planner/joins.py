@@ -270,6 +270,7 @@ def _only_adds(plan: b.JoinPlan, conditions: list[Any]) -> bool:
 def _selects_lateral(plan: Any) -> bool:
     return (
         isinstance(plan, b.ProjectPlan)
+        and not plan.is_barrier
         and isinstance(plan.input, b.JoinPlan)
         and plan.input.lateral
         and plan.input.kind == "inner"

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
+from sql.binder.barriers import is_leakproof
 from sql.executor.scan import (
     ProjectSetNode,
     StagedNode,
@@ -93,7 +94,8 @@ def plan_project(
     }
     pushed, kept = [], []
     for condition in conditions:
-        if is_volatile(condition) or used_columns(condition) & opaque:
+        may_leak = plan.is_barrier and not is_leakproof(condition)
+        if may_leak or is_volatile(condition) or used_columns(condition) & opaque:
             kept.append(condition)
         else:
             pushed.append(substitute(condition, mapping))

@@ -105,7 +105,7 @@ def _decorrelated(subquery: b.SubqueryExpr, *, negated: bool) -> tuple[Any, list
             type(plan) in {b.SortPlan, b.DistinctPlan} and getattr(plan, "keys", None) is None
         ) or isinstance(plan, b.SortPlan):
             plan = plan.input
-        elif isinstance(plan, b.ProjectPlan):
+        elif isinstance(plan, b.ProjectPlan) and not plan.is_barrier:
             if is_volatile(plan.expressions) or returns_set(plan.expressions):
                 return None
             mapping = {c.id: e for c, e in zip(plan.columns, plan.expressions, strict=True)}
