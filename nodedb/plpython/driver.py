@@ -2,6 +2,10 @@
 
 It has a process group of its own, so what it starts ends with it. Of the node's descriptors it gets
 none: only its socket, and a pipe that the node never writes to, whose end tells of the node's.
+
+The loop is told of the socket only by its own callbacks, never from a fiber. libuv keeps the events
+of a turn on the C stack, and goes through them when a descriptor is added or removed; on a fiber
+that part of the stack holds something else, and the node would crash.
 """
 
 from __future__ import annotations
@@ -61,6 +65,11 @@ class PythonProcess:
             message = f"could not start PL/Python process: {error.strerror}"
             raise ExternalRoutineException(message) from error
         self._socket.setblocking(False)  # noqa: FBT003  its argument has no name
+        self._unsent = memoryview(b"")
+        self._received = bytearray()
+        self._has_ended = False
+        self._heard: Waiter[None] = Waiter()
+        self._loop.call_soon(self._loop.add_reader, self._socket.fileno(), self._on_readable)
         _living.add(self)
 
     @property
@@ -70,44 +79,56 @@ class PythonProcess:
 
     async def exchange(self, message: PlainMessage, interrupts: Interrupts) -> PlainMessage:
         """Send a message and return the next one. Raises 38000, 54000, and what interrupts."""
+        self._unsent = memoryview(encode(message))
+        _check_length(len(self._unsent))
+        self._send()
+        if self._unsent:
+            self._loop.call_soon(self._loop.add_writer, self._socket.fileno(), self._on_writable)
+        while not (self.is_alive and self._has_message()):
+            if self._has_ended:
+                raise ExternalRoutineException("PL/Python process ended unexpectedly")
+            self._heard = Waiter()
+            await interrupts.wait(self._heard)
+        body, self._received = self._received, bytearray()
+        del body[: LENGTH.size]
         try:
-            await self._send(encode(message), interrupts)
-            return decode(await self._receive(interrupts))
-        except (OSError, EOFError, pickle.UnpicklingError) as error:
-            raise ExternalRoutineException("PL/Python process ended unexpectedly") from error
+            return decode(body)
+        except (EOFError, pickle.UnpicklingError) as error:
+            raise ExternalRoutineException("invalid message from PL/Python process") from error
 
-    async def _send(self, data: bytes, interrupts: Interrupts) -> None:
-        _check_length(len(data))
-        left = memoryview(data)
-        while left:
-            try:
-                left = left[self._socket.send(left) :]
-            except BlockingIOError:
-                await self._ready(interrupts, to_write=True)
+    def _has_message(self) -> bool:
+        if len(self._received) < LENGTH.size:
+            return False
+        length: int = LENGTH.unpack_from(self._received)[0]
+        _check_length(length)
+        return len(self._received) >= LENGTH.size + length
 
-    async def _receive(self, interrupts: Interrupts) -> bytearray:
-        data, wanted = bytearray(), LENGTH.size
-        while len(data) < wanted:
-            # Also if the answer is there already: a quick process must not keep the loop to itself.
-            await self._ready(interrupts, to_write=False)
+    def _send(self) -> None:
+        try:
+            sent = len(self._unsent) if self._has_ended else self._socket.send(self._unsent)
+        except BlockingIOError:
+            return
+        except OSError:
+            sent = len(self._unsent)  # Reading will tell that it has ended.
+        self._unsent = self._unsent[sent:]
+
+    def _on_writable(self) -> None:
+        self._send()
+        if not self._unsent:
+            self._loop.remove_writer(self._socket.fileno())
+
+    def _on_readable(self) -> None:
+        try:
             part = self._socket.recv(_READ_BYTES)
-            if not part:
-                raise EOFError
-            data += part
-            if len(data) >= LENGTH.size:
-                wanted = LENGTH.size + LENGTH.unpack_from(data)[0]
-                _check_length(wanted)
-        del data[: LENGTH.size]
-        return data
-
-    async def _ready(self, interrupts: Interrupts, *, to_write: bool) -> None:
-        loop, descriptor = self._loop, self._socket.fileno()
-        ready: Waiter[None] = Waiter()
-        (loop.add_writer if to_write else loop.add_reader)(descriptor, ready.set_result, None)
-        try:
-            await interrupts.wait(ready)
-        finally:
-            (loop.remove_writer if to_write else loop.remove_reader)(descriptor)
+        except BlockingIOError:
+            return
+        except OSError:
+            part = b""
+        self._received += part
+        if not part:
+            self._has_ended = True
+            self._loop.remove_reader(self._socket.fileno())
+        self._heard.set_result(None)
 
     def kill(self) -> None:
         """End it, and all that it has started; idempotent. Nobody may be waiting for it."""
@@ -117,6 +138,12 @@ class PythonProcess:
         # It has not been waited for, so its number is still its own.
         with contextlib.suppress(OSError):
             os.killpg(self._process.pid, signal.SIGKILL)
+        self._has_ended = True
+        self._loop.call_soon(self._close)
+
+    def _close(self) -> None:
+        self._loop.remove_reader(self._socket.fileno())
+        self._loop.remove_writer(self._socket.fileno())
         self._socket.close()
         assert self._process.stdin is not None
         self._process.stdin.close()
