@@ -60,6 +60,8 @@ if TYPE_CHECKING:
 
 _LIKE: Final = {"like": "~~", "ilike": "~~*", "similar": "~"}
 _ROW_OPERATORS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
+_PATTERN_ORDER: Final = frozenset(("~<~", "~<=~", "~>~", "~>=~"))
+"""They order by bytes, as every collation here does."""
 _OPEN: Final = {"<": "<", "<=": "<", ">": ">", ">=": ">"}
 
 
@@ -314,6 +316,10 @@ def compare_rows(
     symbol = name.name
     if len(left) == 1:
         return make_operator(state, name, left[0], right[0], span)
+    if symbol in _PATTERN_ORDER:
+        for a, b in zip(left, right, strict=True):
+            find_operator(state, name, a.type, b.type, span)
+        symbol = symbol.strip("~")
     if symbol not in _ROW_OPERATORS:
         find_operator(state, name, left[0].type, right[0].type, span)
         raise FeatureNotSupported(

@@ -52,7 +52,6 @@ from sql.binder.bound import (
     CoalesceExpr,
     CollateExpr,
     Const,
-    FieldExpr,
     MinMaxExpr,
     NullTestExpr,
     RowExpr,
@@ -73,7 +72,7 @@ from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.item_references import qualified_item, row_item, whole_row
 from sql.binder.literal import bit_const
 from sql.binder.operators import EQUALS, make_operator
-from sql.binder.row_shapes import note_field, record_shape
+from sql.binder.row_shapes import field_named, note_field
 from sql.binder.scope import find_column, find_item, located, missing_column, system_column
 from sql.binder.sorting import require_ordering
 from sql.binder.state import note_column, note_qualifier
@@ -276,21 +275,14 @@ def _field(state: BindState, node: FieldSelect, scope: Scope) -> BoundExpr:
 
 def select_field(state: BindState, operand: BoundExpr, name: str, span: Span) -> BoundExpr:
     """Take a field of a record, or call the function of that name (``(x).f`` is ``f(x)``)."""
-    shape = record_shape(state, operand) if is_row(operand.type) else None
-    if shape is not None:
-        for index, (field, sql_type, typmod) in enumerate(shape):
-            if field == name:
-                if isinstance(operand, RowExpr):
-                    return operand.items[index]
-                return FieldExpr(operand, index, sql_type, typmod, span)
-    notation = _column_function(state, operand, name, span)
-    if notation is not None:
-        return notation
+    found = field_named(state, operand, name, span) or _column_function(state, operand, name, span)
+    if found is not None:
+        return found
     if operand.type is RECORD:
         raise UndefinedColumn(
             f'could not identify column "{name}" in record data type', span=location(operand)
         )
-    if shape is not None:
+    if is_row(operand.type):
         raise UndefinedColumn(
             f'column "{name}" not found in data type {operand.type.display_name}',
             span=location(operand),

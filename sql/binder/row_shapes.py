@@ -16,6 +16,7 @@ from sql.binder.bound import (
     CaseExpr,
     CoalesceExpr,
     ColumnVar,
+    FieldExpr,
     MinMaxExpr,
     NullIfExpr,
     OutputColumn,
@@ -26,13 +27,14 @@ from sql.binder.bound import (
 )
 from sql.binder.tree import children
 from sql.catalog.row_types import attributes_of, fields_of
-from sql.types.catalog import RECORD
+from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.ast.query import FieldSelect
     from sql.binder.state import BindState, RecordShape
+    from sql.span import Span
     from sql.types.base import SqlType
 
 
@@ -89,3 +91,14 @@ def note_field(state: BindState, node: FieldSelect, operand: BoundExpr) -> None:
         places = {each.name: at for at, each in enumerate(attributes) if not each.dropped}
         if node.field == "*" or node.field in places:
             state.recorder.fields[node.field, node.span] = operand.type.base.oid, places
+
+
+def field_named(state: BindState, operand: BoundExpr, name: str, span: Span) -> BoundExpr | None:
+    """Return a field of a row; None if it has none of that name, or is no row."""
+    shape = record_shape(state, operand) if is_row(operand.type) else None
+    for index, (field, sql_type, typmod) in enumerate(shape or ()):
+        if field == name:
+            if isinstance(operand, RowExpr):
+                return operand.items[index]
+            return FieldExpr(operand, index, sql_type, typmod, span)
+    return None

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from sql.ast.deparse_names import quote_identifier
 from sql.functions.definitions import key_text
 from sql.functions.implementation import implements
+from sql.functions.stored_text import shown
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
@@ -52,21 +53,21 @@ def _definition(context: ExecutionContext, oid: int) -> str | None:
         relation = f"{schema}.{relation}"
     return (
         f"CREATE STATISTICS {schema}.{quote_identifier(each.name)}{kinds}"
-        f" ON {', '.join(key_texts(table, each))} FROM {relation}"
+        f" ON {shown(context, ', '.join(key_texts(table, each)))} FROM {relation}"
     )
 
 
 @implements("pg_get_statisticsobjdef_columns(oid)", context=True)
 def _columns(context: ExecutionContext, oid: int) -> str | None:
     found = _find(context, oid)
-    return None if found is None else ", ".join(key_texts(*found))
+    return None if found is None else shown(context, ", ".join(key_texts(*found)))
 
 
 @implements("pg_get_statisticsobjdef_expressions(oid)", context=True)
 def _expressions(context: ExecutionContext, oid: int) -> ArrayValue | None:
     found = _find(context, oid)
     texts = [] if found is None else key_texts(*found, only_expressions=True)
-    return ArrayValue(tuple(texts)) if texts else None
+    return ArrayValue(tuple(shown(context, text) for text in texts)) if texts else None
 
 
 @implements("pg_statistics_obj_is_visible(oid)", context=True)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from sql.catalog.user_types import Multirange, Range
 from sql.functions.multiranges import multirange_constructor, multirange_of
 from sql.functions.ranges import range_constructor
-from sql.functions.registry import Function
+from sql.functions.registry import Cast, Function
 from sql.types.catalog import TEXT
 
 if TYPE_CHECKING:
@@ -33,6 +33,13 @@ def range_constructors(catalog: Catalog, name: str, schema: str = "") -> list[Fu
 def constructors_of(descriptor: Range | Multirange) -> list[Function]:
     """Return a type's constructors, in the order of its ``constructor_ids``."""
     return list(_constructors(descriptor.type, descriptor.name, descriptor.constructor_ids))
+
+
+def multirange_cast(target: SqlType) -> Cast:
+    """Return the cast to a multirange type from its range type."""
+    assert target.member is not None, target
+    function = Function(0, target.name, (target.member,), target, multirange_of)
+    return Cast(target.member, target, "explicit", function)
 
 
 @lru_cache(_TYPES_MAX)

@@ -27,6 +27,7 @@ from sql.types.base import DATE_INFINITY, DATE_MINUS_INFINITY, Datum, SqlType
 from sql.types.binary import bad_format, too_short
 from sql.types.calendar import is_valid_date
 from sql.types.catalog import DATERANGE, INT4RANGE, INT8RANGE
+from sql.types.record_literal import unquoted
 
 RangeValue = tuple[Datum, Datum, int]
 Cut = tuple[Any, ...]
@@ -159,8 +160,8 @@ def range_in(text: str, range_type: SqlType, read_bound: Callable[[str, int], Da
     opening, lower, upper, closing = match.groups()
     return make_range(
         range_type,
-        read_bound(_unquoted(lower), -1) if lower else None,
-        read_bound(_unquoted(upper), -1) if upper else None,
+        read_bound(unquoted(lower), -1) if lower else None,
+        read_bound(unquoted(upper), -1) if upper else None,
         lower_inclusive=opening == "[",
         upper_inclusive=closing == "]",
     )
@@ -185,25 +186,6 @@ def _problem(text: str) -> str:
 
 
 _END: Final = "Unexpected end of input."
-
-
-def _unquoted(text: str) -> str:
-    if '"' not in text and "\\" not in text:
-        return text
-    result = []
-    is_quoted = False
-    at = 0
-    while at < len(text):
-        char = text[at]
-        if char == "\\" or (char == '"' and is_quoted and text[at + 1 : at + 2] == '"'):
-            at += 1
-            result.append(text[at])
-        elif char == '"':
-            is_quoted = not is_quoted
-        else:
-            result.append(char)
-        at += 1
-    return "".join(result)
 
 
 def range_out(value: RangeValue, write_bound: Callable[[Datum], str]) -> str:
@@ -231,7 +213,7 @@ def with_bound_texts(text: str, change: Callable[[str], str]) -> str:
 
     def changed(match: re.Match[str]) -> str:
         opening, *bounds, closing = match.groups()
-        inner = ",".join(bound and _quoted(change(_unquoted(bound))) for bound in bounds)
+        inner = ",".join(bound and _quoted(change(unquoted(bound))) for bound in bounds)
         return f"{opening}{inner}{closing}"
 
     return _RANGE.sub(changed, text)

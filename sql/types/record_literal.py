@@ -11,7 +11,8 @@ from typing import Final
 from sql.errors import InvalidTextRepresentation
 
 _FIELD: Final = re.compile(r'(?:[^"\\,)]|\\.|"(?:[^"\\]|\\.|"")*+")*+', re.DOTALL)
-_PART: Final = re.compile(r'\\(.)|""|"|([^"\\]+)', re.DOTALL)
+_PART: Final = re.compile(r'\\(.)|"((?:[^"\\]|\\.|"")*+)"', re.DOTALL)
+_ESCAPED: Final = re.compile(r'[\\"](.)', re.DOTALL)
 
 
 def record_fields(text: str, count: int | None = None) -> list[str | None]:
@@ -28,7 +29,7 @@ def record_fields(text: str, count: int | None = None) -> list[str | None]:
         if end == len(body) or body[end] in '"\\':
             raise _malformed(text, "Unexpected end of input.")
         if count != 0 or end > at:
-            fields.append(_unquoted(found.group()) if end > at else None)
+            fields.append(unquoted(found.group()) if end > at else None)
         at = end + 1
         if body[end] != ",":
             break
@@ -41,23 +42,9 @@ def record_fields(text: str, count: int | None = None) -> list[str | None]:
     return fields
 
 
-def _unquoted(field: str) -> str:
+def unquoted(field: str) -> str:
     """Take quotes and backslashes away; inside quotes a doubled one is a quote."""
-    out: list[str] = []
-    is_quoted = False
-    at = 0
-    while at < len(field):
-        found = _PART.match(field, at)
-        assert found is not None
-        at = found.end()
-        part = found.group()
-        if part == '""' and is_quoted:
-            out.append('"')
-        elif part == '"':
-            is_quoted = not is_quoted
-        elif part != '""':
-            out.append(found.group(1) or part)
-    return "".join(out)
+    return _PART.sub(lambda part: part[1] or _ESCAPED.sub(r"\1", part[2]), field)
 
 
 def _malformed(text: str, detail: str) -> InvalidTextRepresentation:

@@ -26,8 +26,9 @@ from nodedb.catalog.ddl.type_use import (
 from nodedb.catalog.ddl.typed_tables import require_as_type
 from sql.catalog.descriptor import Table, View
 from sql.catalog.row_types import attributes_in, layouts_of, types_within
-from sql.catalog.user_types import TYPE_OF_FIELD, Composite
+from sql.catalog.user_types import TYPE_OF_FIELD, Composite, Domain
 from sql.errors import FeatureNotSupported, InvalidTableDefinition
+from sql.planner.domains import compile_check
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:
@@ -87,6 +88,9 @@ async def _follow(
     for position, name in retyped.items():
         refuse_readers(env, owner, position, name)
     follow_type(env, sql_type, TypeChange(before=before, after=after))
+    for domain in env.overlay.snapshot.users(owner.id, Domain) if retyped else ():
+        for check in domain.checks:
+            compile_check(env.catalog, domain, check.expression)  # It must suit the new type.
     has_lost = any(b.dropped and not a.dropped for a, b in kept)
     for table_id in dict.fromkeys(table.id for table, _ in columns):
         await _lay_out(env, table_id, sql_type, has_lost=has_lost)
