@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.tracing import TraceSpan
     from nodedb.waiter import Waiter
+    from sql.catalog.descriptor import Table
     from sql.errors import SqlError
     from sql.functions.context import SessionServices
     from sql.types.base import Datum
@@ -99,6 +100,7 @@ class SessionContext:
         "session_user_id",
         "settings",
         "state_change",
+        "tables_in_work",
         "time_slice",
         "timeouts",
         "trace",
@@ -206,6 +208,8 @@ class SessionContext:
         """What it executes, if plans are logged."""
         self.is_sleeping = False
         """It waits in pg_sleep."""
+        self.tables_in_work: tuple[Table, ...] = ()
+        """Whose rows DDL is reading or making: a function that it calls leaves them alone."""
         self.reads_newest = False
         """Whether statements look past the transaction's snapshot: those a schema change runs."""
 

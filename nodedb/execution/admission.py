@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from nodedb.errors import LeaderChanged
@@ -11,6 +12,8 @@ from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from sql.errors import ObjectInUse, ObjectNotInPrerequisiteState, SerializationFailure
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.txn.transaction import Transaction
@@ -74,10 +77,35 @@ def check_not_in_use(session: SessionContext, table: Table, command: str) -> Non
             if portal.pace is not None and portal.prepared.plan and not portal.was_committed
         )
     if is_used:
-        raise ObjectInUse(
-            f'cannot {command} "{table.name}" because it is being used by active queries'
-            " in this session"
-        )
+        raise _in_use(table, command)
+
+
+@contextmanager
+def working_on(session: SessionContext, table: Table) -> Iterator[None]:
+    """Keep programs from changing a table while DDL computes expressions over its rows."""
+    before = session.tables_in_work
+    session.tables_in_work = (*before, table)
+    try:
+        yield
+    finally:
+        session.tables_in_work = before
+
+
+def check_not_in_work(session: SessionContext, plan: PreparedPlan) -> None:
+    """Refuse a program's write that such DDL would lose, or leave unchecked (55006)."""
+    needed = [*plan.bound.privileges, *(each[1:] for each in plan.bound.view_privileges)]
+    written = {relation_id for relation_id, letters in needed if set(letters) & set("awd")}
+    written |= set(plan.lock_relations) - set(plan.bound.relations)  # By foreign keys' actions.
+    for table in session.tables_in_work:
+        if table.id in written:
+            raise _in_use(table, "write to")
+
+
+def _in_use(table: Table, command: str) -> ObjectInUse:
+    return ObjectInUse(
+        f'cannot {command} "{table.name}" because it is being used by active queries'
+        " in this session"
+    )
 
 
 async def wait_until_served(session: SessionContext) -> None:

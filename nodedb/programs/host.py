@@ -81,7 +81,7 @@ class SessionHost(CallStack):
         session, types = self.session, tuple(parameter_types)
         is_whole = session.node.plans.parsed_single(text, session.settings.rules) is statement
         prepared = PreparedStatement("", text if is_whole else "", statement, types)
-        prepared.parameter_types, prepared.fixed_parameters = types, not types
+        prepared.parameter_types, prepared.fixed_parameters = types, True
         tables = self._transition_tables()
         if variables is not None or tables:
             prepared.names = ProgramNames(variables, tables)

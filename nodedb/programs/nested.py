@@ -250,6 +250,8 @@ class NestedStatement:
         return await found.run(await self._admit(found, values), limit, take)
 
     async def _admit(self, found: NestedPlan, values: tuple[Datum, ...]) -> ExecutionContext:
+        if self._session.tables_in_work and found.plan.is_writing:
+            admission.check_not_in_work(self._session, found.plan)
         context = await admission.new_context(self._session, values, found.plan)
         if not self._stack.activations[-1].is_volatile:
             context.store = self._stack.caller_store()

@@ -92,7 +92,7 @@ def _without_temporary_objects(session: SessionContext) -> Iterator[None]:
 
 
 def _used_relations(stack: CallStack) -> frozenset[int]:
-    used: set[int] = set()
+    used = {table.id for table in stack.session.tables_in_work}
     for activation in stack.activations:
         used.update(activation.caller.relations)
         if activation.trigger is not None:
