@@ -138,7 +138,7 @@ class SessionDdlEnvironment:
 
         SET; return the variable's proper name and the text to keep.
         """
-        text = self._session.settings.get(name) if values is None else join_values(name, values)
+        text = self._session.settings.show(name) if values is None else join_values(name, values)
         check_stored(self._session, name, text)
         variable = BY_NAME.get(name.lower())
         return (name if variable is None else variable.name), text

@@ -11,7 +11,7 @@ from sql.ast.drops import DropDetail, ForeignKind, ObjectKind
 from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
-from sql.ast.triggers import SetFiring
+from sql.ast.triggers import CreateTrigger, SetFiring
 from sql.span import NO_SPAN, Span
 
 ReferentialAction = Literal["no action", "restrict", "cascade", "set null", "set default"]
@@ -508,7 +508,7 @@ class CreateSchema(Node, frozen=True):
     name: str
     if_not_exists: bool = False
     authorization: RoleSpec | None = None
-    elements: tuple[CreateTable | CreateView | CreateIndex | CreateSequence | Grant, ...] = ()
+    elements: tuple[SchemaElement, ...] = ()
     span: Span = NO_SPAN
 
 
@@ -700,7 +700,7 @@ class Comment(Node, frozen=True):
 
 
 class CreateExtension(Node, frozen=True):
-    """``CREATE EXTENSION [IF NOT EXISTS] name``: plpgsql is present, others 0A000."""
+    """``CREATE EXTENSION [IF NOT EXISTS] name``."""
 
     name: str
     if_not_exists: bool = False
@@ -739,12 +739,13 @@ class RenameEnumValue(Node, frozen=True):
 
 
 class UnsupportedDdl(Node, frozen=True):
-    """A statement that is refused with 0A000; ``what`` is for example "CREATE TRIGGER"."""
+    """A statement that is refused with 0A000; ``what`` is for example "CREATE POLICY"."""
 
     what: str
     span: Span = NO_SPAN
 
 
+SchemaElement = CreateTable | CreateView | CreateIndex | CreateSequence | CreateTrigger | Grant
 DdlStatement = Union[
     CreateTable,
     CreateTableAs,

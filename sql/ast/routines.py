@@ -5,7 +5,7 @@ from typing import Literal
 from sql.ast.ddl import OptionValue
 from sql.ast.drops import DropDetail, ObjectKind, WrittenType
 from sql.ast.node import Node, ObjectDdl
-from sql.ast.query import Expression, QualifiedName, TypeName
+from sql.ast.query import Expression, QualifiedName, Target, TypeName
 from sql.ast.triggers import Firing
 from sql.ast.utility import Statement
 from sql.span import NO_SPAN, Span
@@ -43,7 +43,7 @@ class CreateRoutine(ObjectDdl, frozen=True):
     """``CREATE [OR REPLACE] FUNCTION | PROCEDURE``.
 
     The columns of RETURNS TABLE are among ``arguments``. ``statements`` are those of BEGIN ATOMIC,
-    ``returned`` is what RETURN says.
+    ``returned`` is what RETURN says; among ``statements`` that is a ``Target``.
     """
 
     kind: Literal["function", "procedure"]
@@ -52,7 +52,7 @@ class CreateRoutine(ObjectDdl, frozen=True):
     result: WrittenType | None
     returns_set: bool
     options: tuple[RoutineOption | RoutineSetting, ...]
-    statements: tuple[Statement, ...] | None = None
+    statements: tuple[Statement | Target, ...] | None = None
     returned: Expression | None = None
     or_replace: bool = False
     span: Span = NO_SPAN

@@ -52,6 +52,8 @@ class StandardBody(msgspec.Struct, frozen=True, array_like=True):
     statements: tuple[DmlStatement, ...]
     is_return: bool = False
     depends_on: tuple[tuple[int, int], ...] = ()
+    return_places: tuple[int, ...] = ()
+    """Which statements of BEGIN ATOMIC were written as RETURN."""
 
 
 class AggregateSteps(msgspec.Struct, frozen=True, array_like=True, kw_only=True):

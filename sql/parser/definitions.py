@@ -6,6 +6,7 @@ Source: PostgreSQL docs, "CREATE AGGREGATE", "CREATE OPERATOR", "CREATE CAST",
 
 from typing import Final
 
+from sql.ast.ddl import CreateExtension
 from sql.ast.drops import DropDetail, ObjectKind
 from sql.ast.routines import (
     AlterEventTrigger,
@@ -130,6 +131,13 @@ class DefinitionParser(RoleParser):
             firing = _ENABLED[self.accept_any(_ENABLED)]
         return AlterEventTrigger(name.name, firing, self.span(start))
 
+    def parse_create_language(self, start: int) -> Statement:
+        """CREATE LANGUAGE; without a handler it means CREATE EXTENSION."""
+        name = self.parse_name()
+        if self.accept("handler"):
+            return self.skip_statement("CREATE LANGUAGE", start)
+        return CreateExtension(name, self.is_replacing(start), self.span(start))
+
     def parse_alter_language(self, start: int) -> Statement:
         """ALTER LANGUAGE: only its owner can change."""
         name = self.parse_single_name()
@@ -160,6 +168,12 @@ PRODUCTIONS: Final[Productions] = {
     "create cast": DefinitionParser.parse_create_cast,
     "create event trigger": DefinitionParser.parse_create_event_trigger,
     "alter event trigger": DefinitionParser.parse_alter_event_trigger,
+    **{
+        f"create {replacing}{trusted}{procedural}language": DefinitionParser.parse_create_language
+        for replacing in ("", "or replace ")
+        for trusted in ("", "trusted ")
+        for procedural in ("", "procedural ")
+    },
     "alter language": DefinitionParser.parse_alter_language,
     "alter procedural language": DefinitionParser.parse_alter_language,
     "create operator class": DefinitionParser.skip_operator_class,

@@ -13,19 +13,17 @@ from sql.ast.ddl import (
     Comment,
     CreateDatabase,
     CreateExtension,
-    CreateIndex,
     CreateSchema,
     CreateSequence,
     CreateStatistics,
-    CreateTable,
     CreateView,
     DdlStatement,
-    Grant,
     OptionValue,
     RefreshView,
     Reindex,
     Rename,
     RoleSpec,
+    SchemaElement,
     SetSchema,
     SetStatisticsTarget,
     StorageOption,
@@ -40,7 +38,6 @@ from sql.parser.drops import DropParser
 _UNSUPPORTED_OBJECTS: Final = (
     ("access", "method"),
     ("collation",),
-    ("constraint", "trigger"),
     ("conversion",),
     ("default", "conversion"),
     ("foreign", "data", "wrapper"),
@@ -51,7 +48,6 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("operator", "family"),
     ("policy",),
     ("publication",),
-    ("rule",),
     ("server",),
     ("subscription",),
     ("tablespace",),
@@ -60,7 +56,6 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("text", "search", "parser"),
     ("text", "search", "template"),
     ("transform",),
-    ("trigger",),
     ("type",),
     ("trusted",),
     ("procedural", "language"),
@@ -216,16 +211,14 @@ class ObjectParser(DropParser):
         if self.accept("authorization"):
             role = self.parse_role_spec()
             name = name or role.name
-        elements: list[CreateTable | CreateView | CreateIndex | CreateSequence | Grant] = []
+        elements: list[SchemaElement] = []
         at = self.pos
         while not self.at_end():
             if self.kinds[self.pos] not in ("create", "grant"):
                 raise self.unexpected()
             element_at = self.pos
             element = self.parse_statement()
-            if not isinstance(
-                element, CreateTable | CreateView | CreateIndex | CreateSequence | Grant
-            ):
+            if not isinstance(element, SchemaElement):
                 raise self.unexpected(element_at + 1)
             elements.append(element)
         if if_not_exists and elements:
@@ -352,7 +345,7 @@ class ObjectParser(DropParser):
     def _alter_statistics(self, start: int) -> DdlStatement:
         if_exists = self.accept_if_exists()
         name = self.parse_dotted_name()
-        if self.accept_words("set", "statistics"):
+        if self.accept_all("set", "statistics"):
             target = self.parse_signed_integer()
             return SetStatisticsTarget(name, target, if_exists, self.span(start))
         if if_exists:

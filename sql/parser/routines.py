@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, cast
 from msgspec.structs import replace
 
 from sql.ast.ddl import OptionValue
-from sql.ast.query import FunctionCall, Select, Target
+from sql.ast.query import FunctionCall, Target
 from sql.ast.routines import (
     AlterRoutine,
     ArgumentDefinition,
@@ -91,12 +91,12 @@ class RoutineParser(RoleParser):
         is_set = self.kinds[self.pos] == "setof"
         return ArgumentDefinition(name, self.parse_written_type(), "table", is_set=is_set)
 
-    def _atomic(self) -> tuple[Statement, ...]:
-        statements: list[Statement] = []
+    def _atomic(self) -> tuple[Statement | Target, ...]:
+        statements: list[Statement | Target] = []
         self.enter()
         while not self.accept("end"):
             if self.accept("return"):
-                statements.append(Select((Target(self.parse_expression()),)))
+                statements.append(Target(self.parse_expression()))
             elif self.kinds[self.pos] != ";":
                 statements.append(self.parse_statement())
             self.expect(";")

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.catalog.ddl.analyzed import analyzed
+from nodedb.catalog.ddl.routine_names import require_type_usage
 from sql.ast.query import DmlStatement, NullLiteral, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import strip_spans
 from sql.binder.bound import OutputColumn
@@ -67,7 +68,8 @@ def bind_over(
     )
 
 
-def _columns(columns: tuple[OutputColumn, ...]) -> tuple[ViewColumn, ...]:
+def _columns(env: DdlEnvironment, columns: tuple[OutputColumn, ...]) -> tuple[ViewColumn, ...]:
+    require_type_usage(env, *(column.type.oid for column in columns))
     return tuple(ViewColumn(column.name, column.type.oid, column.typmod) for column in columns)
 
 
@@ -82,7 +84,7 @@ def _analyzed(expression: Expression, bound: BoundExpr) -> Expression:
 def bind_view(env: DdlEnvironment, query: Query) -> BoundView:
     """Bind a view's query and make it fit for storing."""
     stored, columns, depends_on = qualify_view_query(query, env.catalog, analyze=_analyzed)
-    return BoundView(stored, _columns(columns), depends_on)
+    return BoundView(stored, _columns(env, columns), depends_on)
 
 
 def bind_stored(
@@ -97,4 +99,4 @@ def bind_stored(
 
 def query_columns(env: DdlEnvironment, query: Query) -> tuple[ViewColumn, ...]:
     """Bind a query and return its output columns."""
-    return _columns(env.output_columns(query))
+    return _columns(env, env.output_columns(query))

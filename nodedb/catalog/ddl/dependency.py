@@ -32,6 +32,7 @@ from sql.catalog.descriptor import (
     ForeignKey,
     Index,
     Relation,
+    Role,
     Schema,
     Sequence,
     Table,
@@ -421,6 +422,8 @@ class DropPlan:
             await self.env.clear_sequence(found.storage_id)
         elif isinstance(found, UserOperator):
             _unlink_operator(self.env, found)
+        elif isinstance(found, Schema):
+            _forget_default_privileges(self.env, found)
         self.env.overlay.delete(descriptor_id)
 
 
@@ -450,6 +453,13 @@ async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, casca
     await plan.lock()
     plan.run_checks(cascade=cascade)
     await plan.execute()
+
+
+def _forget_default_privileges(env: DdlEnvironment, gone: Schema) -> None:
+    for role in env.overlay.snapshot.all(Role):
+        kept = tuple(entry for entry in role.default_acls if entry.schema_id != gone.id)
+        if kept != role.default_acls:
+            env.overlay.put(msgspec.structs.replace(role, default_acls=kept))
 
 
 def _unlink_operator(env: DdlEnvironment, gone: UserOperator) -> None:

@@ -68,26 +68,26 @@ def storable(
             return ColumnRef((node.field,)) if node.field in table.column_by_name else node
         if isinstance(node, TypeName):
             return pinned_type(env.catalog, node)
-        if isinstance(node, FunctionCall) and node.name[-1] in SEQUENCE_FUNCTIONS and node.args:
-            first = node.args[0]
-            if isinstance(first, StringLiteral):
-                return msgspec.structs.replace(
-                    node, args=(resolve(TypeCast(first, TypeName("regclass"))), *node.args[1:])
-                )
-        return resolve(node) if isinstance(node, TypeCast) else node
-
-    def resolve(node: TypeCast) -> TypeCast:
-        operand, type_name = node.operand, node.type_name
-        if not isinstance(operand, StringLiteral) or operand.value.isdecimal():
-            return node
-        if type_name.name != "regclass" or type_name.array_dimensions:
-            return node
-        found = resolve_regclass(env, operand.value)
-        return node if found is None else regclass(found)
+        return pinned_regclass(env, node)
 
     stored = transform(strip_spans(analyzed(_pinned(env, expression, bound, table), bound)), change)
     assert isinstance(stored, Node), stored
     return cast("Expression", stored)
+
+
+def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:
+    """Return a node of a tree to store; a constant that names a relation has its OID instead."""
+    match node:
+        case FunctionCall(args=(StringLiteral() as first, *rest)) if (
+            node.name[-1] in SEQUENCE_FUNCTIONS and not node.routine_id
+        ):
+            named = pinned_regclass(env, TypeCast(first, TypeName("regclass")))
+            return msgspec.structs.replace(node, args=(named, *rest))
+        case TypeCast(StringLiteral(text), TypeName("regclass", array_dimensions=0)):
+            found = None if text.isdecimal() else resolve_regclass(env, text)
+            return node if found is None else regclass(found)
+        case _:
+            return node
 
 
 def _pinned(

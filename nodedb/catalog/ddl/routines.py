@@ -18,6 +18,7 @@ from nodedb.catalog.ddl.objects import (
     require_changeable,
     require_owner,
 )
+from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
 from nodedb.catalog.ddl.routine_arguments import (
     POLYMORPHIC_OIDS,
     bind_argument_default,
@@ -179,18 +180,21 @@ def _standard_body(env: DdlEnvironment, statement: CreateRoutine, routine: Routi
     names = tuple(argument.name for argument in routine.inputs)
     variables = ArgumentNames(routine.name, names, tuple(map(known_type, routine.signature)))
     returned = statement.returned
-    written = statement.statements if returned is None else (Select((Target(returned),)),)
+    written = (statement.statements or ()) if returned is None else (Target(returned),)
     stored: list[DmlStatement] = []
     depends_on: set[tuple[int, int]] = set()
-    for each in written or ():
-        if not isinstance(each, DmlStatement):
+    for each in written:
+        if not isinstance(each, DmlStatement | Target):
             raise FeatureNotSupported(
                 f"{command_name(each)} is not yet supported in unquoted SQL function body"
             )
-        tree, read = bind_stored(env, each, variables)
-        stored.append(tree)
+        tree, read = bind_stored(
+            env, Select((each,)) if isinstance(each, Target) else each, variables
+        )
+        stored.append(transformed(tree, lambda node: pinned_regclass(env, node)))
         depends_on.update(read)
-    return StandardBody(tuple(stored), returned is not None, tuple(sorted(depends_on)))
+    places = tuple(at for at, each in enumerate(written) if isinstance(each, Target))
+    return StandardBody(tuple(stored), returned is not None, tuple(sorted(depends_on)), places)
 
 
 def _aliasing(env: DdlEnvironment, routine: Routine) -> Routine:

@@ -39,8 +39,10 @@ from sql.ast.ddl import (
     DdlStatement,
     Drop,
     Grant,
+    SchemaElement,
     SetSchema,
 )
+from sql.ast.triggers import CreateTrigger
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table, View
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, IndexPlace
@@ -115,7 +117,8 @@ async def create_schema(env: DdlEnvironment, statement: CreateSchema, execute: E
         CreateTable: 1,
         CreateView: 2,
         CreateIndex: 3,
-        Grant: 4,
+        CreateTrigger: 4,
+        Grant: 5,
     }
     with env.search_first(name):
         for element in sorted(statement.elements, key=lambda item: ranks[type(item)]):
@@ -123,9 +126,7 @@ async def create_schema(env: DdlEnvironment, statement: CreateSchema, execute: E
     return "CREATE SCHEMA"
 
 
-def _inside(
-    element: CreateTable | CreateView | CreateIndex | CreateSequence | Grant, schema: str
-) -> DdlStatement:
+def _inside(element: SchemaElement, schema: str) -> DdlStatement:
     """Give an element of CREATE SCHEMA the schema's name.
 
     InvalidSchemaDefinition (42P15) for another one's.
@@ -142,7 +143,7 @@ def _inside(
     match element:
         case CreateTable() | CreateView() | CreateSequence():
             return msgspec.structs.replace(element, name=placed(element.name))
-        case CreateIndex():
+        case CreateIndex() | CreateTrigger():
             return msgspec.structs.replace(element, table=placed(element.table))
         case Grant():
             return element
