@@ -58,6 +58,12 @@ _HEX_OR_OCTAL: Final = re.compile(r"\s*([+-]?)(0[xX][0-9a-fA-F]+|0[0-7]+)(?![0-9
 _INTEGER_MAX: Final = 2**31 - 1
 _NEEDS_QUOTES: Final = re.compile(r"[a-z_][a-z0-9_$]*\Z")
 _NAMES: Final = re.compile(r'(?:\s*(?:"(?:[^"]|"")*"|[^\s",]+)\s*(?:,(?!\s*\Z)|\Z))+')
+_LISTS_OF_NAMES: Final = (
+    "search_path",
+    "temp_tablespaces",
+    "local_preload_libraries",
+    "session_preload_libraries",
+)
 _ENUM_ALIASES: Final = {"client_min_messages": {"debug": "debug2", "info": "info"}}
 
 
@@ -380,7 +386,7 @@ def join_values(name: str, values: Iterable[object]) -> str:
     Only lists of names may have several.
     """
     texts = [_text_of(value) for value in values]
-    if name.lower() in ("search_path", "temp_tablespaces", "session_preload_libraries"):
+    if name.lower() in _LISTS_OF_NAMES:
         return ", ".join(quote_identifier(text) for text in texts)
     if name.lower() in ("datestyle", "plpgsql.extra_errors", "plpgsql.extra_warnings"):
         return ", ".join(texts)

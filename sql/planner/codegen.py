@@ -678,9 +678,20 @@ def _subscript(writer: Writer, expression: b.SubscriptExpr) -> Value:
         else:  # In a slice, a plain subscript n means 1:n.
             code = low.code if lower is not None else up.code
             parts.append(f"(1, {code}, True, True)")
+    if not is_slice and len(parts) == 1 and "None" not in (array.code, parts[0]):
+        return _list_element(writer, array, parts[0])
     function = writer.constant(runtime.array_slice if is_slice else runtime.array_element)
     code = f"{function}({array.code}, ({', '.join(parts)},))"
     return writer.assign(_unless_null(array, code))
+
+
+def _list_element(writer: Writer, array: Value, index: str) -> Value:
+    name, offset = array.code, writer.temp()
+    is_there = (
+        f"{index} is not None and len({name}.dims) == 1"
+        f" and 0 <= ({offset} := {index} - {name}.lower_bounds[0]) < {name}.dims[0]"
+    )
+    return writer.assign(_unless_null(array, f"{name}.elements[{offset}] if {is_there} else None"))
 
 
 def _scalar_array(writer: Writer, expression: b.ScalarArrayExpr) -> Value:

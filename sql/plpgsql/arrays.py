@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 _BOUNDS: Final = frozenset(
     ("array_length", "array_lower", "array_upper", "array_ndims", "cardinality")
 )
+_END: Final = object()
 _APPENDS_MAX: Final = 1 << 16
 """In a row. The next goes the usual way, where the limits of size and memory are looked at."""
 
@@ -51,25 +52,40 @@ def changes_one_element(call: CallExpr) -> bool:
     return call.function.implementation is set_element or call.function.name == "array_append"
 
 
-def put_in_place(frame: Frame, slot: int, value: Datum, *subscripts: int | None) -> bool:
-    """Replace or append an element; False, with nothing done, for whatever is unusual."""
+def put_in_list(frame: Frame, slot: int, value: Datum, subscript: Any = _END) -> bool:
+    """Replace or append an element in one dimension; False, with nothing done, for all else."""
     array = frame[slot]
-    if array is None or len(array.dims) != (len(subscripts) or 1):
-        return False
-    count = len(array.elements)
-    offset = 0 if subscripts else count
-    for at, low, size in zip(subscripts, array.lower_bounds, array.dims, strict=False):
-        if at is None or not low <= at < low + size + (len(subscripts) == 1):
-            return False
-        offset = offset * size + at - low
-    if offset == count and not (array.lower_bounds[0] + count + 1) % _APPENDS_MAX:
+    if array is None or subscript is None or len(array.dims) != 1:
         return False
     if type(array) is not OwnedArray:
-        array = frame[slot] = OwnedArray(array.elements, array.dims, array.lower_bounds)
-        array.elements = list(array.elements)
-    if offset < count:
+        array = _owned(frame, slot)
+    count, lower = array.dims[0], array.lower_bounds[0]
+    offset = count if subscript is _END else subscript - lower
+    if 0 <= offset < count:
         array.elements[offset] = value
-    else:
+    elif offset == count and (lower + count + 1) % _APPENDS_MAX:
         array.elements.append(value)
         array.dims = (count + 1,)
+    else:
+        return False
     return True
+
+
+def put_in_matrix(frame: Frame, slot: int, value: Datum, *subscripts: int | None) -> bool:
+    """Replace an element in several dimensions; False, with nothing done, if there is none."""
+    array, offset = frame[slot], 0
+    if array is None or len(array.dims) != len(subscripts):
+        return False
+    for at, lower, size in zip(subscripts, array.lower_bounds, array.dims, strict=True):
+        if at is None or not lower <= at < lower + size:
+            return False
+        offset = offset * size + at - lower
+    (array if type(array) is OwnedArray else _owned(frame, slot)).elements[offset] = value
+    return True
+
+
+def _owned(frame: Frame, slot: int) -> OwnedArray:
+    shared = frame[slot]
+    array = frame[slot] = OwnedArray((), shared.dims, shared.lower_bounds)
+    array.elements = list(shared.elements)
+    return array

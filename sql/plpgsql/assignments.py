@@ -22,7 +22,7 @@ from sql.binder.composite import resolve_path, with_part
 from sql.binder.scope import Scope
 from sql.errors import SqlSyntaxError
 from sql.functions.context import UNCHECKED_CHARACTERS_MAX, check_buffer
-from sql.plpgsql.arrays import changes_one_element, put_in_place
+from sql.plpgsql.arrays import changes_one_element, put_in_list, put_in_matrix
 from sql.plpgsql.conversions import converted
 from sql.plpgsql.expressions import ExpressionWriter, has_query
 from sql.plpgsql.mentions import Mentions, mentioned_in
@@ -63,7 +63,8 @@ class AssignmentSite(Site):
             return
         rest = [expressions.emit(argument) for argument in value.args[1:]]
         codes, slot = ", ".join(each.code for each in rest), self._target.variable.slot
-        writer.line(f"if {writer.constant(put_in_place)}(v, {slot:d}, {codes}): return")
+        put = writer.constant(put_in_matrix if len(rest) > 2 else put_in_list)
+        writer.line(f"if {put}(v, {slot:d}, {codes}): return")
         copied = writer.call(value.function, [expressions.emit(value.args[0]), *rest], value, ())
         self._write_store(writer, mentions, copied, value.type)
 
@@ -113,9 +114,10 @@ class AssignmentSite(Site):
             writer.line(f"{store}(v, {target}, {code}, {writer.constant(sql_type)})")
         elif field:
             layout = mentions.shapes[variable]
-            writer.line(f"r = [*({place} or {writer.constant(layout.nulls)})]")
-            writer.line(f"r[{layout.position(variable, field):d}] = {code}")
-            writer.line(f"{place} = tuple(r)")
+            fields = [f"f{at:d}" for at in range(len(layout.fields))]
+            writer.line(f"{', '.join(fields)}, = {place} or {writer.constant(layout.nulls)}")
+            fields[layout.position(variable, field)] = code
+            writer.line(f"{place} = {', '.join(fields)},")
         else:
             writer.line(f"{place} = {code}")
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from functools import partial
+from types import MethodType
 from typing import TYPE_CHECKING, cast
 
 from sql.errors import FeatureNotSupported, FunctionExecutedNoReturn
@@ -90,7 +90,7 @@ class _CompiledBody:
                 self._compile()
             self._epoch = host.epoch
         frame = self._first_frame.copy()
-        host.frames.append(partial(self._context_line, frame))
+        host.frames.append(MethodType(self._context_line, frame))  # Cheaper than a partial.
         return frame
 
     def _slot(self, name: str) -> int:

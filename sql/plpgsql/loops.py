@@ -118,6 +118,10 @@ def _rows(
         assigner.store_row(frame, targets, None, layout)
     slot = targets[0].variable.slot
     takes_any_row = targets[0].is_record and targets[0].variable.type is RECORD
+    slots = [(target.variable.slot, at) for at, target in enumerate(targets)]
+    are_plain = len(targets) == len(layout.types) and all(
+        map(s.VariableRef.takes_as_it_is, targets, layout.types)
+    )
 
     def turns() -> Iterator[None]:
         rows = first_rows
@@ -125,6 +129,9 @@ def _rows(
             for row in rows:
                 if takes_any_row:
                     frame[slot], frame[slot + 1] = row, layout
+                elif are_plain:
+                    for each, at in slots:
+                        frame[each] = row[at]
                 else:
                     assigner.store_row(frame, targets, row, layout)
                 yield
@@ -143,8 +150,12 @@ def _over_array(environment: BodyEnvironment, node: s.PlForeach) -> LoopStart:
 
     def turns(frame: Frame, pieces: Sequence[Datum], sql_type: SqlType) -> Iterator[None]:
         place = frame[PLACE]
+        slot = targets[0].variable.slot
+        is_plain = len(targets) == 1 and targets[0].takes_as_it_is(sql_type)
         for piece in pieces:
-            if len(targets) == 1:
+            if is_plain:
+                frame[slot] = piece
+            elif len(targets) == 1:
                 assigner.store(frame, targets[0], piece, sql_type)
             elif piece is None:
                 assigner.store_row(frame, targets, None, anonymous_layout((), ()))

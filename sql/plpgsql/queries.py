@@ -186,9 +186,8 @@ def compile_call(environment: BodyEnvironment, node: s.PlCall) -> Action:
     def run(frame: Frame) -> None:
         statement, values, mentions = site.run(frame)
         references, targets = list(mentions.parameters), []
-        for number, (name, index) in enumerate(statement.output_arguments(), 1):
+        for shown, index in statement.output_arguments():
             if index is None:
-                shown = f'"{name}"' if name else number
                 raise SqlSyntaxError(
                     f"procedure parameter {shown} is an output parameter "
                     "but corresponding argument is not writable"

@@ -54,6 +54,12 @@ class VariableRef(NamedTuple):
         """Tell whether it is a whole record."""
         return self.variable.is_record and not self.field
 
+    def takes_as_it_is(self, sql_type: SqlType) -> bool:
+        """Tell whether any value of a type may just be put into the variable's slot."""
+        variable = self.variable
+        is_checked = variable.is_record or variable.is_not_null or variable.typmod != NO_TYPMOD
+        return variable.type is sql_type and not is_checked
+
 
 Targets = tuple[VariableRef, ...]
 """Where a row goes: one whole record, or a place for each column."""
