@@ -327,9 +327,8 @@ class _Pass:
         for call, width in zip(node.calls, node.widths, strict=True):
             new, found = self.derive(call)
             calls.append(new)
-            column = node.columns[at]
-            if width == 1 and column.type is call.type and found.strength != NONE:
-                self.outputs[column.id] = _implicit(found, NO_SPAN)
+            if width == 1 and node.columns[at].type is call.type and found.strength != NONE:
+                self.outputs[node.columns[at].id] = _implicit(found, NO_SPAN)
             at += width
         return replace(node, calls=tuple(calls))
 

@@ -236,7 +236,8 @@ def _scalar_array(
     types = state.resolver.polymorphic_types((operator.left, operator.right), actual)
     assert types is not None
     left = coerce(state, left, types[0])
-    wanted = types[1].array
+    # An array of a domain over arrays stays as it is: there are no arrays of arrays.
+    wanted = array.type if element.is_array else types[1].array
     if wanted is None:
         raise UndefinedFunction(
             f"could not find array type for data type {types[1].display_name}", span=span
