@@ -244,19 +244,23 @@ class SessionDdlEnvironment:
         """Write all rows of ``old`` under ``new.storage_id``."""
         if self.before_rewrite is not None:
             self.before_rewrite(old, new, conversions)
-        with self._reading_newest():
+        with self._reading_newest(), admission.working_on(self._session, old):
             await schema_rows.rewrite_table(self._session, old, new, conversions)
 
     async def backfill_index(
         self, table: Table, index: Index, command: str = "CREATE INDEX"
     ) -> None:
         """Make an index's entries."""
-        with self._reading_newest(), acting_as(self._session, table.owner):
+        with (
+            self._reading_newest(),
+            acting_as(self._session, table.owner),
+            admission.working_on(self._session, table),
+        ):
             await schema_rows.backfill_index(self._session, table, index, command)
 
     async def validate_check(self, table: Table, check: Check) -> None:
         """Check every row against a CHECK constraint."""
-        with self._reading_newest():
+        with self._reading_newest(), admission.working_on(self._session, table):
             await schema_rows.validate_check(self._session, table, check)
 
     async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
@@ -298,15 +302,18 @@ class SessionDdlEnvironment:
 
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created."""
-        return await schema_rows.run_query_into(self._session, query, table)
+        with admission.working_on(self._session, table):
+            return await schema_rows.run_query_into(self._session, query, table)
 
     async def fill_view(self, view: Table) -> int:
         """Run a materialized view's query into its empty storage."""
-        return await materialized.fill(self._session, view)
+        with admission.working_on(self._session, view):
+            return await materialized.fill(self._session, view)
 
     async def change_view(self, view: Table) -> None:
         """Change those rows of a materialized view that its query no longer yields so."""
-        await materialized.replace_changed(self._session, view)
+        with admission.working_on(self._session, view):
+            await materialized.replace_changed(self._session, view)
 
     async def begin_sequence(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
         """Give a new storage its running value: in memory, until the transaction commits."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.ast.query import FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
+from sql.ast.query import FieldSelect, FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import walk
 from sql.catalog.base import WHOLE, Need
 
@@ -24,6 +24,8 @@ def tree_needs(*trees: Node | None, kind: PartKind = "object", part: int = 0) ->
                 TypeName(type_id=on) | FunctionCall(routine_id=on) | OperatorName(operator_id=on)
             ) if on:
                 result.append(Need(on, kind, part))
+            case FieldSelect(type_id=on) if on:
+                result.append(Need(on, kind, part, node.place))
             case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
                 result.append(Need(int(text), kind, part, WHOLE))
             case _:

@@ -21,6 +21,7 @@ from sql.ast.query import (
     NullLiteral,
     OnConflict,
     Query,
+    RowConstructor,
     StringLiteral,
     Subscript,
     TableRef,
@@ -29,6 +30,7 @@ from sql.ast.query import (
     Values,
     WithClause,
 )
+from sql.errors import SqlSyntaxError
 from sql.parser.cursor import COL_ID
 from sql.parser.expressions import NO_OPERATORS
 from sql.parser.functions import VALUE_FUNCTIONS
@@ -147,7 +149,7 @@ class DmlParser(QueryParser):
         if self.accept("nothing"):
             return OnConflict("nothing", target, span=self.span(start))
         self.expect_all("update", "set")
-        assignments = self.parse_list(self._assignment)
+        assignments = self._assignments()
         where = self.parse_expression() if self.accept("where") else None
         return OnConflict("update", target, assignments, where, self.span(start))
 
@@ -196,7 +198,7 @@ class DmlParser(QueryParser):
         self.pos += 1
         table = self._target_table()
         self.expect("set")
-        assignments = self.parse_list(self._assignment)
+        assignments = self._assignments()
         from_items: tuple[FromItem, ...] = ()
         if self.kinds[self.pos] == "from":
             from_items = self.parse_from()
@@ -248,7 +250,7 @@ class DmlParser(QueryParser):
             return MergeWhen(is_matched, condition, "delete", span=span)
         if action == "update":
             self.expect("set")
-            assignments = self.parse_list(self._assignment)
+            assignments = self._assignments()
             return MergeWhen(is_matched, condition, "update", assignments, span=span)
         insert = self._merge_insert(table)
         return MergeWhen(is_matched, condition, "insert", insert=insert, span=span)
@@ -287,26 +289,30 @@ class DmlParser(QueryParser):
             return replace(table, alias=Alias(self.parse_name()))
         return table
 
-    def _assignment(self) -> Assignment:
+    def _assignments(self) -> tuple[Assignment, ...]:
+        return tuple(each for made in self.parse_list(self._assignment) for each in made)
+
+    def _assignment(self) -> list[Assignment]:
+        """set_clause; a list of targets with subscripts or fields becomes one for each."""
         start = self.pos
-        if self.accept("("):
-            columns: list[str] = []
-            spans: list[Span] = []
-            while True:
-                column, subscripts, column_span = self._assigned()
-                spans.append(column_span)
-                if subscripts:
-                    raise self.not_supported("assignment to array elements in a list", start)
-                columns.append(column)
-                if not self.accept(","):
-                    break
-            self.expect_all(")", "=")
-            value = self.parse_expression()
-            span = self.token_span(start)
-            return Assignment(tuple(columns), value, span=span, column_spans=tuple(spans))
-        column, subscripts, span = self._assigned()
-        self.expect("=")
-        return Assignment((column,), self.parse_expression(), subscripts, span)
+        if not self.accept("("):
+            column, subscripts, span = self._assigned()
+            self.expect("=")
+            return [Assignment((column,), self.parse_expression(), subscripts, span)]
+        targets = self.parse_list(self._assigned)
+        self.expect_all(")", "=")
+        value = self.parse_expression()
+        columns, paths, spans = zip(*targets, strict=True)
+        if not any(paths):
+            return [Assignment(columns, value, span=self.token_span(start), column_spans=spans)]
+        if not isinstance(value, RowConstructor):
+            raise self.not_supported("assignment of a query to parts of columns", start)
+        if len(value.items) != len(targets):
+            raise SqlSyntaxError(
+                "number of columns does not match number of values", span=value.span
+            )
+        pairs = zip(targets, value.items, strict=True)
+        return [Assignment((column,), item, path, span) for (column, path, span), item in pairs]
 
     def _assigned(self) -> tuple[str, tuple[Subscript, ...], Span]:
         at = self.pos

@@ -84,7 +84,8 @@ class TableParser(SessionParser):
         kind = self.kinds[self.pos]
         if kind == "partition" and self.kinds[self.pos + 1] != "by":
             return self.skip_statement("CREATE TABLE ... PARTITION OF", start)
-        of_type = self.parse_type_name() if self.accept("of") else None
+        named = self.parse_qualified_name() if self.accept("of") else None
+        of_type = named and TypeName(named.name, named.schema)
         is_query = kind != "(" or (
             self.kinds[self.pos + 1] in COL_ID and self.kinds[self.pos + 2] in (",", ")")
         )

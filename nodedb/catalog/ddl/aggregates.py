@@ -321,18 +321,24 @@ class _Parts:
             raise UndefinedFunction(f"{shown} does not exist")
         if function.returns_set:
             raise DatatypeMismatch(f"{shown} returns a set")
-        pairs = list(zip(actual, map(known_type, function.signature), strict=True))
-        if not all(is_binary_coercible(env, *pair) for pair in pairs):
-            shown = f"{written_name(name)}({shown_types(env, *function.signature)})"
-            raise DatatypeMismatch(f"function {shown} requires run-time type coercion")
-        require_execute(env, function)
-        result = known_type(function.result_oid)
-        family = EXACT_FAMILY if result in EXACT_FAMILY else COMPATIBLE_FAMILY
         # Where the aggregate is as polymorphic as the function, only a call tells the type.
-        if telling := [(a, d) for a, d in pairs if d in family and a is not d]:
-            given, declared = zip(*telling, strict=True)
-            result = resolver.deduce(declared, given).concrete(result)
-        return function, result.oid
+        pairs = zip(actual, map(known_type, function.signature), strict=True)
+        telling = [(given, declared) for given, declared in pairs if given is not declared]
+        deduction = resolver.deduce(tuple(d for _, d in telling), tuple(a for a, _ in telling))
+
+        def concrete(oid: int) -> SqlType:
+            declared = known_type(oid)
+            family = EXACT_FAMILY if declared in EXACT_FAMILY else COMPATIBLE_FAMILY
+            is_told = any(each in family for _, each in telling)
+            return deduction.concrete(declared) if is_told else declared
+
+        if not all(is_binary_coercible(env, given, concrete(d.oid)) for given, d in telling):
+            taken = shown_types(env, *(concrete(oid).oid for oid in function.signature))
+            raise DatatypeMismatch(
+                f"function {written_name(name)}({taken}) requires run-time type coercion"
+            )
+        require_execute(env, function)
+        return function, concrete(function.result_oid).oid
 
 
 HANDLERS: Final[Handlers] = {CreateAggregate: create_aggregate}

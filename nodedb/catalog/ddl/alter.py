@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, assert_never
 import msgspec
 
 from nodedb.catalog.ddl import owner
-from nodedb.catalog.ddl.address import ObjectAddress
+from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
 from nodedb.catalog.ddl.column_type import alter_type
 from nodedb.catalog.ddl.columns import (
     add_column,
@@ -389,6 +389,8 @@ class _Alteration:
             )
         expression = action.expression
         if expression is None:
+            address = ObjectAddress("default", self.table_id, column.position)
+            self.env.dropped.append(DroppedObject(address, is_original=True, is_cascaded=False))
             editor.change_column(column.position, default=None)
         else:
             with without_position():

@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from nodedb.catalog.acl import columns_of
 from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.objects import find_any, kind_of, programs_of
 from sql.ast import ddl
@@ -202,6 +203,7 @@ def _column_entry(owner: Descriptor, position: int) -> _Entry:
 
 def dropped_rows(before: Catalog, dropped: list[DroppedObject]) -> Iterator[Row]:
     """Yield a row for each object that is gone, with the names that it had."""
+    gone = {each.address.id for each in dropped if each.address.kind == "object"}
     for address, is_original, is_cascaded in dropped:
         owner = before.snapshot.get(address.id)
         if owner is None or isinstance(owner, EventTrigger):
@@ -210,10 +212,13 @@ def dropped_rows(before: Catalog, dropped: list[DroppedObject]) -> Iterator[Row]
             found = _identity(before, entry)
             if found is None:
                 continue
-            is_normal = is_cascaded if place == 0 else _uses_columns(owner, entry)
+            is_named = is_original and place == 0
+            is_normal = (is_cascaded and place == 0) or (
+                not is_named and _needs_gone(owner, entry, gone)
+            )
             yield (
                 *entry,
-                is_original and place == 0,
+                is_named,
                 is_normal,
                 found.schema == "pg_temp",
                 found.type,
@@ -225,8 +230,13 @@ def dropped_rows(before: Catalog, dropped: list[DroppedObject]) -> Iterator[Row]
             )
 
 
-def _uses_columns(owner: Descriptor, entry: _Entry) -> bool:
-    """Tell whether a part depends on its relation in the normal way too."""
+def _needs_gone(owner: Descriptor, entry: _Entry, gone: set[int]) -> bool:
+    """Tell whether what goes silently has also needed something that is gone."""
+    if isinstance(owner, Sequence):
+        return owner.schema_id in gone and not owner.identity
+    if entry.class_id == oids.PG_ATTRDEF:
+        drawn = (need.part for need in owner.needed if need.kind == "default" and need.on in gone)
+        return entry in _defaults(owner, *drawn)
     if isinstance(owner, Table) and any(check.id == entry.oid for check in owner.checks):
         return True
     return entry.class_id == oids.PG_REWRITE
@@ -282,8 +292,8 @@ def _inside(owner: AnyDescriptor) -> Iterator[_Entry]:
     )
 
 
-def _defaults(owner: AnyDescriptor, *positions: int) -> Iterator[_Entry]:
+def _defaults(owner: Descriptor, *positions: int) -> Iterator[_Entry]:
     for position in positions:
-        if isinstance(owner, Table | View) and owner.columns[position].default is not None:
+        if position < len(columns_of(owner)) and columns_of(owner)[position].default is not None:
             number = _column_entry(owner, position).column
             yield _Entry(oids.PG_ATTRDEF, oids.default_oid(owner.id, number))

@@ -65,6 +65,7 @@ async def create_materialized_view(env: DdlEnvironment, statement: CreateTableAs
 async def refresh_view(env: DdlEnvironment, statement: RefreshView) -> str:
     """REFRESH MATERIALIZED VIEW."""
     view, query = _find_view(env, statement)
+    env.require_unused(view, "REFRESH MATERIALIZED VIEW")
     if statement.concurrently:
         _check_concurrently(env, view, query, with_data=statement.with_data)
         await env.lock_table(view.id, "exclusive")

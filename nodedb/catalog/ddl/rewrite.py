@@ -28,7 +28,6 @@ from sql.binder.bound import ColumnVar, Const, OutputColumn
 from sql.binder.pinning import pin_routines
 from sql.catalog.types import pinned_type
 from sql.catalog.user_types import Domain
-from sql.types.array import ArrayValue, array_in, array_out
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -144,20 +143,3 @@ def rename_column(node: NodeT, old: str, new: str) -> NodeT:
 def rename_row(node: Node, old: str, new: str) -> Node:
     """Return a node of a stored expression; the whole row of a renamed table has its new name."""
     return Star((new,)) if isinstance(node, Star) and node.qualifier == (old,) else node
-
-
-def rename_label(node: Node, type_id: int, old: str, new: str) -> Node:
-    """Return a node of a stored tree; a constant of an enum type has its label's new name."""
-    if not isinstance(node, TypeCast) or node.type_name.type_id != type_id:
-        return node
-    operand = node.operand
-    if not isinstance(operand, StringLiteral):
-        return node
-    text = operand.value
-    if node.type_name.array_dimensions:
-        array = array_in(text, str, ",")
-        elements = tuple(new if element == old else element for element in array.elements)
-        text = array_out(ArrayValue(elements, array.dims, array.lower_bounds), str, ",")
-    elif text == old:
-        text = new
-    return msgspec.structs.replace(node, operand=StringLiteral(text))

@@ -24,7 +24,6 @@ from nodedb.catalog.ddl.objects import (
     undefined,
 )
 from nodedb.catalog.ddl.rewrite import columns_in, storable
-from nodedb.catalog.ddl.type_use import types_in
 from nodedb.catalog.ddl.types import check_indexable
 from sql.ast.ddl import AlterOwner, Rename, SetSchema, SetStatisticsTarget
 from sql.ast.query import ColumnRef
@@ -128,8 +127,6 @@ def _keys(
         )
         _check_type("expression", bound.type)
         stored = storable(env, element, bound, table)
-        if types_in(stored):
-            raise FeatureNotSupported("statistics on expressions with enum types are not supported")
         expressions.append(IndexKey(position=-1, expression=stored, type_oid=bound.type.oid))
     if len(set(positions)) < len(positions):
         raise DuplicateColumn("duplicate column name in statistics definition")
