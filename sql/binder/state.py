@@ -42,7 +42,7 @@ class Tracker:
     Depths of the columns and calls.
     """
 
-    level: int
+    level: int = -1
     """Where the aggregate is written: windows and sets in its sub-queries are not in it."""
     depths: set[int] = field(default_factory=set)
     aggregates: list[tuple[int, Span]] = field(default_factory=list)
