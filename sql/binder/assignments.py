@@ -11,15 +11,13 @@ from sql.ast.query import (
     Assignment,
     DefaultMarker,
     Expression,
-    FieldSelect,
     RowConstructor,
     ScalarSubquery,
-    Star,
 )
 from sql.binder.comparison import bind_row_subquery
 from sql.binder.dispatch import bind
 from sql.binder.subscript_target import Slot, slot_of
-from sql.binder.targets import expand_row_items
+from sql.binder.targets import expand_row_items, is_spread
 from sql.binder.view_target import Destination, NotWritable
 from sql.errors import FeatureNotSupported, GeneratedAlways, SqlSyntaxError
 
@@ -112,7 +110,7 @@ def _assigned_values(
     if len(columns) == 1 and not (assignment.column_spans and isinstance(value, RowConstructor)):
         return [value_or_default(state, value, scope)]
     if isinstance(value, RowConstructor):
-        if any(_is_spread(item) for item in value.items):
+        if any(is_spread(item) for item in value.items):
             spread: list[BoundExpr | None] = [*expand_row_items(state, value.items, scope)]
         else:
             spread = [value_or_default(state, item, scope) for item in value.items]
@@ -132,10 +130,6 @@ def _assigned_values(
         "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression",
         span=value.span,
     )
-
-
-def _is_spread(item: Expression) -> bool:
-    return isinstance(item, Star) or (isinstance(item, FieldSelect) and item.field == "*")
 
 
 def value_or_default(state: BindState, node: Expression, scope: Scope) -> BoundExpr | None:

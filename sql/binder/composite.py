@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sql.ast.query import Subscript
 from sql.binder.bound import BoundExpr, CallExpr, CastExpr, Const, FieldExpr
 from sql.binder.coerce import as_base, coerce, coerce_with_typmod
-from sql.binder.row_shapes import record_shape
+from sql.binder.row_shapes import record_shape, renewed
 from sql.binder.subscripts import bind_jsonb_subscript, bind_subscript_index, subscripted
 from sql.catalog.row_types import fields_of
 from sql.errors import DatatypeMismatch, UndefinedColumn
@@ -125,7 +125,7 @@ def with_part(
     scope: Scope,
 ) -> BoundExpr:
     """Return ``container`` with a value that has its part's type; domains on the way check it."""
-    step, old = steps[0], _unchecked(container)
+    step, old = steps[0], renewed(state, _unchecked(container))
     if len(steps) > 1:
         inner: BoundExpr = FieldExpr(old, step.position, step.type, step.typmod)
         if step.subscripts:

@@ -14,6 +14,7 @@ from sql.binder.bound import (
     BoundExpr,
     CallExpr,
     CaseExpr,
+    CastExpr,
     CoalesceExpr,
     ColumnVar,
     FieldExpr,
@@ -27,6 +28,7 @@ from sql.binder.bound import (
 )
 from sql.binder.tree import children
 from sql.catalog.row_types import attributes_of, fields_of
+from sql.functions.rows import renewing_cast
 from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
@@ -100,5 +102,16 @@ def field_named(state: BindState, operand: BoundExpr, name: str, span: Span) -> 
         if field == name:
             if isinstance(operand, RowExpr):
                 return operand.items[index]
-            return FieldExpr(operand, index, sql_type, typmod, span)
+            return FieldExpr(renewed(state, operand), index, sql_type, typmod, span)
     return None
+
+
+def renewed(state: BindState, row: BoundExpr) -> BoundExpr:
+    """Return a row fit to be taken apart: a program may have kept it while its type changed."""
+    root = row
+    while isinstance(root, FieldExpr | SubscriptExpr | CastExpr):
+        root = root.operand
+    fields = fields_of(state.catalog, row.type) if isinstance(root, ParameterRef) else None
+    if fields is None:
+        return row
+    return CastExpr(row, row.type, "function", renewing_cast(row.type, fields), explicit=False)

@@ -27,7 +27,7 @@ from sql.binder.coerce import resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.item_references import qualified_item, row_item
 from sql.binder.naming import output_name
-from sql.binder.row_shapes import note_field, record_shape
+from sql.binder.row_shapes import note_field, record_shape, renewed
 from sql.binder.scope import find_column, located, qualifier_of
 from sql.binder.sorting import require_equality, require_ordering
 from sql.binder.state import note_column, note_qualifier
@@ -84,11 +84,16 @@ def bind_targets(state: BindState, targets: tuple[Target, ...], scope: Scope) ->
     return entries
 
 
+def is_spread(item: Expression) -> bool:
+    """Tell whether an item of a list stands for several: ``t.*`` and ``(x).*``."""
+    return isinstance(item, Star) or (isinstance(item, FieldSelect) and item.field == "*")
+
+
 def note_targets(
     recorder: Recorder, targets: tuple[Target, ...], entries: list[TargetEntry]
 ) -> None:
     """Note what the expressions of a select list were bound to; stars make it hard to tell."""
-    if any(isinstance(t.expression, Star | FieldSelect) for t in targets):
+    if any(is_spread(t.expression) for t in targets):
         return
     for target, entry in zip(targets, entries, strict=False):
         recorder.bound[id(target.expression)] = entry.expression
@@ -143,8 +148,9 @@ def _expand_fields(state: BindState, node: FieldSelect, scope: Scope) -> list[Ta
             TargetEntry(n, e, span=node.span)
             for n, e in zip(operand.names, operand.items, strict=True)
         ]
+    row = renewed(state, operand)
     return [
-        TargetEntry(n, FieldExpr(operand, i, t, m, node.span), span=node.span)
+        TargetEntry(n, FieldExpr(row, i, t, m, node.span), span=node.span)
         for i, (n, t, m) in enumerate(shape)
     ]
 

@@ -5,7 +5,8 @@ Source: PostgreSQL docs, "Composite Type Comparison", "Modifying Composite Types
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final
 
 from sql.errors import CannotCoerce, DatatypeMismatch, UndefinedFunction
 from sql.functions.domains import check_value
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
     from sql.types.record import Fields, RecordValue
+
+_CASTS_MAX: Final = 256
 
 
 def compare_records(left: Row, right: Row, *, ordered: bool) -> int:
@@ -106,6 +109,20 @@ def record_cast(target: SqlType, fields: Fields) -> Cast:
 
     function = Function(0, target.name, (RECORD,), target, convert, needs_context=True)
     return Cast(RECORD, target, "implicit", function)
+
+
+@lru_cache(_CASTS_MAX)
+def renewing_cast(target: SqlType, fields: Fields) -> Cast:
+    """Return what gives a value from before ALTER TYPE the present fields; new ones are NULL."""
+    make, types = row_maker(fields), tuple(sql_type for _, sql_type, _ in fields)
+
+    def renew(row: RecordValue) -> RecordValue:
+        if row.types == types:
+            return row
+        old = dict(zip(zip(row.names, row.types, strict=False), row, strict=False))
+        return make(old.get(field[:2]) for field in fields)
+
+    return Cast(target, target, "implicit", Function(0, target.name, (target,), target, renew))
 
 
 def _as_field(

@@ -244,7 +244,7 @@ def _quote_literal(value: str) -> str:
 
 @implements("quote_literal(anyelement)", context=True, types=True)
 def _quote_any(context: ExecutionContext, value: Datum, *, types: tuple[SqlType, ...]) -> str:
-    return quote_literal(_as_text(context, types[0], value))
+    return quote_literal(_as_text(context, types[0].base, value))
 
 
 @implements("quote_nullable(text)")
@@ -280,14 +280,14 @@ def _as_text(context: ExecutionContext, sql_type: SqlType, value: Datum) -> str:
 def _text_any(
     context: ExecutionContext, left: str, right: Datum, *, types: tuple[SqlType, ...]
 ) -> str:
-    return left + _as_text(context, types[1], right)
+    return left + _as_text(context, types[1].base, right)
 
 
 @implements("anytextcat(anynonarray,text)", context=True, types=True)
 def _any_text(
     context: ExecutionContext, left: Datum, right: str, *, types: tuple[SqlType, ...]
 ) -> str:
-    return _as_text(context, types[0], left) + right
+    return _as_text(context, types[0].base, left) + right
 
 
 @implements("concat(any)", context=True, types=True)

@@ -126,7 +126,7 @@ def _difference(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) ->
     what = f"range subtype diff function {written_type(name)}({arguments})"
     if function.result_oid != FLOAT8.oid:
         raise InvalidObjectDefinition(f"{what} must return type double precision")
-    if function.volatility != "immutable":
+    if function.volatility != "i":
         raise InvalidObjectDefinition(f"{what} must be immutable")
     require_execute(env, function)
     return function.id

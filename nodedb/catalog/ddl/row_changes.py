@@ -22,8 +22,11 @@ from nodedb.catalog.ddl.type_use import (
     is_stored_in,
     lock_type,
     type_defined_by,
+    type_users,
 )
 from nodedb.catalog.ddl.typed_tables import require_as_type
+from sql.ast.query import Star
+from sql.ast.walk import walk
 from sql.catalog.descriptor import Table, View
 from sql.catalog.row_types import attributes_in, layouts_of, types_within
 from sql.catalog.user_types import TYPE_OF_FIELD, Composite, Domain
@@ -91,9 +94,14 @@ async def _follow(
     for domain in env.overlay.snapshot.users(owner.id, Domain) if retyped else ():
         for check in domain.checks:
             compile_check(env.catalog, domain, check.expression)  # It must suit the new type.
-    has_lost = any(b.dropped and not a.dropped for a, b in kept)
-    for table_id in dict.fromkeys(table.id for table, _ in columns):
-        await _lay_out(env, table_id, sql_type, has_lost=has_lost)
+    holders = {table.id for table, _ in columns}
+    for table_id in sorted(holders):
+        await _lay_out(env, table_id)
+    if any(b.dropped and not a.dropped for a, b in kept) or _adds_values(owner, len(before)):
+        users = {user.id for user in type_users(env.overlay.snapshot, sql_type)}
+        for table in map(env.overlay.snapshot.table, sorted({owner.id, *holders, *users})):
+            if table is not None and _is_indexed_by(env, table, sql_type):
+                await _make_keys_anew(env, table)
 
 
 def _adds_values(owner: Descriptor, count: int) -> bool:
@@ -103,8 +111,8 @@ def _adds_values(owner: Descriptor, count: int) -> bool:
     )
 
 
-async def _lay_out(env: DdlEnvironment, table_id: int, changed: SqlType, *, has_lost: bool) -> None:
-    """Give a table's columns their new layouts; keys that had a field more are made anew."""
+async def _lay_out(env: DdlEnvironment, table_id: int) -> None:
+    """Give a table's columns their new layouts."""
     await env.lock_table(table_id, "access exclusive")
     table = env.overlay.snapshot.table(table_id)
     assert table is not None, table_id
@@ -112,12 +120,15 @@ async def _lay_out(env: DdlEnvironment, table_id: int, changed: SqlType, *, has_
         column if column.dropped else replace(column, layouts=layouts_of(env.catalog, column.type))
         for column in table.columns
     )
-    table = replace(table, columns=columns)
-    env.overlay.put(table)
-    if has_lost and _is_indexed_by(env, table, changed):
-        editor = TableEditor(env, table, table)
-        editor.needs_rewrite = True
-        await editor.store()
+    env.overlay.put(replace(table, columns=columns))
+
+
+async def _make_keys_anew(env: DdlEnvironment, table: Table) -> None:
+    await env.lock_table(table.id, "access exclusive")
+    env.require_unused(table, "ALTER TABLE")
+    editor = TableEditor(env, table, table)
+    editor.needs_rewrite = True
+    await editor.store()
 
 
 def _is_indexed_by(env: DdlEnvironment, table: Table, sql_type: SqlType) -> bool:
@@ -125,4 +136,8 @@ def _is_indexed_by(env: DdlEnvironment, table: Table, sql_type: SqlType) -> bool
     positions = [*table.clustering_key, *(key.position for key in keys if key.expression is None)]
     oids = [table.columns[position].type_oid for position in positions]
     oids += [key.type_oid for key in keys if key.expression is not None]
+    if any(
+        isinstance(node, Star) for key in keys if key.expression for node in walk(key.expression)
+    ):
+        oids.append(type_defined_by(table).oid)
     return any(sql_type in types_within(env.catalog, known_type(oid)) for oid in oids)

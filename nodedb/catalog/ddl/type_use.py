@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Any, cast
 import msgspec
 
 from sql.ast.node import Node
-from sql.ast.query import TypeName
-from sql.ast.walk import transform, walk
+from sql.ast.walk import transform
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Table, View
 from sql.catalog.row_types import attributes_in, row_type, types_within
@@ -23,17 +22,6 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Column
     from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
     from sql.types.base import SqlType
-
-
-def types_in(*trees: Node | None) -> set[int]:
-    """Return the ids of the types that stored expressions and queries name."""
-    return {
-        node.type_id
-        for tree in trees
-        if tree is not None
-        for node in walk(tree)
-        if isinstance(node, TypeName) and node.type_id
-    }
 
 
 def type_users(snapshot: CatalogSnapshot, sql_type: SqlType) -> list[Descriptor]:
