@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "System Catalog Information Functions" (``pg_get_viewde
 
 from __future__ import annotations
 
+from sql.ast.query import Assignment, CommonTable, Delete, DmlStatement, Insert, Merge, MergeWhen, OnConflict, RowConstructor, Update, Star
 from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from sql.ast.node import Node
 
 _VALUES: Final = "*VALUES*"
+_UNNAMED: Final = "?column?"
 
 
 def with_key_expressions(query: AnyNode) -> AnyNode:
@@ -44,6 +46,15 @@ def with_key_expressions(query: AnyNode) -> AnyNode:
 
 
 def _spelled_out(node: Node) -> Node:
+    if isinstance(node, Target) and node.label == _UNNAMED and not isinstance(node.expression, ColumnRef):
+        return Target(node.expression)
+    if isinstance(node, SubqueryRef):
+        return msgspec.structs.replace(node, query=with_all_labels(node.query))
+    if isinstance(node, CommonTable):
+        return msgspec.structs.replace(node, statement=with_all_labels(node.statement))
+    if isinstance(node, Update | OnConflict | MergeWhen):
+        singly = tuple(one for each in node.assignments for one in _one_by_one(each))
+        return msgspec.structs.replace(node, assignments=singly)
     if isinstance(node, InSubquery) and node.negated:
         return Not(msgspec.structs.replace(node, negated=False))
     if isinstance(node, QuantifiedSubquery):
@@ -87,6 +98,34 @@ def _spelled_out(node: Node) -> Node:
         group_by=tuple(map(meant, node.group_by)),
         distinct_on=None if node.distinct_on is None else tuple(map(meant, node.distinct_on)),
     )
+
+
+def _one_by_one(assignment: Assignment) -> list[Assignment]:
+    """Return ``(a, b) = (x, y)`` as ``a = x, b = y``."""
+    columns, row = assignment.columns, assignment.value
+    if not isinstance(row, RowConstructor) or not 1 < len(columns) == len(row.items):
+        return [assignment]
+    return [Assignment((name,), value) for name, value in zip(columns, row.items, strict=True)]
+
+
+def with_all_labels(statement: DmlStatement) -> DmlStatement:
+    """Label the results that have no name, as is done where somebody sees the names."""
+
+    def labelled(targets: tuple[Target, ...]) -> tuple[Target, ...]:
+        return tuple(
+            each if _name(each) or isinstance(each.expression, Star) else Target(each.expression, _UNNAMED)
+            for each in targets
+        )
+
+    match statement:
+        case Select():
+            return msgspec.structs.replace(statement, targets=labelled(statement.targets))
+        case SetOperation():
+            return msgspec.structs.replace(statement, left=with_all_labels(statement.left))
+        case Insert() | Update() | Delete():
+            return msgspec.structs.replace(statement, returning=labelled(statement.returning))
+        case Values() | Merge():
+            return statement
 
 
 def _name(target: Target) -> str:

@@ -87,7 +87,7 @@ def _standard_body(context: ExecutionContext, routine: Routine) -> str | None:
         assert isinstance(query, Select), routine
         value = with_relation_names(catalog, query.targets[0].expression)
         return shown(context, f"RETURN {stored_text(value)}")
-    lines = "".join(f"{statement_text(catalog, each, shift=1)};\n" for each in statements)
+    lines = "".join(f"{statement_text(catalog, each, is_in_body=True)};\n" for each in statements)
     return shown(context, f"BEGIN ATOMIC\n{lines}END")
 
 

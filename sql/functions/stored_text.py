@@ -9,6 +9,7 @@ Source: PostgreSQL docs, "System Catalog Information Functions".
 
 from __future__ import annotations
 
+from sql.ast.column_names import with_all_labels
 import re
 from typing import TYPE_CHECKING, Final, cast
 
@@ -96,14 +97,17 @@ def statement_text(
     names: tuple[str, ...] | None = None,
     *,
     bare: bool = False,
-    shift: int = 0,
+    is_in_body: bool = False,
 ) -> str:
     """Return a statement on several lines; ``names`` are those of a view's columns."""
     tree = _with_oids(with_relation_names(catalog, stored))
     if names is not None:
         assert isinstance(tree, Select | SetOperation | Values), tree
         tree = with_column_names(tree, names)
-    return deparse_query_pretty(tree) if bare else deparse_query(tree, pretty=True, shift=shift)
+    if is_in_body:
+        return deparse_query(tree, pretty=True, shift=1)
+    tree = with_all_labels(tree)
+    return deparse_query_pretty(tree) if bare else deparse_query(tree, pretty=True)
 
 
 def with_relation_names(catalog: Catalog, tree: AnyNode) -> AnyNode:

@@ -8,6 +8,7 @@ PostgreSQL docs, "System Catalog Information Functions".
 
 from __future__ import annotations
 
+from sql.types.catalog import ANY, TEXT, UNKNOWN
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -36,14 +37,41 @@ def analyzed(
         bound = bound.operand
     change = _CHANGES.get(type(expression))
     result = expression if change is None else change(expression, bound)
-    if isinstance(expression, q.NullLiteral) and implicit and bound.type.name != "unknown":
-        return q.TypeCast(expression, stored_type_name((casts[0] if casts else bound).type))
-    if isinstance(expression, q.IntegerLiteral | q.NumericLiteral) and implicit:
+    if not implicit:
+        return result
+    if isinstance(expression, q.NullLiteral):
+        result = _null(expression, bound)
+    elif isinstance(expression, q.IntegerLiteral | q.NumericLiteral):
         result = _folded(expression, result, bound)
-    for cast in reversed(casts) if implicit else ():
+    elif isinstance(expression, q.RowConstructor) and bound.type.kind == "c" and not _may_cut(bound):
+        result = q.TypeCast(result, stored_type_name(bound.type))
+    for cast in reversed(casts):
+        if cast.type.descriptor_id and _may_cut(cast):
+            break
         if cast.method != "typmod" and cast.operand.type is not cast.type:
             result = q.TypeCast(result, stored_type_name(cast.type))
     return result
+
+
+def analyzed_in_statement(expression: q.Expression, bound: b.BoundExpr) -> q.Expression:
+    """Return an expression of a view, rule or standard body: there a bare NULL has a type too."""
+    if isinstance(expression, q.NullLiteral):
+        return _null(expression, bound.operand if isinstance(bound, b.CastExpr) else bound)
+    return analyzed(expression, bound)
+
+
+def _may_cut(bound: b.BoundExpr) -> bool:
+    """Tell whether a cast, once spelled out, would cut a string that it now refuses as too long."""
+    if isinstance(bound, b.RowExpr):
+        return any(map(_may_cut, bound.items))
+    if not isinstance(bound, b.CastExpr) or bound.explicit:
+        return False
+    has_length = bound.typmod >= 0 and (bound.type.element or bound.type).category in "SV"
+    return has_length or _may_cut(bound.element or bound.operand)
+
+
+def _null(node: q.NullLiteral, bound: b.BoundExpr) -> q.Expression:
+    return node if bound.type is UNKNOWN else q.TypeCast(node, stored_type_name(bound.type))
 
 
 def _operands(
@@ -59,7 +87,7 @@ def _operands(
 
 def _string(node: q.StringLiteral, bound: b.BoundExpr) -> q.Expression:
     sql_type = bound.type
-    if sql_type.name == "unknown" or bound.type.kind == "p":
+    if sql_type.name == "unknown" or bound.type.kind == "p" or isinstance(bound, b.ArrayExpr):
         return node
     text = node.value
     if isinstance(bound, b.Const) and bound.value is not None:
@@ -96,7 +124,12 @@ def _folded(
 def _cast(node: q.TypeCast, bound: b.BoundExpr) -> q.Expression:
     operand = node.operand
     if isinstance(bound, b.CastExpr):
-        return msgspec.structs.replace(node, operand=analyzed(operand, bound.operand))
+        inner = bound.operand
+        while bound.type.kind == "d" and isinstance(inner, b.CastExpr) and inner.span == bound.span:
+            inner = inner.operand  # The way to the domain's base type is not shown.
+        return msgspec.structs.replace(node, operand=analyzed_in_statement(operand, inner))
+    if isinstance(operand, q.RowConstructor):
+        return msgspec.structs.replace(node, operand=_row(operand, bound))
     if isinstance(operand, q.StringLiteral) and isinstance(bound, b.Const):
         shown = _string(operand, bound)
         if isinstance(shown, q.TypeCast):
@@ -118,12 +151,62 @@ def _binary(node: q.BinaryOp, bound: b.BoundExpr) -> q.Expression:
 
 
 def _call(node: q.FunctionCall, bound: b.BoundExpr) -> q.Expression:
-    if not isinstance(bound, b.CallExpr) or node.variadic or any(node.arg_names):
+    if not isinstance(bound, b.CallExpr) or node.syntax == "extract":
         return node
-    if node.syntax == "extract":
-        return node
-    found = _operands(node.args, bound.args)
+    function, given = bound.function, bound.args
+    is_called = function.call is not None or function.name == node.name[-1]
+    if any(node.arg_names):
+        by_name = dict(zip(function.arg_names, given, strict=False))
+        if not by_name.keys() >= set(node.arg_names) - {""}:
+            return node
+        given = tuple(by_name[name] if name else given[at] for at, name in enumerate(node.arg_names))
+    elif is_called and len(node.args) < len(given):
+        given = given[: len(node.args)]  # The others are defaults.
+    elif is_called and function.variadic and not node.variadic and _is_packed(bound):
+        fixed = len(given) - 1
+        args = *node.args[:fixed], q.ArrayConstructor(node.args[fixed:])
+        node = msgspec.structs.replace(node, args=args, variadic=True)
+    found = _operands(node.args, given)
     return node if found is None else msgspec.structs.replace(node, args=found)
+
+
+def _is_packed(call: b.CallExpr) -> bool:
+    """Tell whether the last arguments of a variadic function have become one array."""
+    declared = call.function.arg_types
+    return declared[-1] is not ANY and len(call.args) == len(declared)
+
+
+def _row(node: q.RowConstructor, bound: b.BoundExpr) -> q.Expression:
+    has_star = any(
+        isinstance(item, q.Star) or (isinstance(item, q.FieldSelect) and item.field == "*")
+        for item in node.items
+    )
+    if has_star or not isinstance(bound, b.RowExpr) or bound.type.kind != "c":
+        return node
+    found = _operands(node.items, bound.items)
+    return node if found is None else q.RowConstructor(found, explicit=True)
+
+
+def _field(node: q.FieldSelect, bound: b.BoundExpr) -> q.Expression:
+    if not isinstance(bound, b.FieldExpr) or not isinstance(node.operand, q.FunctionCall):
+        return node
+    shown = node.operand if node.field == "*" else analyzed(node.operand, bound.operand)
+    return node if shown is node.operand else msgspec.structs.replace(node, operand=shown)
+
+
+def _distinct(node: q.IsDistinctFrom, bound: b.BoundExpr) -> q.Expression:
+    if not isinstance(bound, b.DistinctExpr) or isinstance(node.left, q.RowConstructor):
+        return node
+    left = analyzed(node.left, bound.left, implicit=True)
+    made = q.IsDistinctFrom(left, analyzed(node.right, bound.right, implicit=True), negated=False)
+    return q.Not(made) if node.negated else made
+
+
+def _null_if(node: q.NullIf, bound: b.BoundExpr) -> q.Expression:
+    if not isinstance(bound, b.NullIfExpr) or not isinstance(bound.comparison, b.CallExpr):
+        return node
+    right = analyzed(node.right, bound.comparison.args[1], implicit=True)
+    return q.NullIf(analyzed(node.left, bound.left, implicit=True), right)
 
 
 def _boolean(node: q.And | q.Or, bound: b.BoundExpr) -> q.Expression:
@@ -263,6 +346,10 @@ _CHANGES: dict[type, Callable[[Any, Any], q.Expression]] = {
     q.Coalesce: _coalesce,
     q.MinMax: _coalesce,
     q.Case: _case,
+    q.RowConstructor: _row,
+    q.FieldSelect: _field,
+    q.IsDistinctFrom: _distinct,
+    q.NullIf: _null_if,
     q.ArrayConstructor: _array,
     q.QuantifiedComparison: _quantified,
 }

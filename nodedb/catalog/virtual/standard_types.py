@@ -42,9 +42,11 @@ def _owns_type(view: RoleView, oid: int) -> bool:
 @information_table("domains")
 def _domains(view: RoleView) -> Iterator[Record]:
     for domain in filter(view.may_use, view.catalog.defined(Domain)):
+        parent = known_type(domain.base_oid)
         yield {
             **view.place("domain", domain),
-            **type_columns(known_type(domain.base_oid), domain.typmod),
+            **type_columns(parent, domain.typmod),
+            "data_type": "USER-DEFINED" if parent.descriptor_id else parent.display_name,
             **view.collation_named(type_collation(domain.type)),
             "domain_default": view.text(domain.default),
             **view.type_named("udt", domain.base_oid),

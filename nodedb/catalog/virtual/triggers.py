@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "pg_trigger", "pg_event_trigger", "pg_rewrite", "The In
 
 from __future__ import annotations
 
+from sql.functions.stored_text import tree_text, with_names
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
@@ -143,6 +144,7 @@ def _visible_triggers(view: RoleView) -> Iterator[tuple[Record, Table | View, Tr
 def _triggers(view: RoleView) -> Iterator[Record]:
     counts: Counter[object] = Counter()
     for names, relation, trigger in _visible_triggers(view):
+        condition = trigger.condition and with_names(view.session, tree_text(trigger.condition, is_in_clause=True))
         for event in trigger.events:
             if event == "truncate":  # The standard has none.
                 continue
@@ -152,7 +154,7 @@ def _triggers(view: RoleView) -> Iterator[Record]:
                 **names,
                 "event_manipulation": event.upper(),
                 "action_order": counts[occasion],
-                "action_condition": view.text(trigger.condition) if view.owns(relation) else None,
+                "action_condition": condition if view.owns(relation) else None,
                 "action_statement": trigger_action(view.session, trigger),
                 "action_orientation": "ROW" if trigger.for_each_row else "STATEMENT",
                 "action_timing": trigger.timing.upper(),
