@@ -5,26 +5,36 @@ Source: PostgreSQL docs, "System Catalog Information Functions" (``pg_get_viewde
 
 from __future__ import annotations
 
-from sql.ast.query import Assignment, CommonTable, Delete, DmlStatement, Insert, Merge, MergeWhen, OnConflict, RowConstructor, Update, Star
 from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
 from sql.ast.query import (
     Alias,
+    Assignment,
     ColumnRef,
+    CommonTable,
+    Delete,
+    DmlStatement,
     Expression,
+    Insert,
     InSubquery,
     IntegerLiteral,
+    Merge,
+    MergeWhen,
     Not,
+    OnConflict,
     OperatorName,
     QuantifiedSubquery,
     Query,
+    RowConstructor,
     Select,
     SetOperation,
     SortKey,
+    Star,
     SubqueryRef,
     Target,
+    Update,
     Values,
 )
 from sql.ast.walk import AnyNode, transform
@@ -46,7 +56,11 @@ def with_key_expressions(query: AnyNode) -> AnyNode:
 
 
 def _spelled_out(node: Node) -> Node:
-    if isinstance(node, Target) and node.label == _UNNAMED and not isinstance(node.expression, ColumnRef):
+    if (
+        isinstance(node, Target)
+        and node.label == _UNNAMED
+        and not isinstance(node.expression, ColumnRef)
+    ):
         return Target(node.expression)
     if isinstance(node, SubqueryRef):
         return msgspec.structs.replace(node, query=with_all_labels(node.query))
@@ -113,7 +127,9 @@ def with_all_labels(statement: DmlStatement) -> DmlStatement:
 
     def labelled(targets: tuple[Target, ...]) -> tuple[Target, ...]:
         return tuple(
-            each if _name(each) or isinstance(each.expression, Star) else Target(each.expression, _UNNAMED)
+            each
+            if _name(each) or isinstance(each.expression, Star)
+            else Target(each.expression, _UNNAMED)
             for each in targets
         )
 

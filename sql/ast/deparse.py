@@ -174,7 +174,9 @@ class _Printer(QueryPrinter):
 
     def cast(self, node: q.TypeCast) -> str:
         operand = self.expression(node.operand)
-        if not isinstance(node.operand, q.StringLiteral | q.NullLiteral | q.RowConstructor | q.Star):
+        if not isinstance(
+            node.operand, q.StringLiteral | q.NullLiteral | q.RowConstructor | q.Star
+        ):
             operand = f"({operand})" if not operand.startswith("(-") else operand
         return f"{operand}::{type_name_text(node.type_name)}"
 

@@ -10,16 +10,23 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast.deparse_arguments import with_argument_names
 from sql.ast.deparse_names import quote_identifier, quote_literal
-from sql.ast.query import Select
+from sql.ast.query import DmlStatement, Expression, Select
 from sql.errors import WrongObjectType
 from sql.functions.implementation import implements, register
 from sql.functions.listed import operator_by_oid, routine_by_oid
 from sql.functions.object_names import is_overload_visible, qualified, type_text
-from sql.functions.stored_text import shown, statement_text, stored_text, with_relation_names
+from sql.functions.stored_text import (
+    shown,
+    statement_text,
+    stored_text,
+    tree_text,
+    with_relation_names,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sql.catalog.catalog import Catalog
     from sql.catalog.routines import Routine, RoutineArgument
     from sql.functions.context import ExecutionContext
 
@@ -83,12 +90,19 @@ def _standard_body(context: ExecutionContext, routine: Routine) -> str | None:
     names = tuple(argument.name for argument in routine.inputs)
     statements = [with_argument_names(each, routine.name, names) for each in body.statements]
     if body.is_return:
-        [query] = statements
-        assert isinstance(query, Select), routine
-        value = with_relation_names(catalog, query.targets[0].expression)
-        return shown(context, f"RETURN {stored_text(value)}")
-    lines = "".join(f"{statement_text(catalog, each, is_in_body=True)};\n" for each in statements)
-    return shown(context, f"BEGIN ATOMIC\n{lines}END")
+        return shown(context, f"RETURN {stored_text(_returned(catalog, statements[0]))}")
+    lines = (
+        f" RETURN {tree_text(_returned(catalog, each))}"
+        if place in body.return_places
+        else statement_text(catalog, each, is_in_body=True)
+        for place, each in enumerate(statements)
+    )
+    return shown(context, "BEGIN ATOMIC\n" + "".join(f"{line};\n" for line in lines) + "END")
+
+
+def _returned(catalog: Catalog, query: DmlStatement) -> Expression:
+    assert isinstance(query, Select), query
+    return with_relation_names(catalog, query.targets[0].expression)
 
 
 def _quoted_body(routine: Routine) -> str:

@@ -9,13 +9,12 @@ Source: PostgreSQL docs, "System Catalog Information Functions".
 
 from __future__ import annotations
 
-from sql.ast.column_names import with_all_labels
 import re
 from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
-from sql.ast.column_names import with_column_names, with_key_expressions
+from sql.ast.column_names import with_all_labels, with_column_names, with_key_expressions
 from sql.ast.deparse import deparse_expression, deparse_query
 from sql.ast.deparse_names import quote_identifier, quote_literal
 from sql.ast.deparse_pretty import deparse_indented, deparse_query_pretty

@@ -8,7 +8,6 @@ PostgreSQL docs, "System Catalog Information Functions".
 
 from __future__ import annotations
 
-from sql.types.catalog import ANY, TEXT, UNKNOWN
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -16,6 +15,7 @@ import msgspec
 from sql.ast import query as q
 from sql.binder import bound as b
 from sql.catalog.types import stored_type_name
+from sql.types.catalog import ANY, UNKNOWN
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
@@ -43,7 +43,9 @@ def analyzed(
         result = _null(expression, bound)
     elif isinstance(expression, q.IntegerLiteral | q.NumericLiteral):
         result = _folded(expression, result, bound)
-    elif isinstance(expression, q.RowConstructor) and bound.type.kind == "c" and not _may_cut(bound):
+    elif (
+        isinstance(expression, q.RowConstructor) and bound.type.kind == "c" and not _may_cut(bound)
+    ):
         result = q.TypeCast(result, stored_type_name(bound.type))
     for cast in reversed(casts):
         if cast.type.descriptor_id and _may_cut(cast):
@@ -159,7 +161,9 @@ def _call(node: q.FunctionCall, bound: b.BoundExpr) -> q.Expression:
         by_name = dict(zip(function.arg_names, given, strict=False))
         if not by_name.keys() >= set(node.arg_names) - {""}:
             return node
-        given = tuple(by_name[name] if name else given[at] for at, name in enumerate(node.arg_names))
+        given = tuple(
+            by_name[name] if name else given[at] for at, name in enumerate(node.arg_names)
+        )
     elif is_called and len(node.args) < len(given):
         given = given[: len(node.args)]  # The others are defaults.
     elif is_called and function.variadic and not node.variadic and _is_packed(bound):

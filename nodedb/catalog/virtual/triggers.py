@@ -5,7 +5,6 @@ Source: PostgreSQL docs, "pg_trigger", "pg_event_trigger", "pg_rewrite", "The In
 
 from __future__ import annotations
 
-from sql.functions.stored_text import tree_text, with_names
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
@@ -16,7 +15,7 @@ from sql.catalog.descriptor import Table, View
 from sql.catalog.key_triggers import key_triggers
 from sql.catalog.routines import EventTrigger
 from sql.catalog.system_oids import rule_oid
-from sql.functions.stored_text import stored_text
+from sql.functions.stored_text import stored_text, tree_text, with_names
 from sql.functions.trigger_definitions import rule_definition, trigger_action
 from sql.types.array import ArrayValue
 
@@ -144,7 +143,9 @@ def _visible_triggers(view: RoleView) -> Iterator[tuple[Record, Table | View, Tr
 def _triggers(view: RoleView) -> Iterator[Record]:
     counts: Counter[object] = Counter()
     for names, relation, trigger in _visible_triggers(view):
-        condition = trigger.condition and with_names(view.session, tree_text(trigger.condition, is_in_clause=True))
+        condition = trigger.condition and with_names(
+            view.session, tree_text(trigger.condition, is_in_clause=True)
+        )
         for event in trigger.events:
             if event == "truncate":  # The standard has none.
                 continue

@@ -8,6 +8,21 @@ from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.errors import InsufficientPrivilege
 from sql.functions.implementation import FUNCTIONS
 
+PROGRAMS = """
+create function one() returns int immutable return 1;
+create function parents(p[]) returns bigint begin atomic select count(id) from p; end;
+create domain d as int default one() constraint positive check (value >= one());
+create type pair as (l d, r p);
+create type span as range (subtype = d);
+create table typed of pair;
+create operator ### (rightarg = p[], function = parents);
+create trigger idle before update of b on c for each row
+    execute function suppress_redundant_updates_trigger();
+create rule passed as on delete to v do instead delete from c where a = one();
+comment on rule passed on v is 'rule'; comment on constraint positive on domain d is 'check';
+comment on function one is 'function'; comment on column pair.l is 'attribute'
+"""
+
 
 class Session:
     def system_rows(self, view):
@@ -152,11 +167,14 @@ def test_comments(filled):
         "alter table p drop constraint p_pkey cascade; alter table p rename id to key",
         "alter table p add column q int unique; alter table c add foreign key (a) references p (q)",
         "drop view v; drop table c",
+        "alter function one rename to uno; alter table p rename to q; comment on language sql is 'x'",
+        "alter type pair drop attribute l cascade; revoke all on function one from public",
         "create index on p (id desc); alter table c alter b type text; drop index ci",
         "alter sequence c_a_seq increment 5; create view w as select 1 as one",
     ],
 )
 def test_rows_kept_about_relations_are_those_made_anew(filled, change):
+    filled.run(PROGRAMS)
     for name in KEPT:
         rows(filled, name)
     filled.run(change)
@@ -173,8 +191,8 @@ def test_rows_kept_about_relations_are_those_made_anew(filled, change):
 @pytest.mark.parametrize("is_superuser", [True, False])
 def test_rows_are_found_by_every_key(filled, monkeypatch, is_many, is_superuser):
     """Whether few values are asked for, which lead to relations, or many."""
-    if is_many:
-        monkeypatch.setattr(by_relation, "_SINGLE_MIN", 0)
+    monkeypatch.setattr(by_relation, "_SINGLE_MIN", 0 if is_many else 1_000_000)
+    filled.run(PROGRAMS)
     filled.run(
         'create schema s; create table s.p (id int unique references public.p, w text collate "C");'
         "create materialized view m as select id from p with no data; create type mood as enum ('ok');"
@@ -189,7 +207,8 @@ def test_rows_are_found_by_every_key(filled, monkeypatch, is_many, is_superuser)
         for position in table.keys:
             everything = table.rows(Context(filled))
             find = table.find(Context(filled), position)
-            for value in {row[position] for row in everything} | {0, 99999}:
+            absent = {0, 99999} if table.columns[position][1].category == "N" else {"", "_nothing"}
+            for value in {row[position] for row in everything} | absent:
                 if value is not None:
                     keyed += 1
                     expected = [row for row in everything if row[position] == value]
