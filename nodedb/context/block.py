@@ -20,7 +20,7 @@ from nodedb.context.portals import Portals
 from nodedb.errors import LeaderChanged
 from nodedb.txn.prepared_rows import LONG_BYTES
 from sql.errors import InFailedSqlTransaction, InvalidSavepointSpecification, NoActiveSqlTransaction
-from sql.executor.foreign_keys import DeferredChecks
+from sql.executor.foreign_keys import DeferredChecks, DeferredMark
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -46,7 +46,7 @@ class _Savepoint(NamedTuple):
     overlay: OverlayMark | None
     settings: int
     cleared: int
-    deferred: object
+    deferred: DeferredMark
     deferral: tuple[bool | None, dict[int, bool]]
     callbacks: CallbackMark
     portals: int

@@ -272,6 +272,19 @@ async def fetch(session: SessionContext, statement: u.Fetch, run: RunPortal) -> 
     return result
 
 
+async def next_rows(portal: Portal, count: int) -> list[Row]:
+    """Fetch forward from a cursor that has begun."""
+    if portal.is_failed or portal.is_active:
+        raise cannot_be_run(portal)
+    try:
+        rows = await forward(portal, count)
+    except BaseException:
+        portal.is_failed = True
+        raise
+    drop_passed(portal)
+    return rows
+
+
 async def execute(
     session: SessionContext, portal: Portal, row_limit: int, run: RunPortal
 ) -> Result:

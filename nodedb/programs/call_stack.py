@@ -137,15 +137,18 @@ class CallStack:
                 self._epochs.clear()
             self.epoch = self._epochs.setdefault((session.user_id, settings.meaning), object())
             self._renew_context()
-        elif context.memory.limit_bytes != settings.query_memory_bytes:
+        elif (
+            context.format is not settings.format
+            or context.memory.limit_bytes != settings.query_memory_bytes
+        ):
             self._renew_context()
-        context.format = settings.format
         context.statement_timestamp = session.query_start
         context.transaction_timestamp = session.block.started_at or session.query_start
 
     def _renew_context(self) -> None:
         context, fresh = self.context, self.session.make_context((), None)
         context.catalog, context.memory, context.cache = fresh.catalog, fresh.memory, {}
+        context.format = fresh.format
 
     def caller_store(self) -> StatementStore:
         """Return the rows as the statement sees them that has called a program not volatile."""

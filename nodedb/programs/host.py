@@ -54,6 +54,11 @@ class SessionHost(CallStack):
         """How the session reads SQL."""
         return self.session.settings.rules
 
+    @property
+    def settings_version(self) -> int:
+        """Grows whenever a variable may have changed."""
+        return self.session.settings.version
+
     def parse(self, text: str) -> Sequence[Statement]:
         """Parse dynamic SQL."""
         plans, rules = self.session.node.plans, self.session.settings.rules

@@ -224,24 +224,33 @@ class NestedStatement:
     def _execute(
         self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
-        stack = self._stack
         found = self._plan() if self._is_planned else None
-        if found is None or found.compute is None:
+        rows = None if found is None else self._rows_at_once(found, values)
+        if found is None or rows is None:
             self.check_allowed()
             work = self._run_utility if found is None else self._run_planned
-            return as_command(stack, work, values, limit, take)
+            return as_command(self._stack, work, values, limit, take)
+        if take is not None:
+            take(found.fields or (), rows)
+        return StatementOutcome("SELECT", len(rows), found.fields, rows if take is None else ())
+
+    def _rows_at_once(self, found: NestedPlan, values: tuple[Datum, ...]) -> Sequence[Row] | None:
+        """Answer a query that needs no command of its own: it reads one row by its key, or none."""
+        stack = self._stack
+        if found.compute is None:
+            if not (found.is_plain_read and stack.activations[-1].is_volatile):
+                return None
+            stack.before_effect()
         if not found.plan.checked_privileges:
             found.plan.check_privileges(self._session.catalog())
         context = stack.context
         before, context.parameters = context.parameters, values
         try:
-            rows: Sequence[Row] = (found.compute(context),)
+            if found.compute is None:
+                return found.read_at_once(context)
+            return (found.compute(context),)
         finally:
             context.parameters = before
-        if take is not None:
-            take(found.fields or (), rows)
-            rows = ()
-        return StatementOutcome("SELECT", 1, found.fields, rows)
 
     async def _run_planned(
         self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
@@ -270,7 +279,7 @@ class NestedStatement:
 
     async def _open(self, portal: Portal, scroll: bool | None, is_anonymous: bool) -> None:  # noqa: FBT001  passed on by position
         """Begin a cursor's query; whatever else has rows runs as a whole."""
-        if scroll and getattr(self.statement, "locking", ()):
+        if scroll and isinstance(self.statement, Select) and self.statement.locking:
             raise FeatureNotSupported(
                 "DECLARE SCROLL CURSOR ... FOR UPDATE/SHARE is not supported",
                 detail="Scrollable cursors must be READ ONLY.",
@@ -313,6 +322,8 @@ class NestedCursor:
 
     def fetch(self, count: int) -> Sequence[Row]:
         """Return the next rows."""
+        if self._portal.is_pinned:  # So it is open, and has begun.
+            return self._stack.wait(cursors.next_rows(self._portal, count))
         return self.move(u.Fetch(cursor=self.name, direction="forward", count=count)).rows
 
     def move(self, statement: u.Fetch) -> StatementOutcome:

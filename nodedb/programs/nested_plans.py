@@ -9,7 +9,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from nodedb.execution import constraints, point, preparing
+from nodedb.kv.locks import ACCESS_SHARE
 from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.table_codec import codec_of
 from sql.binder.bound import OneRow, ProjectPlan, SubqueryExpr
 from sql.binder.tree import walk
 from sql.executor.node import row_bytes
@@ -45,6 +47,7 @@ class NestedPlan:
             self.fields = tuple((c.name, c.type, c.typmod) for c in bound.columns)
         self.compute = _without_tables(bound)
         """Gives the one row of a query that needs no executor."""
+        self.is_plain_read = plan.is_point_read and not (bound.runs_routines or bound.volatile)
         self.with_keys: PreparedPlan | None = None
         """The same query for a cursor that WHERE CURRENT OF can name."""
         self._session = session
@@ -52,6 +55,34 @@ class NestedPlan:
         if self._point is not None and self._point.needs_foreign_keys:
             self._point = None
         self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
+
+    def read_at_once(self, context: ExecutionContext) -> Sequence[Row] | None:
+        """Read one row for a volatile program as the fast path would; None if it takes more."""
+        session, plan = self._session, self._point
+        key = plan.make_key(context)
+        block, manager = session.block, session.node.transactions
+        transaction = block.transaction
+        if (
+            key is None
+            or transaction is None
+            or transaction.leader_term != manager.leader_term
+            or block.is_placed
+            or not session.leadership.may_serve
+            or session.catalog() is not context.catalog
+            or not manager.locks.try_acquire(transaction, plan.table.id, ACCESS_SHARE)
+        ):
+            return None
+        block.has_snapshot = True
+        codec = codec_of(plan.table)
+        try:
+            payload = manager.read_row(transaction, codec, codec.rows.key(key), key)
+        except NotAtHand:
+            return None
+        if not payload:
+            return ()
+        row = codec.decode(payload)
+        is_wanted = plan.condition is None or plan.condition(row, context)
+        return (plan.project(row, context),) if is_wanted else ()
 
     async def run(
         self, context: ExecutionContext, limit: int, take: RowReceiver | None

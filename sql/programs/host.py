@@ -128,6 +128,10 @@ class ProgramHost(Protocol):
     def rules(self) -> Rules:
         """How the session reads SQL."""
 
+    @property
+    def settings_version(self) -> int:
+        """Grows whenever a variable may have changed."""
+
     def parse(self, text: str) -> Sequence[Statement]:
         """Parse dynamic SQL; a syntax error has the text as its internal query."""
 
