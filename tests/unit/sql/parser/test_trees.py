@@ -7,7 +7,6 @@ from sql.ast.ddl import (
     CreateTableAs,
     RefreshView,
     UniqueConstraint,
-    UnsupportedDdl,
 )
 from sql.ast.deparse import deparse_expression, deparse_query
 from sql.ast.query import (
@@ -55,7 +54,7 @@ from sql.span import NO_SPAN, Span
         ("x::interval day to second(3)", "(x)::interval day to second(3)"),
         ("substring(a for 2)", "SUBSTRING(a FROM 1 FOR (2)::integer)"),
         ("trim(both 'x' from a)", "TRIM(BOTH 'x' FROM a)"),
-        ("(f(a)).b[1]", "((f(a)).b)[1]"),
+        ("(f(a)).b[1]", "(f(a)).b[1]"),
     ],
 )
 def test_precedence_and_printing(text: str, printed: str) -> None:
@@ -185,7 +184,7 @@ def test_statements_of_many_kinds() -> None:
     assert strip_spans(setting) == SetVariable("timezone", ("UTC",), local=True)
     assert isinstance(copy, Copy)
     assert strip_spans(copy.options[1]) == CopyOption("force_null", ("a",))
-    assert strip_spans(function) == UnsupportedDdl("CREATE FUNCTION")
+    assert [option.value for option in function.options] == [(" ; ",), "sql"]
 
 
 @pytest.mark.parametrize(
