@@ -35,6 +35,8 @@ def analyzed(
     while isinstance(bound, b.CastExpr) and not bound.explicit:
         casts.append(bound)
         bound = bound.operand
+    if isinstance(expression, q.StringLiteral) and casts and casts[-1].method == "text":
+        bound = casts.pop()  # A literal that is read only when it is used, like 'epoch'.
     change = _CHANGES.get(type(expression))
     result = expression if change is None else change(expression, bound)
     if not implicit:

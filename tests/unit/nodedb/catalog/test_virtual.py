@@ -11,15 +11,15 @@ from sql.functions.implementation import FUNCTIONS
 PROGRAMS = """
 create function one() returns int immutable return 1;
 create function parents(p[]) returns bigint begin atomic select count(id) from p; end;
-create domain d as int default one() constraint positive check (value >= one());
-create type pair as (l d, r p);
-create type span as range (subtype = d);
+create domain size as int default one() constraint positive check (value >= one());
+create type pair as (l size, r p);
+create type span as range (subtype = size);
 create table typed of pair;
 create operator ### (rightarg = p[], function = parents);
-create trigger idle before update of b on c for each row
+create trigger idle before update of a on c for each row
     execute function suppress_redundant_updates_trigger();
 create rule passed as on delete to v do instead delete from c where a = one();
-comment on rule passed on v is 'rule'; comment on constraint positive on domain d is 'check';
+comment on rule passed on v is 'rule'; comment on constraint positive on domain size is 'check';
 comment on function one is 'function'; comment on column pair.l is 'attribute'
 """
 
