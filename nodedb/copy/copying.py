@@ -28,7 +28,7 @@ from nodedb.copy.copy_writing import (
     text_row_writer,
 )
 from nodedb.copy.restoring import receive_restore
-from nodedb.execution import planned, preparing
+from nodedb.execution import admission, planned, preparing
 from nodedb.transaction_control import committing
 from sql.ast import query as q
 from sql.ast import utility as u
@@ -71,10 +71,6 @@ _ROLES: Final = {
         ("pg_read_server_files", "from a file"),
     ),
     "program": (_PROGRAM, _PROGRAM),
-}
-_RULE_REFUSALS: Final = {
-    "DO ALSO": "DO ALSO rules are not supported for the COPY",
-    "DO INSTEAD NOTIFY": "COPY query must not be a utility command",
 }
 
 
@@ -192,6 +188,8 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
         plan.check_privileges(session.catalog())
     if not table.temporary_session:
         session.check_writable("COPY FROM")
+    if await admission.lock_relations(session, plan):
+        return await _copy_in(session, statement)  # Who had the lock may have added a trigger.
     context = await sink.begin(plan)
     parsed = _options(session, statement).for_columns(names, table.name, _names(table))
     _refuse_files(statement)
@@ -330,8 +328,9 @@ async def _open(session: SessionContext, query: q.DmlStatement) -> Portal:
     prepared.fixed_parameters = True
     plan = preparing.plan(session, prepared).bound.plan
     if isinstance(plan, RulePlan) and plan.obstacle:
-        usual = f"{plan.obstacle} rules are not supported for COPY"
-        raise FeatureNotSupported(_RULE_REFUSALS.get(plan.obstacle, usual))
+        if plan.obstacle.endswith("NOTIFY"):
+            raise FeatureNotSupported("COPY query must not be a utility command")
+        raise FeatureNotSupported(f"{plan.obstacle} rules are not supported for COPY")
     if prepared.columns is None:
         if isinstance(query, q.Merge):
             raise FeatureNotSupported("MERGE not supported in COPY")

@@ -61,9 +61,9 @@ from sql.binder.dispatch import bind
 from sql.binder.from_clause import bind_from, bind_table, scan_table
 from sql.binder.outputs import output_expression
 from sql.binder.scope import Item, Scope, check_no_conflict, item_over
-from sql.binder.state import BindState, BoundQuery, Tracker, var_of
+from sql.binder.state import BindState, BoundQuery, Recorder, Tracker, var_of
 from sql.binder.subscript_target import Slot, slot_of
-from sql.binder.targets import bind_targets
+from sql.binder.targets import bind_targets, note_targets
 from sql.binder.tree import location, walk
 from sql.binder.view_target import Destination, NotWritable, find_destination, stands_for_view
 from sql.catalog.descriptor import SUPERUSER_ID
@@ -273,10 +273,16 @@ def single_row(
             continue
         _check_writable(state, node, column.column)
         value = column.coerce(state, bound, item.span)
-        if state.recorder is not None and not isinstance(item, ColumnRef | FieldSelect):
-            state.recorder.bound[id(item)] = value
+        if state.recorder is not None:
+            _note_value(state.recorder, item, value)
         given[column.position] = column.stored(state, value, given.get(column.position), scope)
     return given
+
+
+def _note_value(recorder: Recorder, item: Expression, value: BoundExpr) -> None:
+    """Remember what a value was bound to, unless ``_spread`` may have made it: its id may recur."""
+    if not isinstance(item, ColumnRef | FieldSelect):
+        recorder.bound[id(item)] = value
 
 
 def _check_writable(state: BindState, node: Insert, column: Column) -> None:
@@ -327,6 +333,8 @@ def _many_rows(
             item, column = items[i], columns[i]
             if item is not None:
                 values.append(column.coerce(state, item, row[i].span))
+                if state.recorder is not None:
+                    _note_value(state.recorder, row[i], values[-1])
                 continue
             forbid_default_part(column)
             if column.column.identity and node.overriding == "user":
@@ -466,6 +474,8 @@ def _bind_returning(
     entries = bind_targets(state, targets, scope)
     state.trackers.pop()
     expressions = [resolve_unknown(state, entry.expression) for entry in entries]
+    if state.recorder is not None:
+        note_targets(state.recorder, targets, entries)
     _require_read(state, destination, tracker, scope, expressions)
     columns = []
     for entry, expression in zip(entries, expressions, strict=True):

@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "EXPLAIN", "Using EXPLAIN".
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -19,6 +20,7 @@ from sql.executor.lookup import LookupNode
 from sql.executor.modify import ModifyNode
 from sql.executor.node import INSTRUMENTATION, Measure, PlanNode
 from sql.executor.scan import OneRowNode, StageNode, TableScanNode
+from sql.executor.triggers import TRIGGER_TIMES
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -56,6 +58,7 @@ async def explain_lines(plan: Any, options: ExplainOptions, context: ExecutionCo
     execution_us = 0
     if options.analyze:
         context.cache[INSTRUMENTATION] = {}
+        context.cache[TRIGGER_TIMES] = defaultdict(Measure)
         started = context.clock()
         execution = plan.open(context)
         try:
@@ -70,8 +73,27 @@ async def explain_lines(plan: Any, options: ExplainOptions, context: ExecutionCo
     if options.summary or options.analyze:
         lines.append(f"Planning Time: {options.planning_us / 1000:.3f} ms")
     if options.analyze:
+        lines += _trigger_lines(_triggers(context, options))
         lines.append(f"Execution Time: {execution_us / 1000:.3f} ms")
     return lines
+
+
+def _triggers(context: ExecutionContext, options: ExplainOptions) -> list[Properties]:
+    """Return what is known of the triggers that have fired."""
+    return [
+        {"Trigger Name": name, "Relation": relation}
+        | ({"Time": round(measure.total_us / 1000, 3)} if options.timing else {})
+        | {"Calls": measure.loops}
+        for (relation, name), measure in sorted(context.cache[TRIGGER_TIMES].items())
+    ]
+
+
+def _trigger_lines(triggers: list[Properties]) -> Iterator[str]:
+    has_several = len({each["Relation"] for each in triggers}) > 1
+    for each in triggers:
+        relation = f" on {each['Relation']}" if has_several else ""
+        time = f" time={each['Time']:.3f}" if "Time" in each else ""
+        yield f"Trigger {each['Trigger Name']}{relation}:{time} calls={each['Calls']}"
 
 
 def logged_lines(
@@ -257,7 +279,7 @@ def _properties(
     if options.summary or options.analyze:
         result["Planning Time"] = round(options.planning_us / 1000, 3)
     if options.analyze:
-        result["Triggers"] = []
+        result["Triggers"] = _triggers(context, options)
         result["Execution Time"] = round(execution_us / 1000, 3)
     return result
 

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 NO_COLUMNS: Final[frozenset[int]] = frozenset()
+TRIGGER_TIMES: Final = "executor.trigger_times"
+"""Under EXPLAIN ANALYZE: a ``Measure`` for each (relation's name, trigger's name)."""
 _DATA_EXCEPTIONS: Final = "22"
 
 
@@ -94,9 +96,17 @@ class TriggerCode:
         call, shape = self.call, self.shape
         if not shape.is_whole:
             old, new = old and shape.narrow(old), new and shape.narrow(new)
+        times = context.cache.get(TRIGGER_TIMES)
+        started = 0 if times is None else context.clock()
         if call.routine_id in BUILT_IN_TRIGGERS:
-            return BUILT_IN_TRIGGERS[call.routine_id](call, old, new)
-        return context.session.programs.fire(call, context, old, new, old_rows, new_rows)
+            row = BUILT_IN_TRIGGERS[call.routine_id](call, old, new)
+        else:
+            row = context.session.programs.fire(call, context, old, new, old_rows, new_rows)
+        if times is not None:
+            measure = times[call.relation.name, call.name]
+            measure.loops += 1
+            measure.total_us += context.clock() - started
+        return row
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +163,7 @@ def decide_ahead(
     """
     rows: Sequence[Any] = news
     for code in codes:
-        if not code.is_condition_pure:
+        if not code.is_condition_pure or TRIGGER_TIMES in context.cache:
             return []
         if code.condition is None and all(rows):
             rows = _fire_ahead(code, olds and olds[: len(rows)], rows, context)

@@ -210,11 +210,7 @@ def _check_row(table: Table, entries: Sequence[ViewColumn], *, is_select: bool) 
 
 
 def _view_query(statement: CreateRule) -> Query:
-    if not statement.actions:
-        raise FeatureNotSupported(
-            "INSTEAD NOTHING rules on SELECT are not implemented", hint="Use views instead."
-        )
-    query, *more = statement.actions
+    query, *more = statement.actions or (None,)
     if more:
         raise FeatureNotSupported("multiple actions for rules on SELECT are not implemented")
     if not statement.is_instead or not isinstance(query, Select | Values | SetOperation):
