@@ -5,7 +5,7 @@ from typing import cast
 from msgspec.structs import replace
 
 from sql.ast.node import Node
-from sql.ast.query import ColumnRef, FromItem, Select, Star, SubqueryRef
+from sql.ast.query import ColumnRef, FromItem, JoinRef, Select, Star, SubqueryRef
 from sql.ast.walk import walk
 from sql.binder.bound import JoinPlan, LogicalPlan, OneRow
 from sql.binder.scope import Item
@@ -17,21 +17,27 @@ class BoundItems(Node, frozen=True):
     plan: LogicalPlan
     items: list[Item]
 
+    def ahead_of(self, items: tuple[FromItem, ...]) -> tuple[FromItem, ...]:
+        """Return a FROM list with these rows as its first item, which all others may name."""
+        return cast("FromItem", self), *map(_lateral, items)
+
     def before(self, select: Select) -> Select:
-        """Return a query with these rows as the first item of FROM, which all others may name."""
-        others = (
-            replace(item, lateral=True)
-            if isinstance(item, SubqueryRef) and rows_named(item)
-            else item
-            for item in select.from_items
-        )
-        return replace(select, from_items=(cast("FromItem", self), *others))
+        """Return a query that is joined with these rows."""
+        return replace(select, from_items=self.ahead_of(select.from_items))
 
     def joined(self, plan: LogicalPlan) -> LogicalPlan:
         """Return the rows of a plan for each of these."""
         if isinstance(plan, OneRow):
             return self.plan
         return JoinPlan("inner", self.plan, plan, None, lateral=True)
+
+
+def _lateral(item: FromItem) -> FromItem:
+    if isinstance(item, JoinRef) and rows_named(item.left, item.right):
+        return replace(item, left=_lateral(item.left), right=_lateral(item.right))
+    if isinstance(item, SubqueryRef) and rows_named(item):
+        return replace(item, lateral=True)
+    return item
 
 
 def rows_named(*trees: Node | None) -> set[str]:

@@ -72,6 +72,8 @@ def bind_conflict(
     if node.where is not None:
         scope.clause = "where"
         where = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
+        if state.recorder is not None:
+            state.recorder.bound[id(node.where)] = where
     shown = destination.view_conditions(state, existing)
     return ConflictPlan(
         "update", arbiters, existing, excluded, assignments, where, tuple(tests.items()), shown
@@ -125,6 +127,8 @@ def _infer(
     if node.where is not None:
         scope.clause = "predicate"
         where = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
+        if state.recorder is not None:
+            state.recorder.bound[id(node.where)] = where
     found: list[int] = []
     if not keys and table.primary_name and set(table.clustering_key) == positions:
         found.append(PRIMARY_INDEX_ID)

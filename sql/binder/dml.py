@@ -36,7 +36,6 @@ from sql.binder.assignments import (
     value_or_default,
 )
 from sql.binder.bound import (
-    BoolExpr,
     BoundExpr,
     ColumnVar,
     Const,
@@ -69,12 +68,12 @@ from sql.binder.view_target import Destination, NotWritable, find_destination, s
 from sql.catalog.descriptor import SUPERUSER_ID
 from sql.errors import DuplicateColumn, FeatureNotSupported, GeneratedAlways, SqlSyntaxError
 from sql.span import NO_SPAN
-from sql.types.catalog import BOOL, UNKNOWN
+from sql.types.catalog import UNKNOWN
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.ast.query import Alias
+    from sql.ast.query import Alias, FromItem
     from sql.binder.bound_items import BoundItems
     from sql.catalog.descriptor import Column
 
@@ -166,12 +165,14 @@ def _event_source(
     if isinstance(node.source, Select):
         return _from_query(state, node, event.before(node.source), columns, scope, destination)
     scope.items = list(event.items)
-    scope.all_items += event.items
+    scope.all_items[:0] = event.items
     source, given = _insert_source(state, node, columns, scope, destination)
     return event.joined(source), given
 
 
-def _spread(state: BindState, row: tuple[Expression, ...], scope: Scope) -> tuple[Expression, ...]:
+def spread_row(
+    state: BindState, row: tuple[Expression, ...], scope: Scope
+) -> tuple[Expression, ...]:
     """Spell out ``new.*`` and ``(value).*`` in a row of VALUES."""
     if _SPREADING.isdisjoint(map(type, row)):
         return row
@@ -198,14 +199,14 @@ def _insert_source(
         source.order_by or source.limit or source.offset or source.with_clause
     ):
         if len(source.rows) == 1:
-            row = _spread(state, source.rows[0], scope)
+            row = spread_row(state, source.rows[0], scope)
             if any(_has_set_call(state, item) for item in row):
                 _forbid_defaults(row)
                 targets = tuple(Target(item, span=item.span) for item in row)
                 return _from_query(state, node, Select(targets), columns, scope, destination)
             check_count(node, columns, row, destination)
             return OneRow(), single_row(state, node, row, columns, scope)
-        source = Values(tuple([_spread(state, row, scope) for row in source.rows]))
+        source = Values(tuple([spread_row(state, row, scope) for row in source.rows]))
         return _many_rows(state, node, source, columns, scope, destination)
     return _from_query(state, node, source, columns, scope, destination)
 
@@ -280,7 +281,7 @@ def single_row(
 
 
 def _note_value(recorder: Recorder, item: Expression, value: BoundExpr) -> None:
-    """Remember what a value was bound to, unless ``_spread`` may have made it: its id may recur."""
+    """Remember what a value was bound to, unless ``spread_row`` may have made it: ids recur."""
     if not isinstance(item, ColumnRef | FieldSelect):
         recorder.bound[id(item)] = value
 
@@ -509,11 +510,8 @@ def bind_update(
     rows, scan, item = scan_target(state, destination, node.table)
     plan = _with_from(state, rows, item, node.from_items, scope, event)
     scope.clause = "where"
-    condition = destination.condition(state, scan.columns)
-    asked = None
-    if node.where is not None:
-        asked = _bind_where(state, node.where, scope)
-        condition = asked if condition is None else BoolExpr("and", (condition, asked), BOOL)
+    asked = None if node.where is None else _bind_where(state, node.where, scope)
+    condition = destination.condition(state, scan.columns, asked)
     if condition is not None:
         plan = FilterPlan(plan, condition)
     # WHERE, RETURNING, then SET, as in PostgreSQL: of two errors the first is reported.
@@ -572,19 +570,19 @@ def _with_from(
     state: BindState,
     scan: LogicalPlan,
     item: Item,
-    from_items: tuple[object, ...],
+    from_items: tuple[FromItem, ...],
     scope: Scope,
     event: BoundItems | None,
 ) -> LogicalPlan:
     """Join the target with FROM or USING; the target comes first in the namespace."""
     if event is not None:
-        from_items = (event, *from_items)
+        from_items = event.ahead_of(from_items)
     if not from_items:
         scope.items = [item]
         scope.all_items = [item]
         return scan
     scope.all_items.append(item)
-    right = bind_from(state, from_items, scope)  # type: ignore[arg-type]
+    right = bind_from(state, from_items, scope)
     check_no_conflict([item], scope.items)
     scope.items = [item, *scope.items]
     return JoinPlan("inner", scan, right, None)
@@ -612,11 +610,8 @@ def bind_delete(
     rows, scan, item = scan_target(state, destination, node.table)
     plan = _with_from(state, rows, item, node.using, scope, event)
     scope.clause = "where"
-    condition = destination.condition(state, scan.columns)
-    asked = None
-    if node.where is not None:
-        asked = _bind_where(state, node.where, scope)
-        condition = asked if condition is None else BoolExpr("and", (condition, asked), BOOL)
+    asked = None if node.where is None else _bind_where(state, node.where, scope)
+    condition = destination.condition(state, scan.columns, asked)
     if condition is not None:
         plan = FilterPlan(plan, condition)
     state.trackers.pop()

@@ -32,6 +32,7 @@ from sql.binder.dml import (
     insert_values,
     scan_target,
     single_row,
+    spread_row,
 )
 from sql.binder.from_clause import bind_from, find_relation
 from sql.binder.scope import Scope
@@ -105,6 +106,8 @@ def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuer
     scope.items = [item, *sources]
     scope.clause = "join"
     condition = coerce_to_boolean(state, bind(state, node.condition, scope), "JOIN/ON")
+    if state.recorder is not None:
+        state.recorder.bound[id(node.condition)] = condition
     kind = "inner" if all(clause.is_matched for clause in node.clauses) else "left"
     joined = JoinPlan(kind, source, scan, condition)  # type: ignore[arg-type]
     table = destination.target(state, writes_row=True)
@@ -134,6 +137,8 @@ def _bind_clause(state: BindState, node: MergeWhen, target: _Target, scope: Scop
     condition = None
     if node.condition is not None:
         condition = coerce_to_boolean(state, bind(state, node.condition, scope), "WHEN")
+        if state.recorder is not None:
+            state.recorder.bound[id(node.condition)] = condition
     change: InsertPlan | UpdatePlan | DeletePlan | None = None
     if node.action == "update":
         scope.clause = "update"
@@ -154,9 +159,12 @@ def _bind_insert(state: BindState, node: Insert, target: _Target, scope: Scope) 
     scope.clause = "values"
     given: Given = {}
     if isinstance(node.source, Values):
-        row = node.source.rows[0]
+        row = spread_row(state, node.source.rows[0], scope)
         check_count(node, columns, row, destination)
         given = single_row(state, node, row, columns, scope)
+        if state.recorder is not None:
+            named = node.columns or tuple(destination.columns)[: len(row)]
+            state.recorder.column_names[id(node)] = named
         positions = {column.position for column in columns}
         target.table.written.update(positions)
         state.insert_columns[destination.table.id] = tuple({*written, *positions})

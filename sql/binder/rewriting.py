@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
@@ -31,7 +31,6 @@ from sql.ast.triggers import RuleNotify
 from sql.binder.bound import (
     BooleanTestExpr,
     BoolExpr,
-    ColumnVar,
     Const,
     CteDefinition,
     DeletePlan,
@@ -50,9 +49,9 @@ from sql.binder.rule_events import (
     bind_unruled,
     columns_used,
     event_of,
+    with_values,
 )
 from sql.binder.state import BoundQuery
-from sql.binder.tree import transform
 from sql.binder.view_target import not_updatable
 from sql.catalog.descriptor import Table, View
 from sql.catalog.triggers import RewriteRule, is_active
@@ -380,11 +379,7 @@ def _returning(action: WritePlan, statement: WritePlan) -> WritePlan:
     # Columns that are younger than the rule have no entry.
     values: dict[int, BoundExpr] = {row[c.position]: Const(None, c.type) for c in columns}
     values.update(zip(list(values), action.returning, strict=False))
-
-    def substitute(node: Any) -> Any:
-        return values.get(node.id) if isinstance(node, ColumnVar) else None
-
-    returning = tuple(transform(each, substitute) for each in statement.returning)
+    returning = tuple(with_values(each, values) for each in statement.returning)
     joined = {column.id for column in statement.input.columns}
     if isinstance(action, InsertPlan) and joined & columns_used(*returning):
         raise FeatureNotSupported(

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.ast.query import DmlStatement, Expression
-    from sql.binder.bound import BoundExpr, LogicalPlan
+    from sql.binder.bound import BoundExpr, LogicalPlan, TargetTable
     from sql.binder.state import BindState
     from sql.catalog.descriptor import Table
 
@@ -91,7 +91,7 @@ def columns_used(*nodes: Any) -> set[int]:
     return {each.id for each in below if isinstance(each, ColumnVar)}
 
 
-def row_item(table: Table, alias: str, values: Sequence[BoundExpr | None]) -> Item:
+def _row_item(table: Table, alias: str, values: Sequence[BoundExpr | None]) -> Item:
     """Make OLD or NEW of values that are parallel to the table's columns; None is NULL."""
     columns = table.visible_columns
     shown = [values[c.position] or Const(None, c.type, c.typmod) for c in columns]
@@ -100,20 +100,35 @@ def row_item(table: Table, alias: str, values: Sequence[BoundExpr | None]) -> It
     return item
 
 
+def _new_item(target: TargetTable, values: Sequence[BoundExpr | None]) -> Item:
+    given = {c.id: v for c, v in zip(target.row_columns, values, strict=True) if v is not None}
+    complete = list(values)
+    for position, expression in target.generated:
+        complete[position] = with_values(expression, given)
+    return _row_item(target.table, "new", complete)
+
+
+def with_values(expression: BoundExpr, values: dict[int, BoundExpr]) -> BoundExpr:
+    """Return an expression with others in place of some columns."""
+    result: BoundExpr = transform(
+        expression, lambda node: values.get(node.id) if isinstance(node, ColumnVar) else None
+    )
+    return result
+
+
 def event_of(plan: WritePlan, *, is_row_named: bool) -> BoundItems:
     """Return the rows that a statement is about.
 
     Unless the rule names OLD or NEW, or the statement's condition its table, that table takes no
     part: the action runs once for ``DELETE FROM t``, however many rows there are.
     """
-    table = plan.target.table
     if isinstance(plan, InsertPlan):
-        return BoundItems(plan.input, [row_item(table, "new", plan.values)])
+        return BoundItems(plan.input, [_new_item(plan.target, plan.values)])
     old = [var_of(column, "old") for column in plan.scan.columns]
-    items = [row_item(table, "old", old)]
+    items = [_row_item(plan.target.table, "old", old)]
     if isinstance(plan, UpdatePlan):
         assigned = dict(plan.assignments)
-        items.append(row_item(table, "new", [assigned.get(p, v) for p, v in enumerate(old)]))
+        items.append(_new_item(plan.target, [assigned.get(p, v) for p, v in enumerate(old)]))
     if is_row_named or not columns_used(plan.condition).isdisjoint(v.id for v in old):
         return BoundItems(plan.input, items)
     return BoundItems(_without_target(plan.input), items)

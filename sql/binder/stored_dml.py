@@ -69,10 +69,12 @@ class _DmlQualifier(Qualifier):
             return super().node(node)
         returning = tuple(each for target in node.returning for each in self._expand(target))
         made = replace(super().node(replace(node, returning=())), returning=returning)
+        if not isinstance(node, Insert):
+            return made
+        made = replace(made, columns=self._recorder.column_names.get(id(node), ()))
         relation_id = self._recorder.relations.get(id(node), 0)
         relation = self._catalog.relation_by_id(relation_id)
-        if not isinstance(node, Insert) or relation is None:
+        if relation is None:  # In MERGE, which names the table itself.
             return made
         name = replace(node.table, schema=self._catalog.schema_name(relation.schema_id))
-        columns = self._recorder.column_names[id(node)]
-        return replace(made, table=name, relation_id=relation_id, columns=columns)
+        return replace(made, table=name, relation_id=relation_id)

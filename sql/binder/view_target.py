@@ -18,9 +18,12 @@ from sql.ast.query import ColumnRef, Expression, QualifiedName, Select, TableRef
 from sql.binder.bound import (
     BoolExpr,
     BoundExpr,
+    CallExpr,
+    CaseExpr,
     ColumnVar,
     Const,
     OutputColumn,
+    ParameterRef,
     TargetTable,
     ViewCheck,
 )
@@ -58,6 +61,8 @@ if TYPE_CHECKING:
     from sql.span import Span
 
 
+_TRUE = ("true", "on", "yes", "1")
+_COMPARISONS = ("=", "<>", "<", "<=", ">", ">=")
 _VERBS = {"insert": "insert into", "update": "update", "delete": "delete from"}
 _ENABLING = {
     "insert": ("inserting into", "INSERT"),
@@ -205,11 +210,22 @@ class Destination:
             result.append(coerce_to_boolean(state, bound, "WHERE"))
         return result
 
-    def condition(self, state: BindState, outputs: tuple[OutputColumn, ...]) -> BoundExpr | None:
-        """Bind the views' WHERE over the table's columns, innermost first; None without."""
+    def condition(
+        self, state: BindState, outputs: tuple[OutputColumn, ...], asked: BoundExpr | None
+    ) -> BoundExpr | None:
+        """Bind the views' WHERE over the table's columns, innermost first, and ``asked``."""
         if not self.layers:
-            return None
-        found = [c for c in reversed(self._conditions(state, outputs)) if c is not None]
+            return asked
+        found: list[BoundExpr] = []
+        barriers: list[BoundExpr] = []
+        conditions = self._conditions(state, outputs)
+        for layer, condition in zip(self.layers[::-1], conditions[::-1], strict=True):
+            if condition is not None:
+                found.append(_behind(barriers, condition))
+            if dict(layer.view.options).get("security_barrier", "").lower() in _TRUE:
+                barriers = found.copy()
+        if asked is not None:
+            found.append(_behind(barriers, asked))
         if len(found) > 1:
             return BoolExpr("and", tuple(found), BOOL)
         return found[0] if found else None
@@ -276,6 +292,28 @@ class Destination:
         raise UndefinedColumn(
             f'column "{name}" of relation "{self.name}" does not exist', span=span
         )
+
+
+def _behind(barriers: list[BoundExpr], condition: BoundExpr) -> BoundExpr:
+    """Keep a condition from rows that security barriers hide, in whichever order a plan tests.
+
+    Plain comparisons tell nothing of a row, and stay as they are for indexes and joins.
+    """
+    if not barriers:
+        return condition
+    if isinstance(condition, BoolExpr) and condition.kind == "and":
+        return BoolExpr("and", tuple(_behind(barriers, each) for each in condition.operands), BOOL)
+    if (
+        isinstance(condition, CallExpr)
+        and condition.function.call is None
+        and condition.operator is not None
+        and condition.operator.name in _COMPARISONS
+        and all(isinstance(each, ColumnVar | Const | ParameterRef) for each in condition.args)
+    ):
+        return condition
+    for barrier in reversed(barriers):
+        condition = CaseExpr(None, ((barrier, condition),), None, BOOL)
+    return condition
 
 
 def _shown(

@@ -124,7 +124,7 @@ class MergeNode(ModifyNode):
         for (current, changed), row in zip(locked, rows, strict=True):
             identity = tuple([row[p] for p in self._key])
             if changed:
-                participle = "updated" if node.before else "updated or deleted"
+                participle = "updated" if node.before else self.target.participle
                 refuse_changed(self.target.table, node.old_row(row), context, participle)
             if identity in touched:
                 raise CardinalityViolation(

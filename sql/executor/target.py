@@ -54,6 +54,8 @@ class TargetCode:
     verify: LoopCode
     foreign_keys: ForeignKeyWork | None
     triggers: TableTriggers | None
+    participle: str = ""
+    """What errors say is to be done to a row, where the operation does not tell."""
 
     @property
     def table(self) -> Table:
@@ -120,7 +122,8 @@ class TargetCode:
         refuse_changed(self.table, old, context, "updated")
         row = decide(codes, old, new, context)
         if row is not None:
-            refuse_changed(self.table, old, context, "deleted" if new is None else "updated")
+            participle = self.participle or ("deleted" if new is None else "updated")
+            refuse_changed(self.table, old, context, participle)
         return row
 
     async def newest(self, row: Row, context: ExecutionContext) -> Row | None:

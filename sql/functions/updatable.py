@@ -87,47 +87,6 @@ def _special_call(registry: Registry, node: object) -> str:
     return ""
 
 
-def writable_columns(
-    find: Callable[[int], object],
-    registry: Registry,
-    relation: object,
-    above: frozenset[int] = frozenset(),
-) -> frozenset[str] | None:
-    """Follow views to their table with ``find``, which returns the object of an OID.
-
-    Return the columns that INSERT and UPDATE may set, None when no row can be written at all.
-
-    An empty set means that rows can be deleted only. ``above`` are the views that led here: one
-    that selects from itself has no table.
-    """
-    if is_plain_table(relation):
-        return frozenset(relation.column_by_name)
-    if (
-        not isinstance(relation, View)
-        or relation.id in above
-        or view_obstacle(registry, relation.query, with_columns=False)
-    ):
-        return None
-    query = relation.query
-    assert isinstance(query, Select)
-    source = query.from_items[0]
-    assert isinstance(source, TableRef)
-    below = find(source.relation_id)
-    writable = writable_columns(find, registry, below, above | {relation.id})
-    if writable is None:
-        return None
-    shown = below.visible_columns if isinstance(below, Table) else getattr(below, "columns", ())
-    names = [column.name for column in shown]
-    renamed = () if source.alias is None else source.alias.columns
-    inner = dict(zip((*renamed, *names[len(renamed) :]), names, strict=True))
-    return frozenset(
-        column.name
-        for column, target in zip(relation.columns, query.targets, strict=True)
-        if isinstance(target.expression, ColumnRef)
-        and inner.get(target.expression.parts[-1]) in writable
-    )
-
-
 def writable_events(
     find: Callable[[int], object],
     registry: Registry,

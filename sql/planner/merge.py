@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
@@ -54,6 +55,7 @@ def _share_operations(merge: MergeNode, nodes: list[ModifyNode]) -> None:
     verbs = {node.verb.upper() for node in nodes}
     operations = {verb: assigned for verb in ("INSERT", "UPDATE", "DELETE") if verb in verbs}
     for node in (merge, *nodes):
+        node.target = replace(node.target, participle="updated or deleted")
         node.set_operations(operations)
 
 
