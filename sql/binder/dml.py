@@ -76,6 +76,7 @@ if TYPE_CHECKING:
     from sql.ast.query import Alias, FromItem
     from sql.binder.bound_items import BoundItems
     from sql.catalog.descriptor import Column
+    from sql.catalog.routines import Routine
 
 _SPREADING: Final = frozenset((Star, FieldSelect))
 
@@ -213,8 +214,9 @@ def _insert_source(
 
 def _has_set_call(state: BindState, node: object) -> bool:
     """Tell whether the syntax calls a set-returning function: then VALUES may make many rows."""
-    if isinstance(node, FunctionCall) and any(
-        f.returns_set for f in state.registry.functions.get(node.name[-1], ())
+    if isinstance(node, FunctionCall) and (
+        any(f.returns_set for f in state.registry.functions.get(node.name[-1], ()))
+        or any(each.returns_set for each in _routines_of(state, node))
     ):
         return True
     if isinstance(node, tuple):
@@ -222,6 +224,14 @@ def _has_set_call(state: BindState, node: object) -> bool:
     if isinstance(node, Node) and not isinstance(node, Select | Values | SetOperation):
         return any(_has_set_call(state, getattr(node, f)) for f in node.__struct_fields__)
     return False
+
+
+def _routines_of(state: BindState, node: FunctionCall) -> Sequence[Routine]:
+    """Return the routines that a call may mean."""
+    if not node.routine_id:
+        return state.catalog.routines_named(node.name[-1])
+    pinned = state.catalog.snapshot.routine(node.routine_id)
+    return () if pinned is None else (pinned,)
 
 
 def _forbid_defaults(row: tuple[Expression, ...]) -> None:
@@ -419,6 +429,11 @@ def insert_values(
 ) -> tuple[BoundExpr | None, ...]:
     """Return the values of all columns, defaults filled in."""
     values: list[BoundExpr | None] = []
+    for shown in destination.layers[0].view.columns if destination.layers else ():
+        if shown.default is not None:  # It counts as a value that is given.
+            column = destination.writable(shown.name, NO_SPAN)
+            if column.generated is not None:
+                _check_writable(state, node, column)
     for column in destination.table.columns:
         if column.hidden or column.dropped or column.generated is not None:
             values.append(None)

@@ -85,6 +85,8 @@ def _check_target(state: BindState, node: Merge) -> None:
 
 def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuery:
     """Bind MERGE; it returns no rows. Raises 0A000 for a view, 42712 for a name used twice."""
+    if node.with_clause is not None and node.with_clause.recursive:
+        raise SqlSyntaxError("WITH RECURSIVE is not supported for MERGE statement")
     scope = Scope(parent)
     definitions = () if node.with_clause is None else bind_with(state, node.with_clause, scope)
     _check_reachable(node)

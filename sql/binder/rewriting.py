@@ -193,7 +193,7 @@ def _written_through(state: BindState, relation: Table | View, event: str) -> ob
     if isinstance(relation, Table) or has_instead_trigger(relation, event):
         return None
     query = relation.query
-    if view_obstacle(state.registry, query, with_columns=False):
+    if view_obstacle(state.registry, query, with_columns=False, find=state.catalog.snapshot.get):
         return None
     assert isinstance(query, Select)
     assert isinstance(query.from_items[0], TableRef)

@@ -15,15 +15,14 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from sql.ast.query import ColumnRef, Expression, QualifiedName, Select, TableRef
+from sql.binder.barriers import is_barrier, is_leakproof
 from sql.binder.bound import (
     BoolExpr,
     BoundExpr,
-    CallExpr,
     CaseExpr,
     ColumnVar,
     Const,
     OutputColumn,
-    ParameterRef,
     TargetTable,
     ViewCheck,
 )
@@ -61,8 +60,6 @@ if TYPE_CHECKING:
     from sql.span import Span
 
 
-_TRUE = ("true", "on", "yes", "1")
-_COMPARISONS = ("=", "<>", "<", "<=", ">", ">=")
 _VERBS = {"insert": "insert into", "update": "update", "delete": "delete from"}
 _ENABLING = {
     "insert": ("inserting into", "INSERT"),
@@ -222,7 +219,7 @@ class Destination:
         for layer, condition in zip(self.layers[::-1], conditions[::-1], strict=True):
             if condition is not None:
                 found.append(_behind(barriers, condition))
-            if dict(layer.view.options).get("security_barrier", "").lower() in _TRUE:
+            if is_barrier(layer.view):
                 barriers = found.copy()
         if asked is not None:
             found.append(_behind(barriers, asked))
@@ -297,20 +294,12 @@ class Destination:
 def _behind(barriers: list[BoundExpr], condition: BoundExpr) -> BoundExpr:
     """Keep a condition from rows that security barriers hide, in whichever order a plan tests.
 
-    Plain comparisons tell nothing of a row, and stay as they are for indexes and joins.
+    What is leakproof stays as it is, for indexes and joins.
     """
-    if not barriers:
+    if not barriers or is_leakproof(condition):
         return condition
     if isinstance(condition, BoolExpr) and condition.kind == "and":
         return BoolExpr("and", tuple(_behind(barriers, each) for each in condition.operands), BOOL)
-    if (
-        isinstance(condition, CallExpr)
-        and condition.function.call is None
-        and condition.operator is not None
-        and condition.operator.name in _COMPARISONS
-        and all(isinstance(each, ColumnVar | Const | ParameterRef) for each in condition.args)
-    ):
-        return condition
     for barrier in reversed(barriers):
         condition = CaseExpr(None, ((barrier, condition),), None, BOOL)
     return condition
@@ -406,7 +395,9 @@ def _view_destination(state: BindState, view: View, action: str, stop_at: int) -
     if view.id == stop_at or has_instead_trigger(view, action):
         table = as_table(view)
         return Destination(table, dict(table.column_by_name), action)
-    reason = view_obstacle(state.registry, view.query, with_columns=action != "delete")
+    reason = view_obstacle(
+        state.registry, view.query, with_columns=action != "delete", find=state.catalog.snapshot.get
+    )
     if reason:
         raise not_updatable(view.name, action, reason)
     query = view.query

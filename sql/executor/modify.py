@@ -17,7 +17,7 @@ from sql.binder.conflict import no_arbiter
 from sql.errors import CardinalityViolation, ObjectNotInPrerequisiteState, SqlError
 from sql.executor.after_queue import AFTER
 from sql.executor.join import LoopCode, run_code
-from sql.executor.node import Batches, PlanNode, RowMeter, chunks, close_generator
+from sql.executor.node import Batches, PlanNode, RowMeter, RunningNode, chunks, close_generator
 from sql.executor.store import LockedRow, LockStrength
 from sql.executor.target import until_fault
 from sql.executor.triggers import decide, refuse_changed
@@ -42,6 +42,8 @@ class ModifyNode(PlanNode):
 
     verb = "Insert"
     before: Sequence[TriggerCode] = ()
+    runs_programs = False
+    """Whether it calls a volatile routine: that sees the rows before its own, and may write."""
 
     def __init__(
         self, layout: Sequence[int], child: PlanNode, target: TargetCode, returning: LoopCode | None
@@ -76,6 +78,8 @@ class ModifyNode(PlanNode):
         returned: list[Row] = []
         count = 0
         operator = self.children[0].open(context)
+        if self.runs_programs:
+            operator = RunningNode(_one_by_one(operator))
         try:
             while rows := await operator.next_batch():
                 done = await self.apply(rows, context, changes)
@@ -120,6 +124,15 @@ class ModifyNode(PlanNode):
     ) -> list[Row]:
         """Write a batch; returns what RETURNING is computed from, one per affected row."""
         raise AssertionError("abstract")
+
+
+async def _one_by_one(operator: RunningNode) -> Batches:
+    try:
+        while rows := await operator.next_batch():
+            for row in rows:
+                yield [row]
+    finally:
+        operator.close()
 
 
 @dataclass(frozen=True, slots=True)
@@ -398,8 +411,6 @@ class UpdateNode(ChangeNode):
 
     verb = "Update"
     keys: tuple[tuple[int, ...], LoopCode] | None = None
-    runs_programs = False
-    """Whether the assignments call a routine that may write."""
 
     def set_assignments(self, assign: LoopCode, changed: frozenset[int]) -> None:
         """Complete the node, at planning time."""

@@ -40,9 +40,10 @@ class RowShape:
     def __init__(self, table: Table) -> None:
         visible = [column.position for column in table.visible_columns]
         width = len(table.columns)
-        self.is_whole = len(visible) == width
+        # What a trigger puts into a generated column is lost, even to the next trigger.
+        places = {p: n for n, p in enumerate(visible) if table.columns[p].generated is None}
+        self.is_whole = len(places) == width
         self.narrow = _picker(visible)
-        places = {position: number for number, position in enumerate(visible)}
         self._merge = _picker([places.get(p, len(visible) + p) for p in range(width)])
 
     def widen(self, visible: Row, row: Row) -> Row:

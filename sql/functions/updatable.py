@@ -13,6 +13,7 @@ import msgspec
 
 from sql.ast.query import ColumnRef, FunctionCall, Query, Select, SetOperation, TableRef, Values
 from sql.catalog.descriptor import Table, View, is_plain_table
+from sql.catalog.routines import Routine
 from sql.functions.implementation import implements
 
 if TYPE_CHECKING:
@@ -35,10 +36,17 @@ def has_instead_trigger(relation: Table | View, event: str) -> bool:
     return any(each.timing == "instead of" and event in each.events for each in relation.triggers)
 
 
-def view_obstacle(registry: Registry, query: Query, *, with_columns: bool) -> str:
+def view_obstacle(
+    registry: Registry,
+    query: Query,
+    *,
+    with_columns: bool,
+    find: Callable[[int], object] = lambda _: None,
+) -> str:
     """Return why a view with this query cannot be written, "" when it can.
 
     ``with_columns``: also when no column of it is a plain column, as INSERT and UPDATE need.
+    ``find`` returns the routine of an OID.
     """
     if isinstance(query, SetOperation):
         return "Views containing UNION, INTERSECT, or EXCEPT are not automatically updatable."
@@ -58,7 +66,7 @@ def view_obstacle(registry: Registry, query: Query, *, with_columns: bool) -> st
     if clause:
         return f"Views containing {clause} are not automatically updatable."
     for target in query.targets:
-        what = _special_call(registry, target.expression)
+        what = _special_call(registry, find, target.expression)
         if what:
             return f"Views that return {what} functions are not automatically updatable."
     if len(query.from_items) != 1 or not isinstance(query.from_items[0], TableRef):
@@ -70,20 +78,24 @@ def view_obstacle(registry: Registry, query: Query, *, with_columns: bool) -> st
     return ""
 
 
-def _special_call(registry: Registry, node: object) -> str:
+def _special_call(registry: Registry, find: Callable[[int], object], node: object) -> str:
     if isinstance(node, FunctionCall):
         name = node.name[-1]
         if node.over is not None:
             return "window"
-        if name in registry.aggregates:
-            return "aggregate"
-        if any(f.returns_set for f in registry.functions.get(name, ())):
-            return "set-returning"
+        routine = find(node.routine_id)
+        if isinstance(routine, Routine):
+            is_aggregate, returns_set = routine.kind == "aggregate", routine.returns_set
+        else:
+            is_aggregate = name in registry.aggregates
+            returns_set = any(f.returns_set for f in registry.functions.get(name, ()))
+        if is_aggregate or returns_set:
+            return "aggregate" if is_aggregate else "set-returning"
     if isinstance(node, tuple):
-        return next((w for w in (_special_call(registry, i) for i in node) if w), "")
+        return next((w for w in (_special_call(registry, find, i) for i in node) if w), "")
     if isinstance(node, msgspec.Struct):
         values = (getattr(node, f) for f in node.__struct_fields__)
-        return next((w for w in (_special_call(registry, v) for v in values) if w), "")
+        return next((w for w in (_special_call(registry, find, v) for v in values) if w), "")
     return ""
 
 
@@ -112,7 +124,7 @@ def writable_events(
         if event in replaced or (with_triggers and has_instead_trigger(relation, event))
     )
     query = relation.query
-    if view_obstacle(registry, query, with_columns=False):
+    if view_obstacle(registry, query, with_columns=False, find=find):
         return events
     assert isinstance(query, Select)
     source = query.from_items[0]
@@ -149,7 +161,7 @@ def register_updatability(registry: Registry) -> None:
 
     @implements("pg_relation_is_updatable(regclass,bool)", context=True)
     def relation_events(context: ExecutionContext, oid: int, triggers: bool) -> int:  # noqa: FBT001
-        find = context.catalog.relation_by_id
+        find = context.catalog.snapshot.get
         return writable_events(find, registry, find(oid), with_triggers=triggers)
 
     @implements("pg_column_is_updatable(regclass,int2,bool)", context=True)
@@ -159,7 +171,7 @@ def register_updatability(registry: Registry) -> None:
         number: int,
         triggers: bool,  # noqa: FBT001
     ) -> bool:
-        find = context.catalog.relation_by_id
+        find = context.catalog.snapshot.get
         relation = find(oid)
         if not isinstance(relation, View):
             return number > 0 and is_plain_table(relation)

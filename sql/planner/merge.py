@@ -10,7 +10,7 @@ from sql.executor.merge import MergeAction, MergeNode
 from sql.executor.modify import InsertNode, ModifyNode
 from sql.executor.triggers import NO_COLUMNS
 from sql.planner.codegen import condition_function, positions, row_function
-from sql.planner.modify import TargetCodes, change_node
+from sql.planner.modify import TargetCodes, change_node, runs_programs
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.walk import used_columns
 
@@ -40,6 +40,7 @@ def plan_merge(
         [at[c] for c in scan_ids],
         actions,
     )
+    node.runs_programs = runs_programs(planner, plan, plan.target)
     _share_operations(node, [action.node for action in actions if action.node is not None])
     node.alias = plan.scan.alias
     node.kept = codes
@@ -56,6 +57,7 @@ def _share_operations(merge: MergeNode, nodes: list[ModifyNode]) -> None:
     operations = {verb: assigned for verb in ("INSERT", "UPDATE", "DELETE") if verb in verbs}
     for node in (merge, *nodes):
         node.target = replace(node.target, participle="updated or deleted")
+        node.runs_programs = merge.runs_programs
         node.set_operations(operations)
 
 

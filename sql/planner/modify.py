@@ -40,7 +40,7 @@ from sql.planner.codegen import (
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.tables import bind_defaults, bind_target, target_access
 from sql.planner.triggers import plan_triggers
-from sql.planner.walk import called_functions, used_columns
+from sql.planner.walk import used_columns
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
@@ -148,10 +148,16 @@ def plan_modify(
     make = _insert if isinstance(plan, b.InsertPlan) else _change
     node = make(planner, plan, codes)
     node.kept = codes
+    node.runs_programs = runs_programs(planner, plan, plan.target)
     return planner.finish(node, conditions)
 
 
-def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> PlanNode:
+def runs_programs(planner: Planner, plan: b.LogicalPlan, target: b.TargetTable) -> bool:
+    """Tell whether a statement, or a check of its table, calls a volatile routine."""
+    return planner.calls.goes_row_by_row((plan, *(check.expression for check in target.checks)))
+
+
+def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> ModifyNode:
     values = tuple(v for v in plan.values if v is not None)
     child = planner.plan(plan.input, [], used_columns(values), NOTHING)
     row_ids = [c.id for c in plan.target.row_columns]
@@ -205,7 +211,7 @@ def _conflict(planner: Planner, plan: b.InsertPlan, conflict: b.ConflictPlan) ->
     return ConflictCode(conflict.arbiters, assign, where, changed, strength, tests, views)
 
 
-def _change(planner: Planner, plan: Any, codes: TargetCodes) -> PlanNode:
+def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
     is_update = isinstance(plan, b.UpdatePlan)
     scan_ids = [c.id for c in plan.scan.columns]
     assignments = dict(plan.assignments) if is_update else {}
@@ -300,10 +306,6 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
     node.set_operations({node.verb.upper(): changed})
     if isinstance(node, UpdateNode):
         items = new_row(plan.target, plan.scan.columns, assignments)
-        node.runs_programs = any(
-            function.call is not None and function.volatility == "volatile"
-            for function in called_functions(tuple(assignments.values()))
-        )
         node.set_assignments(code(row_function(items, columns, planner.plan_subquery)), changed)
         node.keys = None if made is None else (keys, code(made))
         node.view_check = view_check_function(planner, plan.target)

@@ -5,13 +5,15 @@ That depends on session_replication_role, which is therefore part of a plan's ke
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from sql.binder.statement import new_state
 from sql.binder.trigger_condition import bind_trigger_condition
+from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Table, View
 from sql.catalog.row_types import row_type
 from sql.catalog.triggers import is_active
+from sql.executor.join import LoopCode
 from sql.executor.triggers import RowShape, TableTriggers, TriggerCode
 from sql.functions.builtin import REGISTRY
 from sql.functions.programs import TriggerCall
@@ -22,7 +24,7 @@ from sql.planner.walk import called_functions
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.triggers import Trigger
-    from sql.executor.join import LoopCode
+    from sql.functions.context import ExecutionContext
 
 
 def plan_triggers(table: Table, catalog: Catalog) -> TableTriggers | None:
@@ -61,7 +63,8 @@ def _condition(table: Table, trigger: Trigger, catalog: Catalog) -> tuple[LoopCo
     """Compile WHEN, and tell whether it only computes."""
     if trigger.condition is None:
         return None, True
-    bound = bind_trigger_condition(new_state(catalog, REGISTRY, ()), table, trigger.condition)
+    state = new_state(catalog, REGISTRY, ())
+    bound = bind_trigger_condition(state, table, trigger.condition)
     columns = {
         **positions([c.id for c in bound.old], "row[0]"),
         **positions([c.id for c in bound.new], "row[1]"),
@@ -70,4 +73,17 @@ def _condition(table: Table, trigger: Trigger, catalog: Catalog) -> tuple[LoopCo
         function.call is not None or function.volatility == "volatile"
         for function in called_functions(bound.expression)
     )
-    return code(condition_function(bound.expression, columns, None)), is_pure
+    condition = code(condition_function(bound.expression, columns, None))
+    return _with_execute_check(condition, tuple(state.routines)), is_pure
+
+
+def _with_execute_check(compiled: LoopCode, routine_ids: tuple[int, ...]) -> LoopCode:
+    """Have WHEN ask for EXECUTE on its routines when it runs."""
+    if not routine_ids:
+        return compiled
+
+    def checked(rows: object, context: ExecutionContext) -> Any:
+        check_execute(context.catalog, routine_ids)
+        return compiled.call(rows, context)
+
+    return LoopCode(checked, is_async=compiled.is_async)
