@@ -165,7 +165,12 @@ class RowSink:
             return None
         if len(rows) < len(decided):
             lines = lines.chosen([row is not None for row in decided])
-        rows, error = await self._target.verified(rows, self._context)
+        try:
+            rows, error = self._verify(rows, self._context), None
+        except SqlError as first:
+            if first.sqlstate[:2] in _NOBODYS_FAULT:
+                raise
+            rows, error = await self._target.verified(rows, self._context)
         await self._store(rows, lines)
         return None if error is None else self._located(error, lines, len(rows))
 

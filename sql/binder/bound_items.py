@@ -5,7 +5,18 @@ from typing import cast
 from msgspec.structs import replace
 
 from sql.ast.node import Node
-from sql.ast.query import ColumnRef, FromItem, JoinRef, Select, Star, SubqueryRef
+from sql.ast.query import (
+    ColumnRef,
+    Delete,
+    DmlStatement,
+    FromItem,
+    Insert,
+    JoinRef,
+    Select,
+    Star,
+    SubqueryRef,
+    Update,
+)
 from sql.ast.walk import walk
 from sql.binder.bound import JoinPlan, LogicalPlan, OneRow
 from sql.binder.scope import Item
@@ -18,8 +29,8 @@ class BoundItems(Node, frozen=True):
     items: list[Item]
 
     def ahead_of(self, items: tuple[FromItem, ...]) -> tuple[FromItem, ...]:
-        """Return a FROM list with these rows as its first item, which all others may name."""
-        return cast("FromItem", self), *map(_lateral, items)
+        """Return a FROM list with these rows as its first item."""
+        return cast("FromItem", self), *items
 
     def before(self, select: Select) -> Select:
         """Return a query that is joined with these rows."""
@@ -32,8 +43,19 @@ class BoundItems(Node, frozen=True):
         return JoinPlan("inner", self.plan, plan, None, lateral=True)
 
 
+def with_lateral(action: DmlStatement) -> DmlStatement:
+    """Return an action whose sub-queries in FROM are LATERAL where they name OLD or NEW."""
+    if isinstance(action, Insert) and isinstance(action.source, Select):
+        return replace(action, source=with_lateral(action.source))
+    if isinstance(action, Select | Update):
+        return replace(action, from_items=tuple(map(_lateral, action.from_items)))
+    if isinstance(action, Delete):
+        return replace(action, using=tuple(map(_lateral, action.using)))
+    return action
+
+
 def _lateral(item: FromItem) -> FromItem:
-    if isinstance(item, JoinRef) and rows_named(item.left, item.right):
+    if isinstance(item, JoinRef):
         return replace(item, left=_lateral(item.left), right=_lateral(item.right))
     if isinstance(item, SubqueryRef) and rows_named(item):
         return replace(item, lateral=True)

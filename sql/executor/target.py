@@ -54,6 +54,8 @@ class TargetCode:
     verify: LoopCode
     foreign_keys: ForeignKeyWork | None
     triggers: TableTriggers | None
+    has_routines: bool = False
+    """Whether a referential action may call any, which it does as the table's owner."""
     participle: str = ""
     """What errors say is to be done to a row, where the operation does not tell."""
 
@@ -166,7 +168,7 @@ class TargetCode:
         context: ExecutionContext,
     ) -> None:
         """Carry out a referential action (``sql.executor.foreign_keys.CascadeTarget``)."""
-        if self.triggers is None:
+        if self.triggers is None and not self.has_routines:
             await self._cascade(find, assigned, context)
             return
         # A command of its own: what triggers have done to the rows so far is in its past.

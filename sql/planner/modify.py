@@ -8,11 +8,14 @@ which the binder binds when a cascade first gets there.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
 from sql.catalog.keys import key_positions
+from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.user_types import Domain
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.instead import InsteadNode
 from sql.executor.modify import (
@@ -56,28 +59,44 @@ class TargetCodes:
     def __init__(self, catalog: Catalog) -> None:
         self._catalog = catalog
         self._known: dict[int, TargetCode] = {}
+        self._cascaded: dict[int, TargetCode] = {}
 
     def of(self, target: b.TargetTable) -> TargetCode:
         """Return the code of a bound target."""
         known = self._known.get(target.table.id)
         if known is None:
-            verify = verify_function(target, self._catalog)
-            work = ForeignKeyWork.of(target.table, self._catalog, self)
-            triggers = plan_triggers(target.table, self._catalog) if target.table.triggers else None
-            known = TargetCode(target_access(target), code(verify), work, triggers)
-            self._known[target.table.id] = known
+            known = self._known[target.table.id] = self._compiled(target)
         return known
 
     def of_table(self, table: Table) -> TargetCode:
         """Return the code of a table that a cascade writes."""
-        known = self._known.get(table.id)
-        if known is not None:
-            return known
-        return self.of(bind_target(table, self._catalog))
+        known = self._cascaded.get(table.id)
+        if known is None:
+            # Not the statement's own: that of a DELETE verifies nothing.
+            made = self._compiled(bind_target(table, self._catalog, table.owner))
+            has_routines = _has_routines(table, self._catalog)
+            known = self._cascaded[table.id] = replace(made, has_routines=has_routines)
+        return known
+
+    def _compiled(self, target: b.TargetTable) -> TargetCode:
+        table, catalog = target.table, self._catalog
+        return TargetCode(
+            target_access(target),
+            code(verify_function(target, catalog)),
+            ForeignKeyWork.of(table, catalog, self),
+            plan_triggers(table, catalog) if table.triggers else None,
+        )
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
         """Return ``f(context) -> tuple`` of these columns' defaults (SET DEFAULT)."""
-        return code(value_function(bind_defaults(table, columns, self._catalog), None))
+        return code(value_function(bind_defaults(table, columns, self._catalog, table.owner), None))
+
+
+def _has_routines(table: Table, catalog: Catalog) -> bool:
+    """Tell whether a referential action on a table may run anybody's code."""
+    snapshot = catalog.snapshot
+    needed = (snapshot.defining(need.on) or snapshot.get(need.on) for need in table.needs())
+    return any(isinstance(each, Routine | UserOperator | Domain) for each in needed)
 
 
 def verify_function(target: b.TargetTable, catalog: Catalog) -> Compiled:

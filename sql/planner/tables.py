@@ -16,6 +16,7 @@ from sql.binder.collation import assign_to_target
 from sql.binder.inlining import Inliner
 from sql.binder.statement import new_state
 from sql.binder.table_target import default_value, target_table
+from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Index
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
@@ -144,18 +145,26 @@ def statistics_keys(catalog: Catalog, scan: b.TableScan) -> list[tuple[Any, ...]
     return result
 
 
-def bind_target(table: Table, catalog: Catalog) -> b.TargetTable:
-    """Bind a table's checks, generated columns and index expressions without a statement."""
+def bind_target(table: Table, catalog: Catalog, role_id: int = 0) -> b.TargetTable:
+    """Bind a table's checks, generated columns and index expressions without a statement.
+
+    With a role, 42501 unless it may run their routines.
+    """
     state = new_state(catalog, REGISTRY, ())
     target = target_table(state, table, writes_row=True)
+    if role_id:
+        check_execute(catalog, state.routines, role_id)
     if state.routines:
         target = Inliner(state).rewrite(target)
     return assign_to_target(target) if state.collated else target
 
 
 def bind_defaults(
-    table: Table, columns: tuple[int, ...], catalog: Catalog
+    table: Table, columns: tuple[int, ...], catalog: Catalog, role_id: int = 0
 ) -> tuple[b.BoundExpr, ...]:
-    """Bind the defaults of some columns."""
+    """Bind the defaults of some columns; with a role, 42501 unless it may run their routines."""
     state = new_state(catalog, REGISTRY, ())
-    return tuple(default_value(state, table.columns[position]) for position in columns)
+    values = tuple(default_value(state, table.columns[position]) for position in columns)
+    if role_id:
+        check_execute(catalog, state.routines, role_id)
+    return values

@@ -26,7 +26,7 @@ from sql.ast.query import (
 from sql.ast.triggers import CreateRule, RuleNotify
 from sql.ast.walk import strip_spans
 from sql.binder.bound import JoinPlan
-from sql.binder.bound_items import BoundItems, rows_named
+from sql.binder.bound_items import BoundItems, rows_named, with_lateral
 from sql.binder.from_clause import scan_table
 from sql.binder.rule_events import columns_used
 from sql.binder.statement import new_state
@@ -39,6 +39,7 @@ from sql.errors import (
     CheckViolation,
     DuplicateObject,
     FeatureNotSupported,
+    InvalidColumnReference,
     InvalidObjectDefinition,
     ObjectNotInPrerequisiteState,
 )
@@ -142,15 +143,20 @@ def _stored_action(
             )
         return _StoredAction(action)
     query = action.source if isinstance(action, Insert) and action.source else action
-    for row in sorted(rows_named(action.with_clause, query.with_clause), reverse=True):
-        raise FeatureNotSupported(f"cannot refer to {row.upper()} within WITH query")
+    if rows := rows_named(action.with_clause, query.with_clause):
+        raise FeatureNotSupported(f"cannot refer to {max(rows).upper()} within WITH query")
     state, event = _event(env, table)
     for item in event.items:
         item.columns_visible = False
-    stored, bound, depends_on = qualify_statement(state, action, analyzed, event)
+    stored, bound, depends_on = qualify_statement(state, with_lateral(action), analyzed, event)
     if isinstance(query, SetOperation) and statement.condition is not None:
         raise FeatureNotSupported(
             "conditional UNION/INTERSECT/EXCEPT statements are not implemented"
+        )
+    if isinstance(query, SetOperation) and rows_named(query):
+        raise InvalidColumnReference(
+            "UNION/INTERSECT/EXCEPT member statement cannot refer to other relations of same query "
+            "level"
         )
     used = columns_used(bound.plan)
     for item in event.items:

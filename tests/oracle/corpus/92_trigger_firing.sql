@@ -119,6 +119,9 @@ select * from link order by id;
 drop trigger touch on link;
 create function bump(k int) returns int language sql as 'update link set n = 0 where id = k returning 1';
 update link set n = bump(id) where id = 2;
+create function highest() returns int language sql as 'select max(n) from row_of';
+drop trigger shift on row_of;
+update row_of set n = highest() + 1 returning n;
 create function spoil() returns trigger language plpgsql as $$ begin truncate link; return null; end $$;
 create trigger spoil after delete or truncate on link execute function spoil();
 delete from link;
@@ -143,3 +146,6 @@ copy totals (id) from stdin;
 5
 \.
 select pg_relation_is_updatable('small', false), pg_relation_is_updatable('small', true), pg_column_is_updatable('totals', 2::int2, true);
+create function peek(id int) returns bool language plpgsql cost 0.001 as $$ begin raise notice 'sees %', id; return true; end $$;
+create view open_links with (security_barrier) as select * from link where exists (select from row_of where row_of.id = link.id);
+update open_links set n = n where peek(id);

@@ -70,7 +70,7 @@ select * from diary;
 -- Names change, dependencies hold
 drop table diary;
 alter table diary drop what;
-alter table diary alter what type varchar(20);
+alter table seed alter kind type varchar(20);
 alter table diary rename what to event;
 alter table diary rename id to seed_id;
 alter table diary rename to journal;
@@ -145,6 +145,14 @@ create rule mine as on delete to sown do nothing;
 reset role;
 drop owned by gardener;
 drop role gardener;
+-- OLD and NEW in FROM, generated columns
+create table bed (width int, area int generated always as (width * width) stored);
+create table sizes (n int);
+create rule a as on insert to bed do insert into sizes select n from unnest(array[new.area, 0]) n natural join (select new.width * 3 as n) s;
+create rule b as on update to bed where new.area < 100 do update sizes set n = s.m from (select new.area + old.area as m) s;
+insert into bed values (2), (3);
+update bed set width = width * 4;
+select * from sizes;
 -- ON SELECT
 create table plot (n bigint);
 insert into plot values (1);
