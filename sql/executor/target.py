@@ -17,6 +17,7 @@ from sql.executor.join import LoopCode
 from sql.executor.store import TableAccess
 from sql.executor.table_events import TableEvents
 from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_changed
+from sql.functions.domains import check_value
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
@@ -186,6 +187,10 @@ class TargetCode:
         changes = self.begin({operation: assigned}, context)
         codes = self.before(operation, assigned)
         olds, news = await find()
+        for column in self.table.columns if news else ():
+            if column.position in assigned and column.type.kind == "d":
+                for row in news:
+                    check_value(context, column.type, row[column.position])
         if assigned and codes:
             for places, rows in self.decided(codes, olds, news, context):
                 await self._update([olds[at] for at in places], rows, assigned, context, changes)

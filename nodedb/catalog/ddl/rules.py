@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from nodedb.catalog.ddl.analyzed import analyzed
+from nodedb.catalog.ddl.analyzed import analyzed_in_statement
 from nodedb.catalog.ddl.binding import bind_view
 from nodedb.catalog.ddl.objects import find_any, require_owner
 from nodedb.catalog.ddl.triggers import find_table_or_view, with_part
@@ -127,7 +127,7 @@ def _stored_condition(
     for item in event.items:
         item.relation_visible = item.columns_visible = item.alias not in absent
     query = Select((), where=statement.condition)
-    stored, _, depends_on = qualify_statement(state, query, analyzed, event)
+    stored, _, depends_on = qualify_statement(state, query, analyzed_in_statement, event)
     assert isinstance(stored, Select)
     return stored.where, depends_on
 
@@ -148,7 +148,9 @@ def _stored_action(
     state, event = _event(env, table)
     for item in event.items:
         item.columns_visible = False
-    stored, bound, depends_on = qualify_statement(state, with_lateral(action), analyzed, event)
+    stored, bound, depends_on = qualify_statement(
+        state, with_lateral(action), analyzed_in_statement, event
+    )
     if isinstance(query, SetOperation) and statement.condition is not None:
         raise FeatureNotSupported(
             "conditional UNION/INTERSECT/EXCEPT statements are not implemented"
