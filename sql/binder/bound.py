@@ -267,6 +267,7 @@ class FieldExpr:
     type: SqlType
     typmod: int = NO_TYPMOD
     span: Span = NO_SPAN
+    collation: str = ""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

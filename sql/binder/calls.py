@@ -31,7 +31,7 @@ from sql.binder.routines import (
 )
 from sql.binder.row_shapes import note_shape, record_shape
 from sql.binder.select_context import SelectContext, SetCall
-from sql.binder.state import var_of
+from sql.binder.state import note_bound, var_of
 from sql.binder.tree import expression_key, walk
 from sql.binder.user_calls import instantiate
 from sql.binder.windows import bind_window_function
@@ -220,6 +220,8 @@ def _register_set(
     for tracker in state.trackers:
         if tracker.level == scope.depth:
             tracker.sets.append(node.span)
+    if state.recorder is not None and not (candidate.order or candidate.expanded):
+        note_bound(state.recorder, node.args, call.args)
     return _add_set(state, select, call, node.name[-1])
 
 

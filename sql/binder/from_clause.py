@@ -48,6 +48,7 @@ from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, RecordShape, var_of
 from sql.catalog.catalog import BindableRelation, VirtualTable, relation_oid
 from sql.catalog.descriptor import Table, View
+from sql.catalog.user_types import Composite
 from sql.errors import (
     AmbiguousColumn,
     DuplicateColumn,
@@ -146,6 +147,8 @@ def find_relation(state: BindState, node: TableRef, scope: Scope | None = None) 
                 "but it cannot be referenced from this part of the query."
             )
             hint = "Use WITH RECURSIVE, or re-order the WITH items to remove forward references."
+        if isinstance(state.catalog.find_type(name.name, name.schema), Composite):
+            raise WrongObjectType(f'"{name.name}" is a composite type', span=span)
         if is_index_name(state.catalog, name):
             raise WrongObjectType(f'"{name.name}" is an index', span=span)
         raise UndefinedTable(

@@ -68,9 +68,8 @@ class Inliner:
         node = transform_children(node, self.rewrite)
         if type(node) is b.TargetTable:
             return self._indexes(node)
-        if type(node) is b.FieldExpr and type(node.operand) is b.RowExpr:
-            row = node.operand
-            return node if row.presence or is_volatile(row) else row.items[node.index]
+        if type(node) is b.FieldExpr:
+            return _picked(node)
         function = called_function(node)
         if function is None or function.call is None:
             return node
@@ -151,6 +150,16 @@ def _only_query(routine: Routine) -> Query | None:
     return (
         query if routine.returns_set or (type(query) is Select and not query.from_items) else None
     )
+
+
+def _picked(field: b.FieldExpr) -> b.BoundExpr:
+    """Take a field of a row without making the row, so that an index on the column may serve."""
+    row = field.operand
+    if type(row) is b.CastExpr and row.method == "relabel":
+        row = row.operand
+    if type(row) is not b.RowExpr or row.presence or is_volatile(row):
+        return field
+    return row.items[field.index]
 
 
 def _with_arguments(body: Any, args: Sequence[b.BoundExpr]) -> Any:

@@ -8,13 +8,16 @@ Source: PostgreSQL docs, "SELECT", The Locking Clause.
 
 from __future__ import annotations
 
+from itertools import repeat
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from sql.ast.query import FunctionRef, JoinRef, LockingClause, Select, SetOperation, TableRef
 from sql.binder.bound import RowLock
+from sql.binder.bound_items import BoundItems
 from sql.errors import FeatureNotSupported, UndefinedTable, WrongObjectType
+from sql.span import NO_SPAN, Span
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -23,7 +26,6 @@ if TYPE_CHECKING:
     from sql.binder.scope import Item, Scope
     from sql.binder.select_context import SelectContext
     from sql.binder.state import BindState
-    from sql.span import Span
 
 STRENGTH_WORDS: Final = {
     "update": "FOR UPDATE",
@@ -77,13 +79,17 @@ def check_locking(node: Select, select: SelectContext, *, grouped: bool) -> None
 def bind_locks(
     state: BindState,
     clauses: tuple[LockingClause, ...],
-    from_items: Sequence[FromItem],
+    from_items: Sequence[FromItem | BoundItems],
     scope: Scope,
 ) -> tuple[RowLock, ...]:
     """Return the locks of the tables that a query level scans itself."""
     locks: dict[int, RowLock] = {}
+    # OLD and NEW of a rule are no tables of its action.
+    given = [item for node in from_items if isinstance(node, BoundItems) for item in node.items]
+    written = [node for node in from_items if not isinstance(node, BoundItems)]
+    own = [item for item in scope.all_items if item not in given]
     for clause in clauses:
-        items = _named(clause, from_items, scope) if clause.of else scope.all_items
+        items = _named(clause, written, own) if clause.of else own
         for item in items:
             scan = item.scan
             if scan is None:
@@ -102,10 +108,12 @@ def bind_locks(
     return tuple(locks.values())
 
 
-def _named(clause: LockingClause, from_items: Sequence[FromItem], scope: Scope) -> Iterator[Item]:
+def _named(
+    clause: LockingClause, from_items: Sequence[FromItem], items: list[Item]
+) -> Iterator[Item]:
     word = STRENGTH_WORDS[clause.strength]
-    for name, span in zip(clause.of, clause.of_spans, strict=True):
-        found = next((item for item in scope.all_items if item.alias == name), None)
+    for name, span in zip(clause.of, clause.of_spans or repeat(NO_SPAN), strict=False):
+        found = next((item for item in items if item.alias == name), None)
         if found is None:
             if any(_alias(node) == name for node in _flat(from_items)):
                 raise _not_applicable(word, "a join", span)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from sql.ast.query import ColumnRef, FieldSelect, FunctionCall, OperatorName, Star
+from sql.ast.query import ColumnRef, FieldSelect, FunctionCall, OperatorName, Parameter, Star
 from sql.ast.walk import transform
 from sql.binder.state import Recorder
 from sql.binder.statement import bind_expression
@@ -49,6 +49,8 @@ def pinned_node(node: Any, recorder: Recorder) -> Any:
     match node:
         case FunctionCall() if pin := recorder.pins.get(id(node.name)):
             return replace(node, routine_id=pin[1])
+        case FunctionCall((name,), (row,)) if (name, node.span) in recorder.fields:
+            return pinned_node(FieldSelect(row, name, node.span), recorder)
         case OperatorName() if pin := recorder.pins.get(id(node)):
             return replace(node, operator_id=pin[1])
         case FieldSelect() if oid := recorder.notations.get((node.field, node.span)):
@@ -56,6 +58,10 @@ def pinned_node(node: Any, recorder: Recorder) -> Any:
         case FieldSelect() if noted := recorder.fields.get((node.field, node.span)):
             place = noted[1].get(node.field)
             return node if place is None else replace(node, type_id=noted[0], place=place)
+        case ColumnRef() if argument := recorder.arguments.get(id(node.parts)):
+            parts, number, count = argument
+            whole = Parameter(number)
+            return whole if count == len(parts) else FieldSelect(whole, parts[-1])
         case ColumnRef() if oid := recorder.notations.get((node.parts[-1], node.span)):
             return FunctionCall(node.parts[-1:], (Star(node.parts[:-1]),), routine_id=oid)
         case _:

@@ -9,7 +9,7 @@ Source: PostgreSQL docs, "Type Conversion": "Operators", "Functions".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from sql.binder.candidates import (
     Callee,
@@ -33,24 +33,33 @@ Pathway = Literal["none", "relabel", "function", "array", "text"]
 _RANK: Final = {"implicit": 0, "assignment": 1, "explicit": 2}
 
 
+class ResolverMemory(NamedTuple):
+    """The answers that were found in one registry."""
+
+    pathways: dict[tuple[SqlType, SqlType, str], tuple[Pathway, Cast | None]]
+    operators: dict[object, Operator | Literal["ambiguous"] | None]
+    calls: dict[object, list[Candidate]]
+
+
 class Resolver:
     """Look-ups over one registry, with answers remembered (a registry never changes).
 
-    One that knows ``user_cast`` serves a single statement: its answers hold for that catalog only.
+    One that knows ``user_cast`` serves a single statement. It may use a ``shared`` memory if
+    its catalog has casts only between two types of users, for those are never remembered.
     """
 
-    __slots__ = ("_calls", "_operators", "_pathways", "_user_cast", "registry")
+    __slots__ = ("_calls", "_is_sharing", "_operators", "_pathways", "_user_cast", "registry")
 
     def __init__(
         self,
         registry: Registry,
         user_cast: Callable[[SqlType, SqlType, CastContext], Cast | None] | None = None,
+        shared: ResolverMemory | None = None,
     ) -> None:
         self.registry = registry
         self._user_cast = user_cast
-        self._pathways: dict[tuple[SqlType, SqlType, str], tuple[Pathway, Cast | None]] = {}
-        self._operators: dict[object, Operator | Literal["ambiguous"] | None] = {}
-        self._calls: dict[object, list[Candidate]] = {}
+        self._is_sharing = shared is not None
+        self._pathways, self._operators, self._calls = shared or ResolverMemory({}, {}, {})
 
     def pathway(
         self, source: SqlType, target: SqlType, context: CastContext
@@ -62,7 +71,9 @@ class Resolver:
         key = (source, target, context)
         found = self._pathways.get(key)
         if found is None:
-            found = self._pathways[key] = self._find_pathway(source.base, target.base, context)
+            found = self._find_pathway(source.base, target.base, context)
+            if not (source.descriptor_id and target.descriptor_id):
+                self._pathways[key] = found
         return found
 
     def _find_pathway(
@@ -71,7 +82,8 @@ class Resolver:
         if source is target:
             return "relabel", None
         cast = self.registry.find_cast(source, target)
-        if cast is None and self._user_cast is not None:
+        may_have_own = not self._is_sharing or (source.descriptor_id and target.descriptor_id)
+        if cast is None and self._user_cast is not None and may_have_own:
             cast = self._user_cast(source, target, context)
         if cast is not None:
             if _RANK[context] < _RANK[cast.context]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder.bound import BoundExpr, SortItem
 from sql.binder.tree import location
+from sql.catalog.row_types import fields_of
 from sql.errors import UndefinedFunction
 from sql.functions.registry import Operator
 from sql.span import NO_SPAN, Span
@@ -28,6 +29,8 @@ def _comparison(state: BindState, sql_type: SqlType, name: str) -> Operator | No
 
 def is_orderable(state: BindState, sql_type: SqlType) -> bool:
     """Tell whether the type has a default ordering."""
+    if sql_type.category == "C":
+        return all(is_orderable(state, t) for _, t, _ in fields_of(state.catalog, sql_type) or ())
     if is_row(sql_type) or sql_type is UNKNOWN:
         return True
     if sql_type.element is not None:
@@ -38,6 +41,8 @@ def is_orderable(state: BindState, sql_type: SqlType) -> bool:
 
 def has_equality(state: BindState, sql_type: SqlType) -> bool:
     """Tell whether values of the type can be compared for equality (grouping, DISTINCT)."""
+    if sql_type.category == "C":
+        return all(has_equality(state, t) for _, t, _ in fields_of(state.catalog, sql_type) or ())
     if is_row(sql_type) or sql_type is UNKNOWN:
         return True
     if sql_type.element is not None:

@@ -76,6 +76,8 @@ class Recorder:
     """Users' functions that are called as ``row.name``."""
     fields: dict[tuple[str, Span], tuple[int, dict[str, int]]] = field(default_factory=dict)
     """Selections from composites, ``*`` too: the type's OID, and the places of its fields."""
+    arguments: dict[int, tuple[tuple[str, ...], int, int]] = field(default_factory=dict)
+    """Of a routine: (name, number, parts that name it) by the identity of the name."""
     result_tables: dict[int, tuple[int, ...]] = field(default_factory=dict)
     """Tables whose rows functions in FROM return, with the positions of their columns."""
 

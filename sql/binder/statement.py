@@ -6,6 +6,7 @@ where ``purpose`` says what they may contain.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
@@ -17,7 +18,7 @@ from sql.binder.collation import assign_collations, assign_to_expression
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.inlining import Inliner
 from sql.binder.query import bind_query
-from sql.binder.resolve import Resolver
+from sql.binder.resolve import Resolver, ResolverMemory
 from sql.binder.scope import Scope, item_over
 from sql.binder.state import BindState, BoundQuery, Recorder, RecordShape
 from sql.binder.tree import location
@@ -62,7 +63,7 @@ _KINDS: Final[dict[str, Kind]] = {
     "Delete": "delete",
     "Merge": "merge",
 }
-_RESOLVERS: Final[dict[int, Resolver]] = {}
+_MEMORIES: Final[dict[Registry, ResolverMemory]] = defaultdict(lambda: ResolverMemory({}, {}, {}))
 _SUBQUERY: Final = {
     "default": "cannot use subquery in DEFAULT expression",
     "check": "cannot use subquery in check constraint",
@@ -85,11 +86,8 @@ _HANDLER_MODULES: Final = (calls, comparison, current_row, expression, subquery,
 
 
 def resolver_for(registry: Registry) -> Resolver:
-    """Return the registry's resolver, whose memory is shared by all statements."""
-    found = _RESOLVERS.get(id(registry))
-    if found is None:
-        found = _RESOLVERS[id(registry)] = Resolver(registry)
-    return found
+    """Return a resolver that knows built-ins only."""
+    return Resolver(registry, shared=_MEMORIES[registry])
 
 
 def new_state(
@@ -97,9 +95,8 @@ def new_state(
 ) -> BindState:
     """Make the state of one binding run."""
     assert HANDLERS
-    resolver = resolver_for(registry)
-    if catalog.user_casts():
-        resolver = Resolver(registry, partial(user_cast, catalog))
+    shared = None if catalog.user_casts() else _MEMORIES[registry]
+    resolver = Resolver(registry, partial(user_cast, catalog), shared)
     return BindState(catalog, resolver, parameter_types, bind_query)
 
 
@@ -201,6 +198,7 @@ def bind_expression(
     collations: Sequence[str] = (),
     registry: Registry = REGISTRY,
     recorder: Recorder | None = None,
+    row_type: SqlType | None = None,
 ) -> BoundExpr:
     """Bind one expression over a row of ``columns``, whose collations are in ``collations``.
 
@@ -218,6 +216,7 @@ def bind_expression(
     scope = Scope(None, purpose)
     names = [c.name for c in columns]
     scope.items = scope.all_items = [item_over(relation, names, tuple(columns))]
+    scope.items[0].row_type = row_type
     try:
         bound = bind(state, expr, scope)
     except RecursionError:

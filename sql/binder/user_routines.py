@@ -24,6 +24,7 @@ from sql.functions.builtin import REGISTRY
 from sql.functions.programs import RoutineCall, RowFields, routine_implementation
 from sql.functions.registry import Cast, CastContext, Function, Volatility
 from sql.functions.tables import LISTED_FUNCTIONS
+from sql.functions.user_ranges import multirange_cast
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BOOL, INT4, type_by_oid
 
@@ -189,7 +190,12 @@ def function_for(catalog: Catalog, function_id: int, actual: Types) -> Function:
 def user_cast(
     catalog: Catalog, source: SqlType, target: SqlType, asked: CastContext
 ) -> Cast | None:
-    """Find the cast that a user has made between two types."""
+    """Find the cast that a user has made between two types, or that came with one of them."""
+    if target.member is source:
+        return multirange_cast(target)
+    table = catalog.snapshot.table(source.oid)
+    if table is not None and table.of_type == target.oid:
+        return _kept_cast(source, target, "implicit")
     found = catalog.snapshot.cast(catalog.database_id, source.oid, target.oid)
     if found is None:
         return None

@@ -52,6 +52,8 @@ def bind_variable(
             span=span,
             detail="It could refer to either a PL/pgSQL variable or a table column.",
         )
+    if bound is not None and state.recorder is not None:
+        state.recorder.arguments[id(parts)] = parts, variable.index + 1, count
     return bound
 
 

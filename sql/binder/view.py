@@ -25,6 +25,7 @@ from sql.ast.query import (
     Star,
     TableRef,
     Target,
+    TypeCast,
     TypeName,
     Update,
     Values,
@@ -37,7 +38,7 @@ from sql.binder.state import BoundQuery, Recorder
 from sql.binder.statement import new_state
 from sql.binder.tree import walk
 from sql.catalog.descriptor import PRIMARY_KEY_PLACE, Table, View
-from sql.catalog.types import pinned_type
+from sql.catalog.types import pinned_type, stored_type_name
 from sql.errors import FeatureNotSupported, InvalidObjectDefinition
 from sql.functions.builtin import REGISTRY
 
@@ -215,7 +216,7 @@ class Qualifier:
             return [Target(each, each.field) for each in fields]
         made = self._item(expression)
         label = target.label
-        if not label and not isinstance(expression, ColumnRef):
+        if not label and not isinstance(made, ColumnRef):
             label = output_name(expression, {})
             if label == UNNAMED and output_name(made, {}) == UNNAMED:
                 label = ""
@@ -239,4 +240,9 @@ class Qualifier:
 
     def _item(self, item: Any) -> Any:
         """Rewrite an item of a list in which ``t.*`` would be t's columns, not its row."""
-        return item if id(item) in self._recorder.rows else self.node(item)
+        if id(item) not in self._recorder.rows:
+            return self.node(item)
+        bound = self._recorder.bound.get(id(item))
+        if bound is None or bound.type.kind != "c":
+            return item
+        return TypeCast(Star(item.parts), stored_type_name(bound.type))

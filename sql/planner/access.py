@@ -42,12 +42,10 @@ def hashable_operator(operator: Any) -> bool:
 
 def hashed_type(operator: Any, left: Any, right: Any) -> SqlType | None:
     """Return the type by whose hash keys ``left = right`` can be decided, if there is one."""
-    own: SqlType = left.type.base
-    if hashable_operator(operator):
-        own = operator.left
-    elif operator.comparison != "=" or own is not right.type.base or own.kind not in "cerm":
-        return None
-    return own
+    is_plain = hashable_operator(operator)
+    own: SqlType = operator.left if is_plain else left.type.base
+    is_same = operator.comparison == "=" and own is right.type.base and own.kind in "cerm"
+    return own if is_plain or is_same else None
 
 
 @dataclass(slots=True)

@@ -153,3 +153,14 @@ select w in (select w from scale_copy), r in (select r from scale_copy), w in (s
 select n from scale where w = row(1.0, 2.0);
 select n from scale where w = row(1, 2);
 select sum(n) over (order by n range 1 preceding) from scale;
+create table weighings of weighing;
+insert into weighings values (3, 2);
+select weighed(w) from weighings w;
+create type letters as range (subtype = text);
+select letters('a', 'c')::letters_multirange::text;
+create type wrapped as (j json);
+select null::wrapped order by 1;
+select distinct w from (values (null::wrapped)) v (w);
+create view locked as select weight(w) from scale for update of scale;
+alter type weighing rename attribute weight to mass cascade;
+select * from locked order by 1;
