@@ -139,6 +139,7 @@ class _QuotedNames:
 
     def __init__(self, resolver: RegNames) -> None:
         self.input = resolver.input
+        self.fields = resolver.fields
         self.output = quoting_all(resolver.output)
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from nodedb.variables.encoding import client_encoding
 from nodedb.variables.written_times import checked_level, checked_time
 from sql.errors import FeatureNotSupported, InvalidParameterValue, UndefinedObject
+from sql.plpgsql.checks import EXTRA_CHECKS
 from sql.types.timezone import ABBREVIATION_SETS
 from sql.types.zone_setting import time_zone_setting
 
@@ -329,7 +330,7 @@ def _extra_checks(variable: Variable, value: str) -> str:
     if value.lower() in ("all", "none"):
         return value
     for word in split_identifiers(_names(variable, value)):
-        if word.lower() not in ("shadowed_variables", "strict_multi_assignment", "too_many_rows"):
+        if word.lower() not in EXTRA_CHECKS:
             raise InvalidParameterValue(
                 f'invalid value for parameter "{variable.name}": "{value}"',
                 detail=f'Key word "{word}" cannot be combined with other key words.'

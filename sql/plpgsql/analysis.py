@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import FeatureNotSupported, InvalidFunctionDefinition, SqlError
-from sql.plpgsql.checks import asked_by, report_finding
+from sql.plpgsql.checks import RunningChecks, report_finding
 from sql.plpgsql.declared_types import DeclaredTypes, is_pseudo_type
 from sql.plpgsql.parser import BodyParser
 from sql.types import catalog as t
@@ -53,7 +53,7 @@ def analyze(
     checks_sql = is_sent and host.context.session.get_setting("check_function_bodies") == "on"
     types = DeclaredTypes(host.context, has_polymorphic_result=_is_polymorphic(source, host))
     parser = BodyParser(source, types, host.rules, checks_sql=checks_sql)
-    asker = is_new and asked_by(host, "shadowed_variables")
+    asker = is_new and RunningChecks(host).asked_by("shadowed_variables")
     if asker:
         parser.on_shadowing = lambda found: report_finding(host, asker, found.within(source.body))
     try:

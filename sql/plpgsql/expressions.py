@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sql.ast.query import Query, Select
+from sql.ast.query import Select, Values
 from sql.ast.walk import walk
 from sql.binder import bound as b
 from sql.binder.by_rules import follow_rules
@@ -182,7 +182,7 @@ class RowSite(Site):
 
 def has_query(tree: Node) -> bool:
     """Tell whether a query stands below the root of a tree."""
-    return any(isinstance(node, Query) and node is not tree for node in walk(tree))
+    return any(isinstance(node, Select | Values) and node is not tree for node in walk(tree))
 
 
 def _only_row(statement: ProgramStatement, text: str, values: Row) -> Row | None:

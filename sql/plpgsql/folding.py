@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sql.binder.bound import ArrayExpr, BoundExpr, CallExpr, CastExpr, Const
-from sql.binder.statement import is_immutable
+from sql.binder.volatility import is_immutable
 from sql.planner.codegen import value_function
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from sql.errors import (
     TooManyRows,
 )
 from sql.plpgsql import syntax as s
-from sql.plpgsql.checks import asked_by, report_finding
+from sql.plpgsql.checks import RunningChecks, report_finding
 from sql.plpgsql.expressions import TypedSite
 from sql.plpgsql.frame import FOUND, ROW_COUNT, Action, Frame
 from sql.plpgsql.reader import constant_assigned
@@ -117,10 +117,11 @@ def compile_sql(environment: BodyEnvironment, node: s.PlSql) -> Action:
 
     if into is None:
         return run
+    checks = RunningChecks(host)
 
     def run_into(frame: Frame) -> None:
         statement, values, mentions = site.run(frame)
-        asker = "extra_errors" if into.is_strict else asked_by(host, "too_many_rows")
+        asker = "extra_errors" if into.is_strict else checks.asked_by("too_many_rows")
         outcome = statement.execute(values, 2 if asker else 1)
         _note_count(frame, outcome)
         if outcome.command in _WRITES:

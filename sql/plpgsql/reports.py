@@ -15,7 +15,7 @@ from sql.errors import (
     SqlError,
     SqlSyntaxError,
 )
-from sql.plpgsql.checks import setting
+from sql.plpgsql.checks import RunningChecks
 from sql.plpgsql.conditions import RAISE_OPTIONS, STACKED_ITEMS, sqlstate_to_raise
 from sql.plpgsql.expressions import TypedSite, ValueSite
 from sql.plpgsql.frame import HANDLED, ROW_COUNT, Action, Frame
@@ -87,11 +87,12 @@ def _handled(frame: Frame, asker: str) -> SqlError:
 
 def compile_assert(environment: BodyEnvironment, node: s.PlAssert) -> Action:
     """Compile ASSERT."""
+    checks = RunningChecks(environment.host)
     condition = ValueSite(environment, node.condition, BOOL)
     message = None if node.message is None else TypedSite(environment, node.message)
 
     def run(frame: Frame) -> None:
-        if setting(environment.host, "check_asserts") == "on" and not condition.run(frame):
+        if checks.has_asserts() and not condition.run(frame):
             text = None if message is None else message.text(frame)
             raise AssertFailure("assertion failed" if text is None else text)
 

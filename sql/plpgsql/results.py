@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import DatatypeMismatch, FeatureNotSupported, SqlSyntaxError
@@ -79,26 +80,13 @@ class RoutineResult:
 
     def compile_next(self, node: s.PlReturnNext) -> Action:
         """Compile RETURN NEXT."""
+        record = self._outputs[0] if len(self._outputs) == 1 else node.record
+        if record is not None and self._is_row:
+            return partial(self._add_record, record)
         if node.value is None:
             return lambda frame: frame[RESULT].append(self._output_value(frame))
-        site, record = TypedSite(self._environment, node.value), node.record
-        if not self._is_row:
-            cast, target = self._assigner.cast, self._type
-            return lambda frame: frame[RESULT].append(cast(*site.run(frame), target))
-
-        def run(frame: Frame) -> None:
-            expected, message = self._set_layout(), _OTHER_RECORD
-            if record is not None:
-                row, layout = frame[record.slot], assigned(record, frame[record.slot + 1])
-                message = "wrong record type supplied in RETURN NEXT"
-            else:
-                row, sql_type = site.run(frame)
-                _require_row(row, sql_type)
-                layout = expected if row is None else self._assigner.layout_of_value(row, sql_type)
-            row = self._fitted(row or layout.nulls, layout, expected, message)
-            frame[RESULT].append(self._row_value(row, expected))
-
-        return run
+        site = TypedSite(self._environment, node.value)
+        return partial(self._add_row if self._is_row else self._add_value, site)
 
     def compile_query(self, node: s.PlReturnQuery) -> Action:
         """Compile RETURN QUERY."""
@@ -122,6 +110,23 @@ class RoutineResult:
             frame[FOUND], frame[ROW_COUNT] = outcome.row_count > 0, outcome.row_count
 
         return run
+
+    def _add_value(self, site: TypedSite, frame: Frame) -> None:
+        value, sql_type = site.run(frame)
+        frame[RESULT].append(self._assigner.cast(value, sql_type, self._type))
+
+    def _add_row(self, site: TypedSite, frame: Frame) -> None:
+        expected, (row, sql_type) = self._set_layout(), site.run(frame)
+        _require_row(row, sql_type)
+        layout = expected if row is None else self._assigner.layout_of_value(row, sql_type)
+        row = self._fitted(row or layout.nulls, layout, expected, _OTHER_RECORD)
+        frame[RESULT].append(self._row_value(row, expected))
+
+    def _add_record(self, record: s.PlVariable, frame: Frame) -> None:
+        expected, layout = self._set_layout(), assigned(record, frame[record.slot + 1])
+        message = "wrong record type supplied in RETURN NEXT"
+        row = self._fitted(frame[record.slot] or layout.nulls, layout, expected, message)
+        frame[RESULT].append(self._row_value(row, expected))
 
     def _output_value(self, frame: Frame) -> Datum:
         values = tuple([value_of(frame, variable) for variable in self._outputs])

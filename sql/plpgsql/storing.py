@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from sql.catalog.row_types import fields_of
 from sql.errors import DatatypeMismatch, NullValueNotAllowed
 from sql.plpgsql.arrays import settled
-from sql.plpgsql.checks import asked_by, report_finding
+from sql.plpgsql.checks import RunningChecks, report_finding
 from sql.plpgsql.conversions import Conversions
 from sql.plpgsql.records import RecordLayout, assigned, record_layout
 from sql.types.catalog import RECORD, UNKNOWN, is_row
@@ -15,6 +15,7 @@ from sql.types.catalog import RECORD, UNKNOWN, is_row
 if TYPE_CHECKING:
     from sql.plpgsql.frame import Frame
     from sql.plpgsql.syntax import PlVariable, Targets, VariableRef
+    from sql.programs.host import ProgramHost
     from sql.types.base import Datum, Row, SqlType
 
 
@@ -27,7 +28,11 @@ def value_of(frame: Frame, variable: PlVariable) -> Datum:
 
 
 class Assigner(Conversions):
-    """Assignments with their conversions and checks. One that fails changes no variable."""
+    """Assignments with their conversions and checks."""
+
+    def __init__(self, host: ProgramHost) -> None:
+        super().__init__(host)
+        self._checks = RunningChecks(host)
 
     def store(self, frame: Frame, target: VariableRef, value: Datum, source: SqlType) -> None:
         """Assign a value of type ``source``."""
@@ -84,10 +89,10 @@ class Assigner(Conversions):
             return
         new = record_layout(*((RECORD, old.fields) if fields is None else (old.type, fields)))
         if row is not None and new.types != old.types:
-            by_name = dict(zip(old.names, zip(row, old.types, strict=True), strict=True))
+            at = {name: position for position, name in enumerate(old.names)}
             row = tuple(
-                self.cast(*by_name[name], sql_type, typmod) if name in by_name else None
-                for name, sql_type, typmod in new.fields
+                self.cast(row[at[name]], old.types[at[name]], each, typmod) if name in at else None
+                for name, each, typmod in new.fields
             )
         frame[slot : slot + 2] = row, new
 
@@ -105,7 +110,7 @@ class Assigner(Conversions):
         """Return at least ``count`` values with their types; missing ones are NULL."""
         if row is not None and len(row) == count:
             return row, layout.types
-        asker = row is not None and asked_by(self.host, "strict_multi_assignment")
+        asker = row is not None and self._checks.asked_by("strict_multi_assignment")
         if row is not None and asker:
             for _ in range(max(count - len(row), 1)):
                 finding = DatatypeMismatch(

@@ -38,6 +38,13 @@ _RANDOM: Final = (
 _PLAN: Final = "EXPLAIN (COSTS off) SELECT a FROM t"
 
 EFFECTS: Final = {
+    "session_replication_role": Effect(
+        "replica",
+        "CREATE TEMP TABLE k (a int PRIMARY KEY, b int REFERENCES k); "
+        "INSERT INTO k VALUES (1, 2) RETURNING b",
+        "23503",
+        "2",
+    ),
     "random_seed": Effect("0.5", _RANDOM, "f", "t"),
     "application_name": Effect(
         "'x'",
@@ -138,6 +145,17 @@ EFFECTS: Final = {
 }
 
 ELSEWHERE: Final = {
+    **dict.fromkeys(
+        (
+            "check_function_bodies",
+            "plpgsql.extra_errors",
+            "plpgsql.extra_warnings",
+            "plpgsql.variable_conflict",
+        ),
+        "../oracle/corpus/87_plpgsql_syntax.sql",
+    ),
+    "plpgsql.print_strict_params": "../oracle/corpus/89_plpgsql_queries.sql",
+    "plpgsql.check_asserts": "../oracle/corpus/90_plpgsql_errors.sql",
     "transaction_deferrable": "../oracle/corpus/64_settings_that_act.sql",
     "nodedb.read_consistency": "../fault/test_cluster_partition.py",
     "transaction_isolation": "../oracle/corpus/54_transactions.sql",
