@@ -86,6 +86,7 @@ _HARMLESS: Final = frozenset(
         "random",
         "set_config",
         "setseed",
+        "suppress_redundant_updates_trigger",
         "timeofday",
     )
 )

@@ -1,12 +1,15 @@
 """Executing a program's queries and DML, without a portal.
 
 In a volatile program each is a command with a snapshot of its own. Any other reads what its caller
-reads. Source: PostgreSQL docs, "Function Volatility Categories", "Visibility of Data Changes".
+reads. A serializable transaction's reads are not validated after each, as after a client's
+statement: that looks at all commits since its snapshot, which a loop cannot afford.
+
+Source: PostgreSQL docs, "Function Volatility Categories", "Visibility of Data Changes".
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.execution import constraints, point, preparing
 from nodedb.kv.locks import ACCESS_SHARE
@@ -22,7 +25,7 @@ from sql.planner.physical import Execution
 from sql.programs.host import StatementOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
@@ -33,6 +36,9 @@ if TYPE_CHECKING:
     from sql.planner.physical import PhysicalPlan
     from sql.programs.host import RowReceiver
     from sql.types.base import Row
+
+_DECLINED_MAX: Final = 4
+"""A write of one row that has needed operators so often in a row always gets them."""
 
 
 class NestedPlan:
@@ -54,6 +60,7 @@ class NestedPlan:
         self._point: Any = plan.plan.point or plan.plan.awaiting_point
         if self._point is not None and self._point.needs_foreign_keys:
             self._point = None
+        self._declined_count = 0
         self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
 
     def read_at_once(self, context: ExecutionContext) -> Sequence[Row] | None:
@@ -75,7 +82,8 @@ class NestedPlan:
         block.has_snapshot = True
         codec = codec_of(plan.table)
         try:
-            payload = manager.read_row(transaction, codec, codec.rows.key(key), key)
+            store = manager.statement_store(transaction)
+            payload = store.read_now(codec, codec.rows.key(key), key)
         except NotAtHand:
             return None
         if not payload:
@@ -96,7 +104,6 @@ class NestedPlan:
         assert transaction is not None
         if transaction.unchecked:
             await constraints.check_statement(session)
-        session.node.transactions.end_statement(transaction)
         return outcome
 
     async def _run_point(
@@ -117,10 +124,13 @@ class NestedPlan:
             try:
                 row = await point.write_row(store, plan, context)
             except (TakesLong, NotAtHand):
-                self._point = None
+                self._declined_count += 1
+                if self._declined_count == _DECLINED_MAX:
+                    self._point = None
                 return None
             finally:
                 context.may_wait = True
+            self._declined_count = 0
         rows = () if row is None or self.fields is None else (plan.project(row, context),)
         if take is not None and self.fields is not None:
             take(self.fields, rows)

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from sql.ast.deparse import deparse_expression
+from sql.ast.deparse_pretty import deparse_pretty
+from sql.ast.query import Expression, FunctionCall
 from sql.catalog.types import with_type_names
 from sql.errors import SerializationFailure, UniqueViolation
 from sql.types.catalog import type_by_oid
@@ -28,19 +31,22 @@ def primary_violation(codec: TableCodec, clustering: Values) -> UniqueViolation:
 
 def entry_violation(codec: TableCodec, index: IndexCodec, values: Values) -> UniqueViolation:
     """Return the error for a unique index's key that a row has already."""
-    """Word the error of a second row with these key values."""
     return _unique_violation(codec.table, index.index.name, _key_names(codec, index), values, index)
 
 
 def _key_names(codec: TableCodec, index: IndexCodec) -> list[str]:
-    from sql.ast.deparse import deparse_expression  # noqa: PLC0415  only for messages
-
     return [
         codec.table.columns[key.position].name
         if key.expression is None
-        else with_type_names(deparse_expression(key.expression), _type_name)
+        else with_type_names(_key_text(key.expression), _type_name)
         for key in index.index.keys
     ]
+
+
+def _key_text(expression: Expression) -> str:
+    """Return a key as errors show it: a call's arguments have no parentheses of their own."""
+    is_call = isinstance(expression, FunctionCall)
+    return deparse_pretty(expression) if is_call else deparse_expression(expression)
 
 
 def _type_name(type_id: int) -> str | None:
