@@ -155,8 +155,8 @@ def _only_query(routine: Routine) -> Query | None:
 def _picked(field: b.FieldExpr) -> b.BoundExpr:
     """Take a field of a row without making the row, so that an index on the column may serve."""
     row = field.operand
-    if type(row) is b.CastExpr and row.method == "relabel":
-        row = row.operand
+    if type(row) is b.CastExpr and row.type is row.operand.type:
+        row = row.operand  # A row that is made here needs no renewing.
     if type(row) is not b.RowExpr or row.presence or is_volatile(row):
         return field
     return row.items[field.index]

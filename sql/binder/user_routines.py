@@ -142,6 +142,8 @@ def _function(routine: Routine, schema: str, call: RoutineCall) -> Function:
         needs_context=True,
         returns_set=routine.returns_set,
         columns=tuple(field[:2] for field in call.result_fields),
+        variadic=routine.is_variadic,
+        arg_names=tuple(each.name for each in routine.inputs),
         schema=schema,
         result_name=outputs[0].name if len(outputs) == 1 else "",
         call=call,
