@@ -75,13 +75,23 @@ def bind_assignments(
                 continue
             _check_updatable(state, column)
             coerced = slot.coerce(state, value, assignment.span)
-            if state.recorder is not None and not assignment.column_spans:
-                state.recorder.bound[id(assignment.value)] = coerced
+            if state.recorder is not None and (written := _written_for(assignment, name)):
+                state.recorder.bound[id(written)] = coerced
             before = result.get(position)
             if slot.subscripts and before is None:
                 before = target.expressions[target.index[assignment.columns[0]]]
             result[position] = slot.stored(state, coerced, before, scope)
     return tuple(result.items())
+
+
+def _written_for(assignment: Assignment, column: str) -> Expression | None:
+    """Return the expression that stands for one column alone, if there is one."""
+    value = assignment.value
+    if not assignment.column_spans:
+        return value
+    if not isinstance(value, RowConstructor) or any(map(is_spread, value.items)):
+        return None
+    return value.items[assignment.columns.index(column)]
 
 
 def _check_updatable(state: BindState, column: Column) -> None:

@@ -253,8 +253,10 @@ class _Pass:
         return transform_children(node, self.expression), NO_COLLATION
 
     def field_of(self, node: b.FieldExpr) -> tuple[Any, Derivation]:
-        """Derive a field: it has its type's collation."""
+        """Derive a field: it has its attribute's collation, or its type's."""
         new = transform_children(node, self.expression)
+        if node.collation:
+            return new, Derivation(IMPLICIT, node.collation, location(node))
         return new, _of_type(node.type, location(node))
 
     def row_comparison(self, node: b.RowCompareExpr) -> tuple[Any, Derivation]:

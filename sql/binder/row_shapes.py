@@ -97,13 +97,24 @@ def note_field(state: BindState, node: FieldSelect, operand: BoundExpr) -> None:
 
 def field_named(state: BindState, operand: BoundExpr, name: str, span: Span) -> BoundExpr | None:
     """Return a field of a row; None if it has none of that name, or is no row."""
-    shape = record_shape(state, operand) if is_row(operand.type) else None
-    for index, (field, sql_type, typmod) in enumerate(shape or ()):
+    shape = (record_shape(state, operand) or ()) if is_row(operand.type) else ()
+    for index, (field, _, _) in enumerate(shape):
         if field == name:
-            if isinstance(operand, RowExpr):
-                return operand.items[index]
-            return FieldExpr(renewed(state, operand), index, sql_type, typmod, span)
+            return field_at(state, operand, shape, index, span)
     return None
+
+
+def field_at(
+    state: BindState, row: BoundExpr, shape: RecordShape, index: int, span: Span
+) -> BoundExpr:
+    """Return one of a row's fields, with the collation of its attribute."""
+    live = [each for each in attributes_of(state.catalog, row.type) or () if not each.dropped]
+    collation = live[index].collation if live else ""
+    if isinstance(row, RowExpr) and not collation:
+        return row.items[index]
+    state.collated |= bool(collation)
+    _, sql_type, typmod = shape[index]
+    return FieldExpr(renewed(state, row), index, sql_type, typmod, span, collation)
 
 
 def renewed(state: BindState, row: BoundExpr) -> BoundExpr:

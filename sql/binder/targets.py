@@ -22,12 +22,12 @@ from sql.ast.query import (
     StringLiteral,
     Target,
 )
-from sql.binder.bound import BoundExpr, FieldExpr, RowExpr, SortItem
+from sql.binder.bound import BoundExpr, SortItem
 from sql.binder.coerce import resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.item_references import qualified_item, row_item
 from sql.binder.naming import output_name
-from sql.binder.row_shapes import note_field, record_shape, renewed
+from sql.binder.row_shapes import field_at, note_field, record_shape
 from sql.binder.scope import find_column, located, qualifier_of
 from sql.binder.sorting import require_equality, require_ordering
 from sql.binder.state import note_column, note_qualifier
@@ -143,15 +143,9 @@ def _expand_fields(state: BindState, node: FieldSelect, scope: Scope) -> list[Ta
         raise WrongObjectType("record type has not been registered")
     if shape is None:
         raise WrongObjectType(f"type {operand.type.display_name} is not composite")
-    if isinstance(operand, RowExpr):
-        return [
-            TargetEntry(n, e, span=node.span)
-            for n, e in zip(operand.names, operand.items, strict=True)
-        ]
-    row = renewed(state, operand)
     return [
-        TargetEntry(n, FieldExpr(row, i, t, m, node.span), span=node.span)
-        for i, (n, t, m) in enumerate(shape)
+        TargetEntry(name, field_at(state, operand, shape, index, node.span), span=node.span)
+        for index, (name, _, _) in enumerate(shape)
     ]
 
 

@@ -679,7 +679,7 @@ def _make_reg_output(sql_type: SqlType, context: FormatContext) -> TextOutput:
 
     def write(oid: int) -> str:
         if oid == 0:
-            return "-"
+            return "0" if sql_type in (REGOPER, REGOPERATOR) else "-"
         name = resolver.output(sql_type, oid) if resolver is not None else None
         return name if name is not None else str(oid)
 

@@ -16,6 +16,7 @@ from psycopg.types.range import Range, RangeInfo, register_range
 from tests.e2e.actors import Stage, play
 from tests.e2e.cluster_process import query, running_cluster
 from tests.e2e.node_process import running
+from tests.e2e.test_backup import back_up, restore
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -142,19 +143,26 @@ def test_a_table_made_meanwhile_has_the_new_attribute(node: NodeProcess, step: i
     play(node, script)
 
 
-def test_they_are_there_after_a_restart(store: Path) -> None:
+def test_they_are_there_after_a_restart_and_a_restore(store: Path, tmp_path: Path) -> None:
     with running(store) as node, node.connect() as connection:
         connection.execute(SCHEMA)
         connection.execute("CREATE DOMAIN paid AS orders CHECK ((VALUE).total > 0)")
         connection.execute("CREATE TABLE kept AS SELECT o::paid, NULL::pg_am AS a FROM orders o")
         connection.execute("ALTER TYPE item DROP ATTRIBUTE name, ADD ATTRIBUTE cost price")
     with running(store) as node:
-        assert query(node, "SELECT o, a FROM kept") == [
-            ('(1,"(5,)","{""(2,)""}",1.50,"[a,c)")', None)
-        ]
-        assert query(node, "SELECT id FROM orders WHERE first = '(5,)'::item") == [(1,)]
-        with pytest.raises(errors.CheckViolation):
-            query(node, "UPDATE kept SET o.total = 0")
+        assert_kept(node)
+        back_up(node, tmp_path / "backup")
+    with running(tmp_path / "other") as node:
+        query(node, "CREATE ROLE takes_an_oid")
+        restore(node, tmp_path / "backup")
+        assert_kept(node)
+
+
+def assert_kept(node: NodeProcess) -> None:
+    assert query(node, "SELECT o, a FROM kept") == [('(1,"(5,)","{""(2,)""}",1.50,"[a,c)")', None)]
+    assert query(node, "SELECT id FROM orders WHERE first = '(5,)'::item") == [(1,)]
+    with pytest.raises(errors.CheckViolation):
+        query(node, "UPDATE kept SET o.total = 0")
 
 
 def test_every_node_follows_their_changes(tmp_path: Path) -> None:

@@ -31,7 +31,7 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.collated import collatable
-from sql.types.catalog import FLOAT8
+from sql.types.catalog import FLOAT8, type_by_name
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
@@ -135,6 +135,8 @@ def _difference(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) ->
 def _multirange_name(env: DdlEnvironment, made: Range, given: TypeName | None) -> tuple[int, str]:
     """Return the schema and the name of a range's multirange type; DuplicateObject (42710)."""
     if given is not None:
+        if not given.schema and type_by_name(given.name) is not None:
+            raise DuplicateObject(f'type "{given.name}" already exists')
         schema_id = creation_schema(env, QualifiedName(given.name, given.schema))
         require_free_type(env, schema_id, given.name)
         return schema_id, given.name

@@ -99,9 +99,9 @@ async def _follow(
         await _lay_out(env, table_id)
     if any(b.dropped and not a.dropped for a, b in kept) or _adds_values(owner, len(before)):
         users = {user.id for user in type_users(env.overlay.snapshot, sql_type)}
-        for table in map(env.overlay.snapshot.table, sorted({owner.id, *holders, *users})):
-            if table is not None and _is_indexed_by(env, table, sql_type):
-                await _make_keys_anew(env, table)
+        for user in map(env.overlay.snapshot.table, sorted({owner.id, *holders, *users})):
+            if user is not None and _is_indexed_by(env, user, sql_type):
+                await _make_keys_anew(env, user)
 
 
 def _adds_values(owner: Descriptor, count: int) -> bool:

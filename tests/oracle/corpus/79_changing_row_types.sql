@@ -108,3 +108,7 @@ create table copied (like tool);
 alter table copied of tool;
 drop type tool cascade;
 select * from tools;
+create function breadth_of(size) returns int language sql as 'select $1.breadth';
+create view measured as select breadth_of(row(1, 'm', 2));
+do $$ declare p parcel := '("(1,m,2)",,)'; begin alter type size add attribute note text; raise notice '%', (p.outer_size).note; end $$;
+select * from measured;
