@@ -85,7 +85,7 @@ class TableParser(SessionParser):
         if kind == "partition" and self.kinds[self.pos + 1] != "by":
             return self.skip_statement("CREATE TABLE ... PARTITION OF", start)
         named = self.parse_qualified_name() if self.accept("of") else None
-        of_type = named and TypeName(named.name, named.schema)
+        of_type = None if named is None else TypeName(named.name, named.schema)
         is_query = kind != "(" or (
             self.kinds[self.pos + 1] in COL_ID and self.kinds[self.pos + 2] in (",", ")")
         )

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from nodedb.catalog.ddl.analyzed import analyzed
+from nodedb.catalog.ddl.analyzed import analyzed_in_statement
 from nodedb.catalog.ddl.routine_names import require_type_usage
-from sql.ast.query import DmlStatement, NullLiteral, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import strip_spans
 from sql.binder.bound import OutputColumn
 from sql.binder.statement import bind_expression, new_state
@@ -18,11 +17,10 @@ from sql.binder.view import Dependencies, qualify_view_query
 from sql.catalog.descriptor import Column, ViewColumn
 from sql.functions.builtin import REGISTRY
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import TEXT
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
-    from sql.ast.query import Expression, Query
+    from sql.ast.query import DmlStatement, Expression, Query
     from sql.binder.bound import BoundExpr
     from sql.binder.names import VariableResolver
 
@@ -73,17 +71,11 @@ def _columns(env: DdlEnvironment, columns: tuple[OutputColumn, ...]) -> tuple[Vi
     return tuple(ViewColumn(column.name, column.type.oid, column.typmod) for column in columns)
 
 
-def _analyzed(expression: Expression, bound: BoundExpr) -> Expression:
-    """Return a view's expression with the types that binding found; bare literals get theirs."""
-    shown = analyzed(expression, bound)
-    if isinstance(shown, (StringLiteral, NullLiteral)) and bound.type is TEXT:
-        return TypeCast(shown, TypeName(TEXT.name))
-    return shown
-
-
 def bind_view(env: DdlEnvironment, query: Query) -> BoundView:
     """Bind a view's query and make it fit for storing."""
-    stored, columns, depends_on = qualify_view_query(query, env.catalog, analyze=_analyzed)
+    stored, columns, depends_on = qualify_view_query(
+        query, env.catalog, analyze=analyzed_in_statement
+    )
     return BoundView(stored, _columns(env, columns), depends_on)
 
 
@@ -93,7 +85,7 @@ def bind_stored(
     """Bind a statement of a routine's body and make it fit for storing, as a view's query."""
     state = new_state(env.catalog, REGISTRY, ())
     state.fixed_parameters, state.variables = True, variables
-    stored, _, depends_on = qualify_statement(state, statement, _analyzed)
+    stored, _, depends_on = qualify_statement(state, statement, analyzed_in_statement)
     return strip_spans(stored), depends_on
 
 

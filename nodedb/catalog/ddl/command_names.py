@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from sql.ast import ddl as d
 from sql.ast.node import ObjectDdl
+from sql.programs.command_tags import utility_tag
 
 _FIXED: Final[dict[type, str]] = {
     d.CreateTable: "CREATE TABLE",
@@ -42,7 +43,7 @@ _FIXED: Final[dict[type, str]] = {
 
 
 def command_name(statement: Any) -> str:
-    """Return a DDL statement's command tag from its syntax tree."""
+    """Return a DDL or utility statement's command tag from its syntax tree."""
     fixed = _FIXED.get(type(statement))
     if fixed is not None:
         return fixed
@@ -77,4 +78,4 @@ def command_name(statement: Any) -> str:
         case d.GrantRole():
             return "GRANT ROLE" if statement.is_grant else "REVOKE ROLE"
         case _:
-            return type(statement).__name__.upper()
+            return utility_tag(statement)

@@ -109,6 +109,12 @@ def _creation_order(user: Descriptor, need: Need) -> int:
     return user.id if need.kind in ("object", "column", "default") else need.part
 
 
+def _newest_first(item: Dependent) -> tuple[int, int, int]:
+    """Sort by age: an object's types come right after it, a table's defaults after its columns."""
+    default = item.address.part + 1 if item.address.kind == "default" else 0
+    return item.type_oid, -item.order, -default
+
+
 def _in_schema(snapshot: CatalogSnapshot, schema: Schema) -> Iterator[Dependent]:
     for item in snapshot.all(SchemaObject):
         if item.schema_id == schema.id and not (isinstance(item, Sequence) and item.owned_by):
@@ -290,8 +296,7 @@ class DropPlan:
             return
         self._targets[address] = target
         found = dependents(self.env.overlay.snapshot, address)
-        # The types that come with an object are older than all that needs it.
-        for item in sorted(found, key=lambda item: (item.type_oid, -item.order)):
+        for item in sorted(found, key=_newest_first):
             if not self._is_inside(item.address):
                 self._visit(DropTarget(item.address, item.automatic, address, item.type_oid))
         self._order.append(address)

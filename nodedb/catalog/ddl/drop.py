@@ -15,6 +15,7 @@ from nodedb.catalog.ddl.drop_foreign import drop_foreign
 from nodedb.catalog.ddl.drop_programs import DROPPED_KINDS, find_dropped
 from nodedb.catalog.ddl.objects import (
     find_any,
+    is_composite,
     kind_of,
     not_a,
     refuse_system,
@@ -168,6 +169,11 @@ def _index_address(env: DdlEnvironment, place: IndexPlace, name: str) -> ObjectA
 
 
 def _missing(env: DdlEnvironment, name: QualifiedName, kind: str, *, if_exists: bool) -> None:
+    if is_composite(env, name):
+        article = "an" if kind == "index" else "a"
+        raise WrongObjectType(
+            f'"{name.name}" is not {article} {kind}', hint="Use DROP TYPE to remove a type."
+        )
     if name.schema and env.catalog.schema_id(name.schema) is None:
         shown = f'schema "{name.schema}"'
         if not if_exists:

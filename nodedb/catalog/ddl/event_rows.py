@@ -158,7 +158,7 @@ def _subject(
         name = statement.new_name if isinstance(statement, ddl.Rename) else statement.sub_name
         owner = next((each for each in changed if each.name == statement.name.name), None)
         places = (at for at, each in enumerate(attributes_in(owner) or ()) if each.name == name)
-        return owner and _column_entry(owner, next(places))
+        return None if owner is None else _column_entry(owner, next(places))
     if isinstance(statement, ddl.AlterTable | ddl.RefreshView):
         found = find_any(env, statement.name)
         return _entry_of(found) if isinstance(found, Descriptor) else None
@@ -172,7 +172,7 @@ def _subject(
         subject.attributes,
     ):
         return _Entry(oids.PG_CLASS, subject.id)
-    return subject and _entry_of(subject)
+    return None if subject is None else _entry_of(subject)
 
 
 def _changed_part(

@@ -231,9 +231,16 @@ def undefined(env: DdlEnvironment, name: QualifiedName, *, placed: bool = False)
     error: SqlError = undefined_relation(name)
     if name.schema and env.catalog.schema_id(name.schema) is None:
         error = InvalidSchemaName(f'schema "{name.schema}" does not exist', span=name.span)
+    elif is_composite(env, name):
+        error = WrongObjectType(f'"{name.name}" is a composite type', span=name.span)
     if not placed:
         error.position = 0
     return error
+
+
+def is_composite(env: DdlEnvironment, name: QualifiedName) -> bool:
+    """Tell whether a name is a composite type's, which is a kind of relation to PostgreSQL."""
+    return isinstance(env.catalog.find_type(name.name, name.schema), Composite)
 
 
 def refuse_system(env: DdlEnvironment, found: AnyRelation) -> None:

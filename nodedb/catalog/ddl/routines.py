@@ -30,7 +30,17 @@ from nodedb.catalog.ddl.routine_names import (
     find_routine,
     written_name,
 )
-from sql.ast.query import DmlStatement, Select, Target
+from sql.ast.query import (
+    Delete,
+    DmlStatement,
+    Insert,
+    Merge,
+    Select,
+    SetOperation,
+    Target,
+    Update,
+    Values,
+)
 from sql.ast.routines import AlterRoutine, CreateRoutine, RoutineOption, RoutineSetting
 from sql.binder.names import ArgumentNames
 from sql.catalog.descriptor import PG_CATALOG_ID
@@ -184,13 +194,12 @@ def _standard_body(env: DdlEnvironment, statement: CreateRoutine, routine: Routi
     stored: list[DmlStatement] = []
     depends_on: set[tuple[int, int]] = set()
     for each in written:
-        if not isinstance(each, DmlStatement | Target):
+        query = Select((each,)) if isinstance(each, Target) else each
+        if not isinstance(query, Select | Values | SetOperation | Insert | Update | Delete | Merge):
             raise FeatureNotSupported(
                 f"{command_name(each)} is not yet supported in unquoted SQL function body"
             )
-        tree, read = bind_stored(
-            env, Select((each,)) if isinstance(each, Target) else each, variables
-        )
+        tree, read = bind_stored(env, query, variables)
         stored.append(transformed(tree, lambda node: pinned_regclass(env, node)))
         depends_on.update(read)
     places = tuple(at for at, each in enumerate(written) if isinstance(each, Target))

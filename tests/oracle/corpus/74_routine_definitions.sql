@@ -65,6 +65,9 @@ select plus(2, 3), plus(2, null);
 set check_function_bodies = off;
 create function unchecked() returns int language sql as 'select id from not_yet';
 reset check_function_bodies;
+create function due(d date = 'infinity') returns date return d;
+select due();
+create function bad() returns void begin atomic commit; end;
 -- Replacing
 create view charged as select id, postage(id) from parcel;
 insert into parcel values (50, 1, 'a');
