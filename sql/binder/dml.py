@@ -292,7 +292,7 @@ def single_row(
 
 def _note_value(recorder: Recorder, item: Expression, value: BoundExpr) -> None:
     """Remember what a value was bound to, unless ``spread_row`` may have made it: ids recur."""
-    if not isinstance(item, ColumnRef | FieldSelect):
+    if id(item) in recorder.rows or not isinstance(item, ColumnRef | FieldSelect):
         recorder.bound[id(item)] = value
 
 

@@ -54,7 +54,9 @@ def _share_operations(merge: MergeNode, nodes: list[ModifyNode]) -> None:
     """Tell all nodes what the statement does: UPDATE OF goes by the columns of every WHEN."""
     assigned = NO_COLUMNS.union(*(node.operations.get("UPDATE", ()) for node in nodes))
     verbs = {node.verb.upper() for node in nodes}
-    operations = {verb: assigned for verb in ("INSERT", "UPDATE", "DELETE") if verb in verbs}
+    operations: dict[str, frozenset[int]] = {
+        verb: assigned for verb in ("INSERT", "UPDATE", "DELETE") if verb in verbs
+    }
     for node in (merge, *nodes):
         node.target = replace(node.target, participle="updated or deleted")
         node.runs_programs = merge.runs_programs

@@ -349,7 +349,7 @@ def assigned_keys(
 def _is_plain(expression: Any) -> bool:
     """Tell whether an expression gives the same however often it is computed, and does no work."""
     while isinstance(expression, b.CastExpr):
-        function = expression.cast and expression.cast.function
+        function = None if expression.cast is None else expression.cast.function
         if function is not None and function.call is not None:
             return False
         expression = expression.operand

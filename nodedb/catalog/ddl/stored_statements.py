@@ -10,11 +10,23 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from nodedb.catalog.ddl.rewrite import rename_column
+from nodedb.catalog.ddl.rewrite import rename_column, rename_row, transformed
 from nodedb.catalog.ddl.view_queries import column_renamed, columns_dropped, relation_renamed
 from sql.ast.node import Node
-from sql.ast.query import ColumnRef, Delete, Insert, JoinRef, Select, TableRef, Target, Update
-from sql.ast.walk import transform
+from sql.ast.query import (
+    ColumnRef,
+    Delete,
+    Insert,
+    JoinRef,
+    Merge,
+    MergeWhen,
+    Select,
+    Star,
+    TableRef,
+    Target,
+    Update,
+)
+from sql.ast.walk import transform, walk
 from sql.catalog.descriptor import Table, View
 from sql.catalog.routines import Routine
 
@@ -32,13 +44,32 @@ def follow_relation_rename(env: DdlEnvironment, relation_id: int, old: str, new:
     def visit(node: Node) -> Node:
         if not isinstance(node, Insert) or node.relation_id != relation_id:
             return node
-        alias = node.alias or (old if node.returning or node.on_conflict else "")
-        return replace(node, table=replace(node.table, name=new), alias=alias)
+        node = replace(node, table=replace(node.table, name=new))
+        return node if node.alias else _requalified(node, old, new)
 
     def change(tree: Any, _owner_id: int) -> Any:
         return transform(relation_renamed(tree, relation_id, old, new), visit)
 
     _follow(env, relation_id, change)
+
+
+def _requalified(insert: Insert, old: str, new: str) -> Insert:
+    """Have RETURNING and ON CONFLICT say the new name, or keep the old one as an alias."""
+    own = replace(insert, source=None, with_clause=None)
+    nodes = list(walk(own))
+    references = [node.parts for node in nodes if isinstance(node, ColumnRef)]
+    is_named = any(parts[0] == old for parts in references) or Star((old,)) in nodes
+    items = (item for node in nodes if isinstance(node, Select) for item in node.from_items)
+    is_hidden = any(name in (old, new) for item in items for name in _entry_names(item))
+    if is_named and (is_hidden or (old,) in references):
+        return replace(insert, alias=old)
+
+    def visit(node: Node) -> Node:
+        if isinstance(node, ColumnRef) and node.parts[0] == old:
+            return ColumnRef((new, *node.parts[1:]))
+        return rename_row(node, old, new)
+
+    return replace(transformed(own, visit), source=insert.source, with_clause=insert.with_clause)
 
 
 def follow_column_rename(
@@ -48,7 +79,7 @@ def follow_column_rename(
 
     def hide(node: Node) -> Node:
         # What is written cannot keep old names as aliases, as ``column_renamed`` may decide.
-        if not isinstance(node, Update | Delete):
+        if not isinstance(node, Update | Delete | Merge):
             return node
         return replace(node, table=replace(node.table, relation_id=-node.table.relation_id))
 
@@ -121,10 +152,15 @@ class _ColumnRenaming:
         elif isinstance(node, Insert) and node.relation_id == self._relation_id:
             rows |= {node.alias or node.table.name, "excluded"}
             node = self._insert(node)
-        elif isinstance(node, Update | Delete) and node.table.relation_id == self._relation_id:
+        elif (
+            isinstance(node, Update | Delete | Merge)
+            and node.table.relation_id == self._relation_id
+        ):
             rows = rows.union(_entry_names(node.table))
             if isinstance(node, Update):
                 node = replace(node, assignments=self._assignments(node.assignments))
+            elif isinstance(node, Merge):
+                node = replace(node, clauses=tuple(map(self._when, node.clauses)))
         return type(node)(*(self.node(getattr(node, f), rows) for f in node.__struct_fields__))
 
     def _names(self, names: tuple[str, ...]) -> tuple[str, ...]:
@@ -132,6 +168,10 @@ class _ColumnRenaming:
 
     def _assignments(self, assignments: tuple[Assignment, ...]) -> tuple[Assignment, ...]:
         return tuple(replace(each, columns=self._names(each.columns)) for each in assignments)
+
+    def _when(self, node: MergeWhen) -> MergeWhen:
+        insert = node.insert and self._insert(node.insert)
+        return replace(node, assignments=self._assignments(node.assignments), insert=insert)
 
     def _insert(self, node: Insert) -> Insert:
         conflict = node.on_conflict

@@ -64,7 +64,7 @@ def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> 
 
 def with_part(parts: tuple[PartT, ...], new: PartT) -> tuple[PartT, ...]:
     """Return triggers or rules in order, with one more or one replaced."""
-    others = (part for part in parts if part.id != new.id)
+    others: list[PartT] = [part for part in parts if part.id != new.id]
     return tuple(sorted((*others, new), key=attrgetter("name")))
 
 

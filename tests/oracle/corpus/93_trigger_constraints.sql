@@ -1,4 +1,13 @@
 -- Triggers with foreign keys, transition tables, and deferred ones.
+-- What an action sets is checked like any value; contexts, which name an internal statement, do not count
+create domain berth as int not null check (value > 0);
+create table dock (id int primary key, above int references dock on delete set null, check (id = 1 or above is not null));
+insert into dock values (1, null), (2, 1);
+delete from dock where id = 1;
+create table boat (at berth references dock on update cascade on delete set null);
+insert into boat values (2);
+update dock set id = -2 where id = 2;
+delete from dock where id = 2;
 -- @exact
 create function say() returns trigger language plpgsql as $$
 begin
@@ -31,15 +40,6 @@ insert into crate values (1, 7), (2, 8);
 drop trigger "Launch" on crate;
 with c as (insert into crate values (3, 9) returning ship_id) insert into ship select * from c;
 with c as (insert into crate values (4, 10) returning ship_id) insert into ship select ship_id + 1 from c;
--- What an action sets is checked like any value
-create domain berth as int not null check (value > 0);
-create table dock (id int primary key, above int references dock on delete set null, check (id = 1 or above is not null));
-insert into dock values (1, null), (2, 1);
-delete from dock where id = 1;
-create table boat (at berth references dock on update cascade on delete set null);
-insert into boat values (2);
-update dock set id = -2 where id = 2;
-delete from dock where id = 2;
 -- Transition tables
 create table twig (id int primary key, parent int references twig on delete cascade);
 create function came() returns trigger language plpgsql as $$ begin raise notice '% came %', tg_op, (select array_agg(id order by id) from arrived); return null; end $$;

@@ -153,6 +153,18 @@ create rule b as on update to bed where new.area < 100 do update sizes set n = s
 insert into bed values (2), (3);
 update bed set width = width * 4;
 select * from sizes;
+-- Renames reach ON CONFLICT and MERGE
+create table tally (k int primary key, n int);
+create rule c as on delete to bed do insert into tally values (old.width, 1) on conflict (k) do update set n = tally.n + excluded.n;
+create procedure recount() begin atomic merge into tally using bed on k = width when matched then update set n = n + 1 when not matched then insert values (width, 5); end;
+alter table tally rename n to total;
+alter table tally rename k to key;
+alter table tally rename to counts;
+call recount();
+call recount();
+delete from bed;
+select * from counts order by 1;
+select definition from pg_rules where rulename = 'c';
 -- ON SELECT
 create table plot (n bigint);
 insert into plot values (1);
