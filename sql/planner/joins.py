@@ -41,6 +41,7 @@ from sql.planner.loops import (
     unmatched_function,
 )
 from sql.planner.plan import ANY_ORDER, NOTHING, Planner, Want, code
+from sql.planner.system_probes import probe_system_tables
 from sql.planner.tables import table_access
 from sql.planner.walk import (
     conjuncts,
@@ -165,6 +166,7 @@ def _joined(
             part = _part_of_or(condition, relation.columns, everything)
             if part is not None:
                 relation.conditions.append(part)
+    probe_system_tables(relations, joins)
     for relation in relations:
         relation.planned = planner.plan(
             relation.logical,
