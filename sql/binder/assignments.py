@@ -14,12 +14,14 @@ from sql.ast.query import (
     RowConstructor,
     ScalarSubquery,
 )
+from sql.binder.bound import RowExpr
 from sql.binder.comparison import bind_row_subquery
 from sql.binder.dispatch import bind
 from sql.binder.subscript_target import Slot, slot_of
 from sql.binder.targets import expand_row_items, is_spread
 from sql.binder.view_target import Destination, NotWritable
 from sql.errors import FeatureNotSupported, GeneratedAlways, SqlSyntaxError
+from sql.types.catalog import is_row
 
 if TYPE_CHECKING:
     from sql.binder.bound import BoundExpr
@@ -51,11 +53,14 @@ def bind_assignments(
     # All values are read before any is assigned: so faults come in PostgreSQL's order.
     given = [_assigned_values(state, assignment, scope) for assignment in assignments]
     for assignment, values in zip(assignments, given, strict=True):
-        spans = assignment.column_spans or (assignment.span,)
+        spans = assignment.column_spans or (assignment.span,) * len(assignment.columns)
         columns = [
             destination.writable(name, span)
             for name, span in zip(assignment.columns, spans, strict=True)
         ]
+        if _is_stored_list(assignment, columns[0]):
+            assert isinstance(values[0], RowExpr)
+            values[0] = values[0].items[0]
         for name, column, value in zip(assignment.columns, columns, values, strict=True):
             slot = slot_of(column, assignment.subscripts, assignment.span)
             position = column.position
@@ -84,10 +89,21 @@ def bind_assignments(
     return tuple(result.items())
 
 
+def _is_stored_list(assignment: Assignment, column: Column) -> bool:
+    """Tell ``(a) = ROW(x)`` in a stored tree, which has no spans to show its parentheses."""
+    value = assignment.value
+    return (
+        assignment.span.start < 0
+        and not (assignment.column_spans or assignment.subscripts or is_row(column.type))
+        and isinstance(value, RowConstructor)
+        and len(assignment.columns) == len(value.items) == 1
+    )
+
+
 def _written_for(assignment: Assignment, column: str) -> Expression | None:
     """Return the expression that stands for one column alone, if there is one."""
     value = assignment.value
-    if not assignment.column_spans:
+    if len(assignment.columns) == 1 and not assignment.column_spans:
         return value
     if not isinstance(value, RowConstructor) or any(map(is_spread, value.items)):
         return None

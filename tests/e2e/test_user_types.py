@@ -153,7 +153,7 @@ def test_they_are_there_after_a_restart_and_a_restore(store: Path, tmp_path: Pat
         assert_kept(node)
         back_up(node, tmp_path / "backup")
     with running(tmp_path / "other") as node:
-        query(node, "CREATE ROLE takes_an_oid")
+        node.connect().execute("CREATE ROLE takes_an_oid; DROP ROLE takes_an_oid")
         restore(node, tmp_path / "backup")
         assert_kept(node)
 

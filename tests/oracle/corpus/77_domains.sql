@@ -174,6 +174,7 @@ create table parent (id int primary key);
 create table child (parent link references parent on delete set null on update cascade);
 insert into parent values (1);
 insert into child values (1);
-delete from parent;
-update parent set id = -1;
+-- Caught, for PostgreSQL's context quotes the statement that it runs for the action.
+do $$ begin delete from parent; exception when not_null_violation then raise notice '%', sqlerrm; end $$;
+do $$ begin update parent set id = -1; exception when check_violation then raise notice '%', sqlerrm; end $$;
 select true::flag || '!', p = any (many) from spans order by p;

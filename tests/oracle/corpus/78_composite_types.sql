@@ -121,3 +121,6 @@ select * from word;
 select ('a', 'b') ~<~ ('a', 'c'), '("""",)'::word;
 update trips set (start.zip, id) = (9, 9) where id = 5 returning start;
 select '(1,1)'::noted order by 1;
+create procedure reset() begin atomic update trips set (id, via) = (7, null) where id = 9; update trips set (id) = row(8), stop.at.zip = 1 where id = 7; update singles set s = row(2); end;
+call reset();
+select id, stop, via, s from trips, singles where id = 8;
