@@ -90,7 +90,7 @@ class PreparedStatement:
     def carrying(self, query: Statement) -> PreparedStatement:
         """Return the query inside this utility statement, with its parameters and variables."""
         carried = PreparedStatement("", "", query, self.parameter_types)
-        carried.names = self.names
+        carried.parameter_types, carried.names = self.parameter_types, self.names
         carried.fixed_parameters = self.fixed_parameters
         return carried
 

@@ -102,7 +102,7 @@ class ProgramStatement(Protocol):
         """
 
 
-class ResultSet(Protocol):
+class ReturnedSet(Protocol):
     """What a set-returning function collects; it goes to disk beyond the query's memory."""
 
     def append(self, value: Datum) -> None:
@@ -180,7 +180,7 @@ class ProgramHost(Protocol):
     def call_stack(self) -> str:
         """Return the lines of all frames, the innermost first."""
 
-    def new_result_set(self) -> ResultSet:
+    def new_result_set(self) -> ReturnedSet:
         """Return an empty set for a function to fill and return."""
 
     def checkpoint(self) -> None:

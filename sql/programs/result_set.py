@@ -18,7 +18,7 @@ _BATCH_BYTES: Final = 1 << 20
 
 
 class SpooledSet:
-    """Implements ``sql.programs.host.ResultSet``; it counts against the caller's memory."""
+    """Implements ``sql.programs.host.ReturnedSet``; it counts against the caller's memory."""
 
     __slots__ = ("_batch", "_batch_rows", "_context", "_spooled")
 

@@ -154,11 +154,14 @@ def test_effects_under_a_point_statement_happen_once(connection: psycopg.Connect
         BEGIN
           IF k % 5 = 1 THEN RAISE NOTICE '%', k; END IF;
           IF k % 5 = 2 THEN PERFORM nextval('drawn'); END IF;
-          IF k % 5 = 3 THEN PERFORM set_config('my.marks', current_setting('my.marks') || 'x', false); END IF;
+          IF k % 5 = 3 THEN
+            PERFORM set_config('my.marks', current_setting('my.marks') || 'x', false);
+          END IF;
           IF k % 5 > 0 THEN PERFORM pay(1, 1); END IF;
           RETURN k;
         END $$;
-        CREATE FUNCTION slowly(k int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT pg_sleep(0); SELECT k';
+        CREATE FUNCTION slowly(k int) RETURNS int IMMUTABLE LANGUAGE sql
+          AS 'SELECT pg_sleep(0); SELECT k';
         CREATE TABLE indexed (id int PRIMARY KEY);
         CREATE UNIQUE INDEX ON indexed (slowly(id));
         SET my.marks = ''""")
@@ -167,7 +170,8 @@ def test_effects_under_a_point_statement_happen_once(connection: psycopg.Connect
     for k in range(10, 20):
         for text in (
             "INSERT INTO accounts VALUES (%s, 0) RETURNING now_and_then(id)",
-            "UPDATE accounts SET balance = balance + now_and_then(id) WHERE id = %s RETURNING balance",
+            "UPDATE accounts SET balance = balance + now_and_then(id) WHERE id = %s"
+            " RETURNING balance",
             "SELECT now_and_then(balance) FROM accounts WHERE id = %s",
             "INSERT INTO indexed VALUES (%s) RETURNING id",
         ):
