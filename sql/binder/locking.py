@@ -89,7 +89,7 @@ def bind_locks(
     written = [node for node in from_items if not isinstance(node, BoundItems)]
     own = [item for item in scope.all_items if item not in given]
     for clause in clauses:
-        items = _named(clause, written, own) if clause.of else own
+        items = _named(clause, written, own, scope) if clause.of else own
         for item in items:
             scan = item.scan
             if scan is None:
@@ -109,7 +109,7 @@ def bind_locks(
 
 
 def _named(
-    clause: LockingClause, from_items: Sequence[FromItem], items: list[Item]
+    clause: LockingClause, from_items: Sequence[FromItem], items: list[Item], scope: Scope
 ) -> Iterator[Item]:
     word = STRENGTH_WORDS[clause.strength]
     for name, span in zip(clause.of, clause.of_spans or repeat(NO_SPAN), strict=False):
@@ -125,7 +125,8 @@ def _named(
                 if isinstance(node, FunctionRef) and (not node.alias or _alias(node) == name):
                     raise _not_applicable(word, "a function", span)
                 if isinstance(node, TableRef) and name in (_alias(node), node.name.name):
-                    raise _not_applicable(word, "a WITH query", span)
+                    what = "WITH query" if scope.find_cte(node.name.name) else "named tuplestore"
+                    raise _not_applicable(word, f"a {what}", span)
                 if isinstance(node, JoinRef) and _alias(node) == name:
                     raise _not_applicable(word, "a join", span)
         yield found
