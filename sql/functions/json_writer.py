@@ -11,6 +11,7 @@ from collections.abc import Callable
 
 from sql.errors import InvalidParameterValue
 from sql.functions.context import ExecutionContext
+from sql.functions.programs import RoutineCall, routine_implementation
 from sql.types.array import AnyArrayValue, ArrayValue
 from sql.types.base import NO_TYPMOD, Datum, SqlType
 from sql.types.catalog import (
@@ -71,6 +72,8 @@ def _make_writer(context: ExecutionContext, sql_type: SqlType) -> Writer:
         return lambda value: write_array(context, value, sql_type)
     if is_row(sql_type):
         return lambda value: write_record(context, value)
+    if sql_type.descriptor_id and (by_cast := _cast_writer(context, sql_type)):
+        return by_cast
     write = text_output(sql_type, context.format)
     if sql_type in (INT2, INT4, INT8, JSON, JSONB):
         return write
@@ -88,6 +91,17 @@ def _make_writer(context: ExecutionContext, sql_type: SqlType) -> Writer:
         zone = session_zone(context.format.time_zone)
         return lambda value: _iso_timestamp(_full_offset(timestamptz_text(value, zone)))
     return lambda value: quote_json(write(value))
+
+
+def _cast_writer(context: ExecutionContext, sql_type: SqlType) -> Writer | None:
+    """Return the function that a user has given as a type's cast to json, if there is one."""
+    snapshot = context.catalog.snapshot
+    cast = snapshot.cast(context.catalog.database_id, sql_type.oid, JSON.oid)
+    routine = None if cast is None else snapshot.routine(cast.function_id)
+    if routine is None or len(routine.signature) != 1:
+        return None
+    convert = routine_implementation(RoutineCall(routine.id, (sql_type,), JSON))
+    return lambda value: convert(context, value) or "null"
 
 
 def _full_offset(text: str) -> str:

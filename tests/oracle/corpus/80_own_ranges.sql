@@ -69,3 +69,6 @@ drop type floatrange;
 drop type pause cascade;
 select null::pause_multirange;
 select pause('1 day', '2 days');
+create function bounds(steps) returns json language sql as 'select json_build_array(lower($1), upper($1))';
+create cast (steps as json) with function bounds(steps);
+select to_json(steps(1, 2)), to_jsonb(array[steps(3, 4)]), to_json(letters('a', 'b'));
