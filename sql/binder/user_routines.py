@@ -9,8 +9,10 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from sql.binder.bound import BoundExpr, CallExpr, CastExpr, Const
 from sql.binder.candidates import ParameterForm, Types
 from sql.binder.resolve import Resolver
+from sql.binder.tree import called_function
 from sql.catalog.base import SchemaObject
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.errors import (
@@ -207,6 +209,21 @@ def user_cast(
         if len(function.arg_types) > 1:
             function = _of_one_argument(function, asked)
     return _kept_cast(source, target, _CONTEXTS[found.context], function, found.method == "i")
+
+
+def cast_with_modifier(catalog: Catalog, cast: BoundExpr, typmod: int) -> CallExpr | None:
+    """Return a user's cast as a call that is told the modifier; None if it does not take one."""
+    function = called_function(cast)
+    if type(cast) is not CastExpr or function is None or function.call is None:
+        return None
+    if typmod < 0 or len(function.arg_types) == 1:
+        return None
+    args = (cast.operand, Const(typmod, INT4), Const(cast.explicit, BOOL))[
+        : len(function.arg_types)
+    ]
+    return CallExpr(
+        function_of(catalog, function.call), args, cast.type, typmod=typmod, span=cast.span
+    )
 
 
 _kept_cast: Final = lru_cache(FORMS_MAX)(Cast)

@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sql.errors import FeatureNotSupported, NullValueNotAllowed
+from sql.functions.domains import check_value
 from sql.functions.registry import Function
 from sql.types.base import NO_TYPMOD, Datum, SqlType
 from sql.types.io import text_input
@@ -58,8 +59,11 @@ class Accumulator:
         initial = self._functions.initial
         if initial is None:
             return context, None, 0
-        read = text_input(self._functions.state_type, context.format)
-        return context, read(initial, NO_TYPMOD), 0
+        state_type = self._functions.state_type
+        value = text_input(state_type, context.format)(initial, NO_TYPMOD)
+        if state_type.descriptor_id:
+            value = check_value(context, state_type, value)
+        return context, value, 0
 
     def step(self, state: AggregateState, *row: Datum) -> AggregateState:
         """Add a row. A strict function without an initial value begins with the first row's."""
