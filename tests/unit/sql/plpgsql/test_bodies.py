@@ -1,4 +1,4 @@
-"""What the recorded answers cannot show: bodies of any size and shape, and what is compiled when."""
+"""Bodies of any size and shape, and what is compiled again when things change."""
 
 from __future__ import annotations
 
