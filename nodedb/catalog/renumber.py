@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from sql.ast.query import StringLiteral, TypeCast, TypeName
+from sql.ast.query import StringLiteral, TypeCast
+from sql.catalog.trees import constant_oid
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,8 +35,8 @@ def renumbered(value: ValueT, id_of: Callable[[int], int]) -> ValueT:
 
     def inside(old: Any) -> Any:
         match old:
-            case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
-                return replace(old, operand=StringLiteral(str(id_of(int(text)))))
+            case TypeCast() if oid := constant_oid(old):
+                return replace(old, operand=StringLiteral(str(id_of(oid))))
             case msgspec.Struct():
                 return replace(old, **{n: field(n, getattr(old, n)) for n in old.__struct_fields__})
             case tuple():

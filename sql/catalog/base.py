@@ -35,7 +35,8 @@ class Need(NamedTuple):
     ``on`` is a descriptor's id or any type's OID, of arrays and rows too; what is built in may be
     named and does not count. ``part`` is a position for a column or default, the ``index_id`` of
     an index, else the part's OID. ``column`` is a position or ``WHOLE`` where a relation is
-    meant, and not its row type. What is ``automatic`` goes without CASCADE.
+    meant, and not its row type; a reg constant, which may name anything or nothing, has ``WHOLE``
+    too. What is ``automatic`` goes without CASCADE.
     """
 
     on: int

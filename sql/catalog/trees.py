@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from sql.ast.query import FieldSelect, FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import walk
@@ -14,9 +14,19 @@ if TYPE_CHECKING:
     from sql.ast.node import Node
     from sql.catalog.base import PartKind
 
+PINNED_REG_TYPES: Final = frozenset(
+    ("regclass", "regtype", "regproc", "regprocedure", "regoper", "regoperator")
+)
+
+
+def constant_oid(node: TypeCast) -> int:
+    """Return the OID in a constant like ``'16400'::regclass``; 0 for any other cast."""
+    text = node.operand.value if isinstance(node.operand, StringLiteral) else ""
+    return int(text) if text.isdecimal() and node.type_name.name in PINNED_REG_TYPES else 0
+
 
 def tree_needs(*trees: Node | None, kind: PartKind = "object", part: int = 0) -> list[Need]:
-    """Return the needs of a part for the types, routines, operators and regclasses of its trees."""
+    """Return the needs of a part for the types, routines, operators and reg constants in it."""
     result: list[Need] = []
     for node in (node for tree in trees if tree is not None for node in walk(tree)):
         match node:
@@ -26,8 +36,8 @@ def tree_needs(*trees: Node | None, kind: PartKind = "object", part: int = 0) ->
                 result.append(Need(on, kind, part))
             case FieldSelect(type_id=on) if on:
                 result.append(Need(on, kind, part, node.place))
-            case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
-                result.append(Need(int(text), kind, part, WHOLE))
+            case TypeCast() if on := constant_oid(node):
+                result.append(Need(on, kind, part, WHOLE))
             case _:
                 pass
     return result

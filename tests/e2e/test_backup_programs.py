@@ -16,19 +16,23 @@ if TYPE_CHECKING:
 
 OBJECTS = """
 CREATE FUNCTION folded(text) RETURNS text IMMUTABLE RETURN lower($1);
-CREATE FUNCTION key_of(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN folded(t); END';
+CREATE FUNCTION key_of(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN
+    folded(t); END';
 CREATE DOMAIN code AS text CHECK (folded(VALUE) <> 'bad');
 CREATE TYPE span AS RANGE (subtype = float8);
 CREATE TYPE place AS (aisle code, reach span);
 CREATE TABLE log (id serial PRIMARY KEY, what text);
-CREATE VIEW recent AS SELECT id, folded(what) FROM log;
+CREATE VIEW recent AS SELECT id, folded(what) FROM log WHERE pg_typeof(id) <> 'span'::regtype;
 CREATE DOMAIN entries AS recent[];
 CREATE TABLE item (name code PRIMARY KEY, at place, was log[], seen entries);
 CREATE TABLE shelf OF place;
 CREATE UNIQUE INDEX item_key ON item (key_of(name));
-CREATE PROCEDURE note(t text DEFAULT folded('X')) BEGIN ATOMIC INSERT INTO log (what) VALUES (t); END;
-CREATE FUNCTION noted() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN CALL note(new.name); RETURN new; END';
-CREATE TRIGGER noted AFTER INSERT ON item FOR ROW WHEN (folded(new.name) > 'a') EXECUTE FUNCTION noted();
+CREATE PROCEDURE note(t text DEFAULT folded('X')) BEGIN ATOMIC INSERT INTO log (what) VALUES
+    (t); END;
+CREATE FUNCTION noted() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN CALL note(new.name); RETURN
+    new; END';
+CREATE TRIGGER noted AFTER INSERT ON item FOR ROW WHEN (folded(new.name) > 'a') EXECUTE FUNCTION
+    noted();
 CREATE RULE kept AS ON DELETE TO item DO INSTEAD INSERT INTO log (what) VALUES (folded(old.name));
 CREATE OPERATOR ## (rightarg = text, function = folded);
 CREATE AGGREGATE joined(text) (sfunc = textcat, stype = text, finalfunc = folded);

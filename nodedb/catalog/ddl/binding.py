@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.catalog.ddl.analyzed import analyzed_in_statement
+from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
 from nodedb.catalog.ddl.routine_names import require_type_usage
 from sql.ast.walk import strip_spans
 from sql.binder.bound import OutputColumn
@@ -76,6 +77,7 @@ def bind_view(env: DdlEnvironment, query: Query) -> BoundView:
     stored, columns, depends_on = qualify_view_query(
         query, env.catalog, analyze=analyzed_in_statement
     )
+    stored = transformed(stored, lambda node: pinned_regclass(env, node))
     return BoundView(stored, _columns(env, columns), depends_on)
 
 

@@ -38,9 +38,9 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.routines import UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
-from sql.errors import DependentObjectsStillExist, FeatureNotSupported
+from sql.errors import DependentObjectsStillExist
 from sql.types.catalog import INT8, ROW_ARRAY_OFFSET, type_by_oid
 
 if TYPE_CHECKING:
@@ -430,26 +430,6 @@ class DropPlan:
         elif isinstance(found, Schema):
             _forget_default_privileges(self.env, found)
         self.env.overlay.delete(descriptor_id)
-
-
-def refuse_retyping(env: DdlEnvironment, table: Table, column: Column) -> None:
-    """Raise 0A000 if a view, rule, trigger or routine relies on the type of a column."""
-    for dependent in _needing(env.overlay.snapshot, table, column.position):
-        address = dependent.address
-        user, shown = env.overlay.snapshot.get(address.id), describe_address(env, address)
-        if address.kind == "trigger":
-            how = "in a trigger definition"
-        elif isinstance(user, Routine):
-            how = "by a function or procedure"
-        elif isinstance(user, Table | View) and address.kind in ("object", "rule"):
-            how = "by a view or rule"
-            shown = shown if address.kind == "rule" else f"rule _RETURN on {shown}"
-        else:
-            continue
-        raise FeatureNotSupported(
-            f"cannot alter type of a column used {how}",
-            detail=f'{shown} depends on column "{column.name}"',
-        )
 
 
 async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, cascade: bool) -> None:

@@ -148,7 +148,9 @@ async def _dispatch(statement: DdlStatement, env: DdlEnvironment) -> str:
             return await alter_statistics(env, statement)
         case SetSchema(kind="statistics") | AlterOwner(kind="statistics"):
             return place_statistics(env, statement)
-        case Rename() | SetSchema() | AlterOwner() | Comment() if statement.kind in ALTERED_KINDS:
+        case Rename(kind) | SetSchema(kind) | AlterOwner(kind) | Comment(kind) if (
+            kind in ALTERED_KINDS
+        ):
             await alter_object(env, statement)
             return command_name(statement)
         case Rename():

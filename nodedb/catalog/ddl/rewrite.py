@@ -26,8 +26,12 @@ from sql.ast.walk import strip_spans, transform, walk
 from sql.binder import tree
 from sql.binder.bound import ColumnVar, Const, OutputColumn
 from sql.binder.pinning import pin_routines
+from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.trees import PINNED_REG_TYPES
 from sql.catalog.types import pinned_type
 from sql.catalog.user_types import Domain
+from sql.functions.reg import RegResolver
+from sql.types.catalog import type_by_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -75,7 +79,7 @@ def storable(
 
 
 def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:
-    """Return a node of a tree to store; a constant that names a relation has its OID instead."""
+    """Return a node of a tree to store; a constant that names a user's object has its OID."""
     match node:
         case FunctionCall(args=(StringLiteral() as first, *rest)) if (
             node.name[-1] in SEQUENCE_FUNCTIONS and not node.routine_id
@@ -85,6 +89,17 @@ def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:
         case TypeCast(StringLiteral(text), TypeName("regclass", array_dimensions=0)):
             found = None if text.isdecimal() else resolve_regclass(env, text)
             return node if found is None else regclass(found)
+        case TypeCast(StringLiteral(text), TypeName(name, array_dimensions=0)) if (
+            name in PINNED_REG_TYPES
+            and not text.isdecimal()
+            and text not in ("-", "")
+            and (sql_type := type_by_name(name))
+        ):
+            resolver = RegResolver(env.catalog)
+            oid = resolver.input(sql_type, text)
+            is_made = env.overlay.snapshot.defining(oid) is not None and oid >= FIRST_USER_ID
+            stored = str(oid) if is_made else resolver.output(sql_type, oid) or text
+            return TypeCast(StringLiteral(stored), node.type_name)
         case _:
             return node
 

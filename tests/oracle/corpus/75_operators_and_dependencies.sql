@@ -137,3 +137,16 @@ drop trigger if exists touched on crate;
 drop rule written on crate;
 drop table crate cascade;
 drop function touch, far;
+-- Constants that name objects
+create sequence ticket;
+create type hue as enum ('red');
+create view naming as select nextval('ticket') > 0 as a, 'hue[]'::regtype::text as b, 'quot(numeric, numeric)'::regprocedure::text as c, 'longer'::regproc::text as d, 'int4'::regtype::text as e;
+alter sequence ticket rename to stub;
+alter type hue rename to tint;
+alter function quot rename to divided;
+select * from naming;
+select pg_get_viewdef('naming');
+drop sequence stub;
+drop type tint;
+drop function longer;
+select pg_describe_object(refclassid, refobjid, 0) collate "C" from pg_depend d join pg_rewrite r on r.oid = d.objid and d.classid = 'pg_rewrite'::regclass where ev_class = 'naming'::regclass and refobjid <> ev_class order by 1;

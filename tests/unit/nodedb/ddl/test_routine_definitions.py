@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from nodedb.catalog.ddl.execute import _HANDLERS
 from nodedb.catalog.ddl.newer import PROGRAMS_VERSION
 from nodedb.catalog.ddl.routine_arguments import ARGUMENTS_MAX
+from sql.ast.node import ObjectDdl
 from sql.errors import SqlError
 from tests.unit.nodedb.session.session_world import Sessions, User
 
@@ -91,6 +93,13 @@ def test_an_event_trigger_fires_once_for_a_statement_that_waited(user: User) -> 
     assert user.run("SELECT tag FROM heard") == [("ALTER TABLE",)]
 
 
+def test_every_statement_that_is_found_by_its_class_has_a_handler() -> None:
+    classes: list[type] = [ObjectDdl]
+    for each in classes:
+        classes += each.__subclasses__()
+    assert {each for each in classes if not each.__subclasses__()} == set(_HANDLERS)
+
+
 def test_arguments_are_limited(user: User) -> None:
     arguments = "int" + ", int" * (ARGUMENTS_MAX - 1)
     user.run(f"CREATE FUNCTION g({arguments}) RETURNS int RETURN 1")
@@ -110,7 +119,8 @@ def test_arguments_are_limited(user: User) -> None:
         "CREATE TABLE u (whole pg_namespace, name refcursor)",
         "CREATE VIEW v AS SELECT NULL::t IS NULL AS b",
         "CREATE RULE r AS ON DELETE TO t DO INSTEAD NOTHING",
-        "CREATE TRIGGER g BEFORE UPDATE ON t FOR ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()",
+        "CREATE TRIGGER g BEFORE UPDATE ON t FOR ROW"
+        " EXECUTE FUNCTION suppress_redundant_updates_trigger()",
         "ALTER TABLE t DISABLE TRIGGER ALL",
         "REVOKE USAGE ON LANGUAGE sql FROM PUBLIC",
     ],
