@@ -1,8 +1,8 @@
 """What is left to do when a statement has written its rows: foreign keys and AFTER triggers.
 
 All parts of a statement share one queue, ``context.cache[AFTER]``: its WITH queries, and the
-referential actions that the queue's own entries lead to. A statement on a table without triggers,
-and without a WITH that writes, has none.
+referential actions that the queue's own entries lead to. A statement without any of these, on a
+table without triggers, has none.
 
 Source: PostgreSQL docs, "Overview of Trigger Behavior", "CREATE TRIGGER" (Notes).
 """

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from sql.catalog.keys import key_positions
 from sql.errors import SqlError
+from sql.executor.after_queue import after_queue
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.join import LoopCode
 from sql.executor.store import TableAccess
@@ -187,6 +188,8 @@ class TargetCode:
         changes = self.begin({operation: assigned}, context)
         codes = self.before(operation, assigned)
         olds, news = await find()
+        if not olds and self.triggers is None:
+            return
         for column in self.table.columns if news else ():
             if column.position in assigned and column.type.kind == "d":
                 for row in news:
@@ -203,6 +206,7 @@ class TargetCode:
             if changes is not None:
                 changes.deleted(olds)
         if changes is not None:
+            after_queue(context)  # Level by level, as in PostgreSQL, and so to any depth.
             await changes.end(context)
 
     async def _update(

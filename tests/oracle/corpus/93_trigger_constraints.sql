@@ -40,6 +40,15 @@ insert into crate values (1, 7), (2, 8);
 drop trigger "Launch" on crate;
 with c as (insert into crate values (3, 9) returning ship_id) insert into ship select * from c;
 with c as (insert into crate values (4, 10) returning ship_id) insert into ship select ship_id + 1 from c;
+-- Cascades go level by level, to any depth
+create table rope (id int primary key, tied int unique references rope on delete cascade);
+insert into rope select g, nullif(g - 1, 0) from generate_series(1, 6000) g;
+create table knot (near int references rope, far int references rope on delete cascade);
+insert into knot values (1, 2);
+delete from rope where id = 1;
+drop table knot;
+delete from rope where id = 1;
+select count(*) from rope;
 -- Transition tables
 create table twig (id int primary key, parent int references twig on delete cascade);
 create function came() returns trigger language plpgsql as $$ begin raise notice '% came %', tg_op, (select array_agg(id order by id) from arrived); return null; end $$;
