@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
     from nodedb.context.context import SessionContext
     from sql.catalog.descriptor import Column, Table
-    from sql.executor.target import WrittenRows
+    from sql.executor.target import ChangeNotes
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -98,7 +98,7 @@ class RowSink:
         if stands_for_view(table) and self._target.triggers is not None:
             self._deciding = self._target.triggers.of("INSTEAD OF", "ROW", "INSERT")
         self._is_triggered = bool(self._deciding) or stands_for_view(table)
-        self._changes: WrittenRows | None = None
+        self._changes: ChangeNotes | None = None
         self._context: Any = None
         self._batch: list[Row] = []
         self._batch_numbers: list[int] = []

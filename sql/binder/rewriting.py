@@ -366,8 +366,12 @@ def _returned_row(plan: WritePlan) -> list[int]:
 
 def _note_columns(state: BindState, plan: WritePlan) -> None:
     """Note the columns that a statement needs privileges on: no plan may be left to tell."""
-    table_id, used = plan.target.table.id, columns_used(*plan.returning)
-    read = (position for position, column in enumerate(_returned_row(plan)) if column in used)
+    condition = None if isinstance(plan, InsertPlan) else plan.condition
+    table_id, used = plan.target.table.id, columns_used(condition, *plan.returning)
+    read = {position for position, column in enumerate(_returned_row(plan)) if column in used}
+    if isinstance(plan, UpdatePlan):
+        used = columns_used(condition, *(value for _, value in plan.assignments))
+        read.update(p for p, column in enumerate(plan.scan.columns) if column.id in used)
     state.view_columns.setdefault((table_id, "r"), set()).update(read)
     letter = "w" if isinstance(plan, UpdatePlan) else "a"
     state.view_columns.setdefault((table_id, letter), set()).update(plan.target.written)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from sql.executor.join import LoopCode
     from sql.executor.node import Batches
-    from sql.executor.target import WrittenRows
+    from sql.executor.target import ChangeNotes
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -36,7 +36,7 @@ class InsteadNode(ModifyNode):
         self,
         rows: list[Row],
         context: ExecutionContext,
-        changes: WrittenRows | None,  # noqa: ARG002
+        changes: ChangeNotes | None,  # noqa: ARG002
     ) -> list[Row]:
         """Hand each row to the triggers."""
         triggers = self.target.triggers

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.executor.node import Batches, PlanNode
-    from sql.executor.target import TargetCode, WrittenRows
+    from sql.executor.target import ChangeNotes, TargetCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -67,7 +67,7 @@ class MergeNode(ModifyNode):
             close_generator(rows)
 
     async def apply(
-        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
     ) -> list[Row]:
         """Act upon a batch; row by row where triggers can tell the order."""
         triggers = self.target.triggers
@@ -79,7 +79,7 @@ class MergeNode(ModifyNode):
         return done
 
     async def _merge(
-        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
     ) -> list[Row]:
         """Decide upon every row, then act, one WHEN after the other."""
         done: list[Row] = []
@@ -114,7 +114,7 @@ class MergeNode(ModifyNode):
         node: ChangeNode,
         rows: list[Row],
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
         done: list[Row],
     ) -> list[Row]:
         """Update or delete; returns the rows that others have changed, as they are now."""

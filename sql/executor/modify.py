@@ -25,7 +25,7 @@ from sql.executor.triggers import decide, refuse_changed
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.target import TargetCode, WrittenRows
+    from sql.executor.target import ChangeNotes, TargetCode
     from sql.executor.triggers import TriggerCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -120,7 +120,7 @@ class ModifyNode(PlanNode):
         self,
         rows: list[Row],  # noqa: ARG002
         context: ExecutionContext,  # noqa: ARG002
-        changes: WrittenRows | None,  # noqa: ARG002
+        changes: ChangeNotes | None,  # noqa: ARG002
     ) -> list[Row]:
         """Write a batch; returns what RETURNING is computed from, one per affected row."""
         raise AssertionError("abstract")
@@ -184,7 +184,7 @@ class InsertNode(ModifyNode):
         self._conflict = conflict
 
     async def apply(
-        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
     ) -> list[Row]:
         """Verify and insert; conflicting rows are skipped or updated."""
         if not self.before:
@@ -196,7 +196,7 @@ class InsertNode(ModifyNode):
         return done
 
     async def _insert(
-        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
     ) -> list[Row]:
         target = self.target
         if self._conflict is not None:
@@ -214,7 +214,7 @@ class InsertNode(ModifyNode):
         rows: list[Row],
         conflict: ConflictCode,
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
     ) -> list[Row]:
         if conflict.tests:
             conflict = replace(conflict, arbiters=await conflict.chosen(context), tests={})
@@ -233,7 +233,7 @@ class InsertNode(ModifyNode):
         row: Row,
         conflict: ConflictCode,
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
     ) -> Row | None:
         target = self.target
         store = context.store
@@ -248,7 +248,8 @@ class InsertNode(ModifyNode):
             return row
         if conflict.assign is None:
             return None
-        if store.written_by_command(target.table, existing):
+        table = target.table
+        if store.written_by_command(table, existing) or store.written_by_nested(table, existing):
             raise CardinalityViolation(
                 "ON CONFLICT DO UPDATE command cannot affect row a second time",
                 hint="Ensure that no rows proposed for insertion within the same command have "
@@ -279,12 +280,9 @@ class InsertNode(ModifyNode):
     async def _decide_update(self, old: Row, new: Row, context: ExecutionContext) -> Row | None:
         """Fire the BEFORE triggers of DO UPDATE."""
         target = self.target
-        # The row was read just now: what programs did to it before is no surprise.
-        was_written = context.store.written_by_nested(target.table, old)
         decided = decide(target.before("UPDATE", self.operations["UPDATE"]), old, new, context)
         if decided is not None:
-            if not was_written or await target.newest(old, context) != old:
-                refuse_changed(target.table, old, context, "updated")
+            refuse_changed(target.table, old, context, "updated")
             await target.lock_moved([old], [decided], context)
         return decided
 
@@ -376,13 +374,13 @@ class ChangeNode(ModifyNode):
         olds: list[Row],  # noqa: ARG002
         joined: list[Row],  # noqa: ARG002
         context: ExecutionContext,  # noqa: ARG002
-        changes: WrittenRows | None,  # noqa: ARG002
+        changes: ChangeNotes | None,  # noqa: ARG002
     ) -> list[Row]:
         """Change locked rows; returns what RETURNING is computed from."""
         raise AssertionError("abstract")
 
     async def apply(
-        self, rows: list[Row], context: ExecutionContext, changes: WrittenRows | None
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
     ) -> list[Row]:
         """Lock, then change."""
         olds, joined = await self.locked(rows, context)
@@ -454,7 +452,7 @@ class UpdateNode(ChangeNode):
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
     ) -> list[Row]:
         """Compute, verify, write."""
         assigned, fault = await until_fault(self._assign, joined, context)
@@ -479,7 +477,7 @@ class UpdateNode(ChangeNode):
         assigned: list[Row],
         joined: list[Row],
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
     ) -> list[Row]:
         news, fault = await self.accepted(assigned, context)
         if fault is not None:
@@ -503,7 +501,7 @@ class DeleteNode(ChangeNode):
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
     ) -> list[Row]:
         """Delete."""
         if self.before:

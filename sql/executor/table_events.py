@@ -38,7 +38,7 @@ _EVENT_BYTES: Final = 80
 
 
 class TableEvents:
-    """Implements ``sql.executor.modify.WrittenRows``.
+    """Implements ``sql.executor.modify.ChangeNotes``.
 
     ``operations`` are what the statement may do, each with the columns that it assigns.
     """

@@ -6,6 +6,7 @@ however it is changed.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from operator import itemgetter
 from typing import TYPE_CHECKING, Protocol, cast
@@ -21,7 +22,7 @@ from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_ch
 from sql.functions.domains import check_value
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+    from collections.abc import Awaitable, Iterator, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.executor.triggers import TriggerCode
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-class WrittenRows(Protocol):
+class ChangeNotes(Protocol):
     """Takes note of what a statement writes, for foreign keys and AFTER triggers."""
 
     def inserted(self, rows: Sequence[Row]) -> None:
@@ -58,6 +59,8 @@ class TargetCode:
     triggers: TableTriggers | None
     has_routines: bool = False
     """Whether a referential action may call any, which it does as the table's owner."""
+    with_generated: Callable[[frozenset[int]], frozenset[int]] = frozenset
+    """Adds to the columns that a referential action sets those that are generated from them."""
     participle: str = ""
     """What errors say is to be done to a row, where the operation does not tell."""
 
@@ -78,7 +81,7 @@ class TargetCode:
 
     def begin(
         self, operations: Mapping[str, frozenset[int]], context: ExecutionContext
-    ) -> WrittenRows | None:
+    ) -> ChangeNotes | None:
         """Begin a statement, with its BEFORE triggers; None if nobody cares what it writes."""
         if self.triggers is None:
             return None if self.foreign_keys is None else self.foreign_keys.begin()
@@ -130,12 +133,6 @@ class TargetCode:
             refuse_changed(self.table, old, context, participle)
         return row
 
-    async def newest(self, row: Row, context: ExecutionContext) -> Row | None:
-        """Return a locked row as it is now."""
-        key = tuple([row[position] for position in self.table.clustering_key])
-        found: Row | None = await context.store.current().get(self.table, key)
-        return found
-
     async def lock_moved(
         self, olds: Sequence[Row], news: Sequence[Row], context: ExecutionContext
     ) -> None:
@@ -150,7 +147,7 @@ class TargetCode:
         codes: Sequence[TriggerCode],
         rows: Sequence[Row],
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
     ) -> list[int]:
         """Delete the locked rows that BEFORE triggers agree to; returns their places."""
         places = []
@@ -185,8 +182,9 @@ class TargetCode:
         context: ExecutionContext,
     ) -> None:
         operation = "UPDATE" if assigned else "DELETE"
-        changes = self.begin({operation: assigned}, context)
-        codes = self.before(operation, assigned)
+        changed = self.with_generated(assigned)
+        changes = self.begin({operation: changed}, context)
+        codes = self.before(operation, changed)
         olds, news = await find()
         if not olds and self.triggers is None:
             return
@@ -196,11 +194,11 @@ class TargetCode:
                     check_value(context, column.type, row[column.position])
         if assigned and codes:
             for places, rows in self.decided(codes, olds, news, context):
-                await self._update([olds[at] for at in places], rows, assigned, context, changes)
+                await self._update([olds[at] for at in places], rows, changed, context, changes)
         elif codes:
             await self.delete_each(codes, olds, context, changes)
         elif news:
-            await self._update(olds, news, assigned, context, changes)
+            await self._update(olds, news, changed, context, changes)
         elif olds:
             await context.store.delete(self.access, olds)
             if changes is not None:
@@ -215,7 +213,7 @@ class TargetCode:
         news: list[Row],
         assigned: frozenset[int],
         context: ExecutionContext,
-        changes: WrittenRows | None,
+        changes: ChangeNotes | None,
     ) -> None:
         news, fault = await self.verified(news, context)
         if fault is not None:

@@ -132,6 +132,11 @@ class TableTriggers:
         ]
 
     @property
+    def are_conditions_pure(self) -> bool:
+        """Whether no WHEN can tell which rows have been written."""
+        return all(code.is_condition_pure for codes in self.codes.values() for code in codes)
+
+    @property
     def has_row_triggers(self) -> bool:
         """Whether any fires for each row."""
         return any(level == "ROW" for _, level, _ in self.codes)

@@ -9,6 +9,7 @@ which the binder binds when a cascade first gets there.
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
@@ -46,6 +47,8 @@ from sql.planner.triggers import plan_triggers
 from sql.planner.walk import used_columns
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
     from sql.executor.join import LoopCode
@@ -73,9 +76,12 @@ class TargetCodes:
         known = self._cascaded.get(table.id)
         if known is None:
             # Not the statement's own: that of a DELETE verifies nothing.
-            made = self._compiled(bind_target(table, self._catalog, table.owner))
-            has_routines = _has_routines(table, self._catalog)
-            known = self._cascaded[table.id] = replace(made, has_routines=has_routines)
+            target = bind_target(table, self._catalog, table.owner)
+            known = self._cascaded[table.id] = replace(
+                self._compiled(target),
+                has_routines=_has_routines(table, self._catalog),
+                with_generated=partial(changed_columns, target),
+            )
         return known
 
     def _compiled(self, target: b.TargetTable) -> TargetCode:
@@ -168,6 +174,8 @@ def plan_modify(
     node = make(planner, plan, codes)
     node.kept = codes
     node.runs_programs = runs_programs(planner, plan, plan.target)
+    if node.target.triggers is not None and not node.target.triggers.are_conditions_pure:
+        node.runs_programs = True
     return planner.finish(node, conditions)
 
 
@@ -282,7 +290,7 @@ def new_row(
     return [values.get(p, b.ColumnVar(c.id, c.type, c.typmod)) for p, c in enumerate(old)]
 
 
-def changed_columns(target: b.TargetTable, assignments: dict[int, Any]) -> frozenset[int]:
+def changed_columns(target: b.TargetTable, assignments: Collection[int]) -> frozenset[int]:
     """Return the assigned columns and those generated from them, or from what a trigger sets."""
     assigned = {target.row_columns[position].id for position in assignments}
     has_trigger = any(

@@ -24,7 +24,8 @@ BEGIN
     NEW.edits := NEW.edits + 1;
     RETURN NEW;
 END $$;
-CREATE TRIGGER count_edit BEFORE INSERT OR UPDATE ON stock FOR EACH ROW EXECUTE FUNCTION count_edit();
+CREATE TRIGGER count_edit BEFORE INSERT OR UPDATE ON stock
+    FOR EACH ROW EXECUTE FUNCTION count_edit();
 """
 
 
@@ -54,8 +55,10 @@ def after_waiting(node: NodeProcess, *, held: str, waiting: str) -> None:
     [
         "UPDATE stock SET amount = amount + 100 WHERE id = 1",
         "UPDATE stock SET amount = amount + 100 WHERE amount < 15",
-        "INSERT INTO stock VALUES (1, 5) ON CONFLICT (id) DO UPDATE SET amount = stock.amount + 100",
-        "MERGE INTO stock USING (SELECT 1) s (k) ON id = k WHEN MATCHED THEN UPDATE SET amount = amount + 100",
+        "INSERT INTO stock VALUES (1, 5)"
+        " ON CONFLICT (id) DO UPDATE SET amount = stock.amount + 100",
+        "MERGE INTO stock USING (SELECT 1) s (k) ON id = k"
+        " WHEN MATCHED THEN UPDATE SET amount = amount + 100",
     ],
 )
 def test_a_trigger_fires_once_for_the_newest_row(
@@ -93,7 +96,8 @@ def test_a_writer_meets_the_trigger_that_it_has_waited_for(
 ) -> None:
     after_waiting(
         node,
-        held="CREATE TRIGGER again BEFORE INSERT ON stock FOR EACH ROW EXECUTE FUNCTION count_edit()",
+        held="CREATE TRIGGER again BEFORE INSERT ON stock"
+        " FOR EACH ROW EXECUTE FUNCTION count_edit()",
         waiting="INSERT INTO stock VALUES (3, 3)",
     )
     assert db.execute("SELECT edits FROM stock WHERE id = 3").fetchall() == [(2,)]
@@ -113,7 +117,8 @@ def test_a_repeated_statement_has_each_effect_once(db: psycopg.Connection) -> No
 
 def test_waiting_events_count_as_memory(db: psycopg.Connection) -> None:
     db.execute(
-        "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON stock INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION count_edit()"
+        "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON stock INITIALLY DEFERRED"
+        " FOR EACH ROW EXECUTE FUNCTION count_edit()"
     )
     db.execute("SET query_memory_limit = '1MB'")
     fill = "INSERT INTO stock SELECT %s + g, 1 FROM generate_series(1, %s::int) g"
@@ -131,7 +136,8 @@ CREATE FUNCTION note_lot() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN INSERT INTO seen SELECT OLD.id, count(*) FROM lot; RETURN NULL; END $$;
 CREATE CONSTRAINT TRIGGER note_lot AFTER DELETE ON lot INITIALLY DEFERRED
     FOR EACH ROW WHEN (OLD.id < 6) EXECUTE FUNCTION note_lot();
-CREATE RULE first_lot AS ON INSERT TO stock DO ALSO (INSERT INTO lot VALUES (NEW.id, NEW.id); NOTIFY lots);
+CREATE RULE first_lot AS ON INSERT TO stock
+    DO ALSO (INSERT INTO lot VALUES (NEW.id, NEW.id); NOTIFY lots);
 """
 
 

@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "CREATE RULE".
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
@@ -12,6 +13,7 @@ from msgspec.structs import replace
 from nodedb.catalog.ddl.analyzed import analyzed_in_statement
 from nodedb.catalog.ddl.binding import bind_view
 from nodedb.catalog.ddl.objects import find_any, require_owner
+from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
 from nodedb.catalog.ddl.triggers import find_table_or_view, with_part
 from nodedb.catalog.ddl.view import modifies
 from sql.ast.query import (
@@ -129,7 +131,7 @@ def _stored_condition(
     query = Select((), where=statement.condition)
     stored, _, depends_on = qualify_statement(state, query, analyzed_in_statement, event)
     assert isinstance(stored, Select)
-    return stored.where, depends_on
+    return transformed(stored, partial(pinned_regclass, env)).where, depends_on
 
 
 def _stored_action(
@@ -168,7 +170,7 @@ def _stored_action(
             )
     columns = () if isinstance(action, Select | Values | SetOperation) else bound.columns
     returned = tuple(ViewColumn(c.name, c.type.oid, c.typmod) for c in columns)
-    return _StoredAction(stored, returned, depends_on)
+    return _StoredAction(transformed(stored, partial(pinned_regclass, env)), returned, depends_on)
 
 
 def _check_returning(statement: CreateRule, table: Table, actions: list[_StoredAction]) -> None:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from nodedb.catalog.ddl.analyzed import analyzed
 from nodedb.catalog.ddl.objects import find_any, kinds_of, system_catalog, undefined
+from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
 from nodedb.catalog.ddl.routine_names import find_function, require_execute, written_name
 from sql.ast.query import ColumnRef, Star
 from sql.ast.triggers import CreateTrigger
@@ -64,8 +65,7 @@ def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> 
 
 def with_part(parts: tuple[PartT, ...], new: PartT) -> tuple[PartT, ...]:
     """Return triggers or rules in order, with one more or one replaced."""
-    others: list[PartT] = [part for part in parts if part.id != new.id]
-    return tuple(sorted((*others, new), key=attrgetter("name")))
+    return tuple(sorted({each.id: each for each in (*parts, new)}.values(), key=attrgetter("name")))
 
 
 async def create_trigger(env: DdlEnvironment, statement: CreateTrigger) -> None:
@@ -188,7 +188,7 @@ def _stored_condition(
     for node in walk(stored):
         if isinstance(node, ColumnRef | Star):
             _check_reference(statement, table, node)
-    return strip_spans(stored)
+    return transformed(strip_spans(stored), lambda node: pinned_regclass(env, node))
 
 
 def _check_reference(statement: CreateTrigger, table: Table, node: ColumnRef | Star) -> None:

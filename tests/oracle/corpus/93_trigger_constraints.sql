@@ -49,6 +49,16 @@ delete from rope where id = 1;
 drop table knot;
 delete from rope where id = 1;
 select count(*) from rope;
+-- Generated columns follow an action; WHEN sees the rows up to its own
+create table flag (id int primary key, ship_id int references ship on delete set null, code int generated always as (ship_id * 2) stored);
+create function flags() returns bigint language sql as 'select count(*) from flag';
+create trigger u after update of code on flag for each row execute function say();
+create trigger i after insert on flag for each row when (flags() = 1) execute function say();
+insert into flag values (1, 7), (2, 8);
+delete from ship where id = 7;
+create function hoist() returns trigger language plpgsql as $$ begin insert into flag values (new.id); return new; end $$;
+create trigger h before insert on flag for each row when (new.ship_id = 8) execute function hoist();
+insert into flag values (3, 8) on conflict (id) do update set ship_id = 8;
 -- Transition tables
 create table twig (id int primary key, parent int references twig on delete cascade);
 create function came() returns trigger language plpgsql as $$ begin raise notice '% came %', tg_op, (select array_agg(id order by id) from arrived); return null; end $$;

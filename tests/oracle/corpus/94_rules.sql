@@ -143,6 +143,11 @@ delete from sown;
 update seed set weight = 1;
 create rule mine as on delete to sown do nothing;
 reset role;
+create rule idle as on update to seed do instead nothing;
+grant select (id), update (id) on seed to gardener;
+set role gardener;
+update seed set id = 1 where id = 1;
+reset role;
 drop owned by gardener;
 drop role gardener;
 -- OLD and NEW in FROM, generated columns
@@ -165,6 +170,12 @@ call recount();
 delete from bed;
 select * from counts order by 1;
 select definition from pg_rules where rulename = 'c';
+create sequence ticket;
+create rule t as on update to counts do values (old.*, nextval('ticket'));
+alter sequence ticket rename to stub;
+update counts set total = 0;
+select last_value, definition from stub, pg_rules where rulename = 't';
+drop sequence stub;
 -- ON SELECT
 create table plot (n bigint);
 insert into plot values (1);
