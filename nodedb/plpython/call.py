@@ -91,6 +91,7 @@ class PythonCall:
         error = _error_of(values[0])
         if values[0].get("is_fatal"):
             self._session.end(error)
+            self._session.interrupts.check()
         raise error
 
     def _answer(self, kind: str, values: list[Any]) -> PlainMessage:

@@ -212,3 +212,10 @@ def test_only_superusers_write_python(connection: Connection, text: str) -> None
     with pytest.raises(errors.InsufficientPrivilege, match="language"), connection.transaction():
         connection.execute("CREATE ROLE coder; GRANT ALL ON SCHEMA public TO coder; SET ROLE coder")
         connection.execute(text)
+
+
+def test_fatal_ends_the_session(node: NodeProcess) -> None:
+    connection = node.connect()
+    with pytest.raises(errors.ExternalRoutineException) as caught:
+        connection.execute(block("plpy.fatal('enough')"))
+    assert (caught.value.diag.severity, connection.closed) == ("FATAL", True)
