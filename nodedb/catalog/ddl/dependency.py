@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
-from nodedb.catalog.ddl.objects import describe, programs_of, qualified, shown_name
+from nodedb.catalog.ddl.objects import describe, programs_of, qualified, required_by, shown_name
 from nodedb.catalog.ddl.parts import without_parts
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.routine_names import shown_types
@@ -38,6 +38,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.extensions import Extension
 from sql.catalog.routines import UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.errors import DependentObjectsStillExist
@@ -314,6 +315,7 @@ class DropPlan:
 
         Else the notice about what goes too.
         """
+        self._refuse_members()
         others = [
             target
             for target in (self._targets[address] for address in reversed(self._order))
@@ -341,6 +343,15 @@ class DropPlan:
             self.env.notice(
                 "NOTICE", "00000", f"drop cascades to {len(texts)} other objects", _lines(texts)
             )
+
+    def _refuse_members(self) -> None:
+        """Raise 2BP01 for a member of an extension that is named without it."""
+        named = {root.id for root in self.roots if root.kind == "object"}
+        for number in sorted(named):
+            for extension in self.env.overlay.snapshot.users(number, Extension):
+                if extension.id not in named:
+                    shown = describe_address(self.env, ObjectAddress("object", number))
+                    raise required_by(shown, describe(self.env, extension))
 
     def _cause(self, target: DropTarget) -> str:
         assert target.because is not None, target

@@ -100,6 +100,14 @@ def test_every_statement_that_is_found_by_its_class_has_a_handler() -> None:
     assert {each for each in classes if not each.__subclasses__()} == set(_HANDLERS)
 
 
+def test_a_member_goes_only_with_its_extension(user: User) -> None:
+    user.run("CREATE EXTENSION pg_cron")
+    refusal = "2BP01 cannot drop view cron.job because extension pg_cron requires it"
+    assert user.fails("DROP VIEW cron.job CASCADE") == refusal
+    user.run("DROP EXTENSION pg_cron")
+    assert user.run("SELECT to_regnamespace('cron')") == [(None,)]
+
+
 def test_arguments_are_limited(user: User) -> None:
     arguments = "int" + ", int" * (ARGUMENTS_MAX - 1)
     user.run(f"CREATE FUNCTION g({arguments}) RETURNS int RETURN 1")
