@@ -14,6 +14,7 @@ from sql.ast.query import (
     Assignment,
     ColumnRef,
     CommonTable,
+    ConflictTarget,
     Delete,
     DmlStatement,
     Expression,
@@ -62,6 +63,8 @@ def _spelled_out(node: Node) -> Node:
         and not isinstance(node.expression, ColumnRef)
     ):
         return Target(node.expression)
+    if isinstance(node, ConflictTarget):
+        return transform(node, lambda n: ColumnRef(n.parts[-1:]) if isinstance(n, ColumnRef) else n)
     if isinstance(node, SubqueryRef):
         return msgspec.structs.replace(node, query=with_all_labels(node.query))
     if isinstance(node, CommonTable):

@@ -143,7 +143,7 @@ def _is_simple(node: q.Expression, parent: q.Expression) -> bool:
         return isinstance(parent, q.And | q.Or)
     if isinstance(node, q.Or):
         return isinstance(parent, q.Or)
-    if isinstance(node, _OPERATORS):
+    if isinstance(node, (*_OPERATORS, q.ScalarSubquery, q.ArraySubquery)):
         return isinstance(parent, _BOOLEANS)
     if isinstance(node, q.FunctionCall) and node.syntax in ("at_time_zone", "is_normalized"):
         return True

@@ -35,10 +35,11 @@ _ENTRIES = (TableRef, SubqueryRef, FunctionRef, JoinRef)
 _STATEMENTS = (Select, Insert, Update, Delete, Merge)
 
 
-def with_unique_names(query: AnyNode) -> AnyNode:
+def with_unique_names(query: AnyNode, within: Node | None = None) -> AnyNode:
     """Return a stored query in which no FROM entry hides one of an enclosing query."""
     bare = {n.parts[0] for n in walk(query) if isinstance(n, ColumnRef) and len(n.parts) == 1}
-    renamed: AnyNode = _Naming(bare).node(query, frozenset(), {})
+    taken = _names(_entries(within)) if isinstance(within, _STATEMENTS) else ()
+    renamed: AnyNode = _Naming(bare).node(query, frozenset(taken), {})
     return renamed
 
 

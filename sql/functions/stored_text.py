@@ -109,9 +109,9 @@ def statement_text(
     return deparse_query_pretty(tree) if bare else deparse_query(tree, pretty=True)
 
 
-def with_relation_names(catalog: Catalog, tree: AnyNode) -> AnyNode:
+def with_relation_names(catalog: Catalog, tree: AnyNode, within: Node | None = None) -> AnyNode:
     """Return a tree whose queries name their relations and keys as PostgreSQL shows them."""
-    return with_key_expressions(with_unique_names(_with_short_names(catalog, tree)))
+    return with_key_expressions(with_unique_names(_with_short_names(catalog, tree), within))
 
 
 def _with_oids(tree: AnyNode) -> AnyNode:

@@ -104,7 +104,7 @@ def _rule_head(name: str, event: str, relation: str) -> str:
 def _rule(catalog: Catalog, relation: Table | View, rule: RewriteRule, *, pretty: bool) -> str:
     text = _rule_head(rule.name, rule.event, _relation_name(catalog, relation, pretty=pretty))
     if rule.condition is not None:
-        condition = with_relation_names(catalog, rule.condition)
+        condition = with_relation_names(catalog, rule.condition, next(iter(rule.actions), None))
         text += "\n   WHERE" + _spaced(tree_text(condition, bare=pretty, is_in_clause=True))
     text += " DO INSTEAD" if rule.is_instead else " DO"
     actions = [_action(catalog, action, pretty=pretty) for action in rule.actions]

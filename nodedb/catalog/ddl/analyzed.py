@@ -15,7 +15,7 @@ import msgspec
 from sql.ast import query as q
 from sql.binder import bound as b
 from sql.catalog.types import stored_type_name
-from sql.types.catalog import ANY, UNKNOWN
+from sql.types.catalog import ANY, INT4, NUMERIC, UNKNOWN
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
@@ -99,6 +99,10 @@ def _string(node: q.StringLiteral, bound: b.BoundExpr) -> q.Expression:
             return q.BooleanLiteral(bool(bound.value))
         if sql_type.category not in "SZE" and not sql_type.name.startswith("reg"):
             text = text_output(sql_type)(bound.value)
+        if sql_type is INT4 and text.isdecimal():
+            return q.IntegerLiteral(bound.value)
+        if sql_type is NUMERIC and text[0].isdecimal() and "." in text:
+            return q.NumericLiteral(text)
     return q.TypeCast(q.StringLiteral(text), stored_type_name(sql_type))
 
 
@@ -138,7 +142,9 @@ def _cast(node: q.TypeCast, bound: b.BoundExpr) -> q.Expression:
         shown = _string(operand, bound)
         if isinstance(shown, q.TypeCast):
             return msgspec.structs.replace(node, operand=shown.operand)
-        return shown
+        # Binding may have folded an implicit cast into the constant: the written one stays then.
+        is_plain = node.type_name.name == bound.type.name and not node.type_name.modifiers
+        return shown if is_plain else node
     return node
 
 

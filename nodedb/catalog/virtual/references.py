@@ -5,7 +5,7 @@ Unlike a ``Need``, a reference tells a relation from its row type, and a type fr
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.catalog.virtual.relations import attribute_numbers
 from sql.ast.query import FieldSelect, FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
@@ -21,6 +21,13 @@ if TYPE_CHECKING:
     from sql.ast.node import Node
     from sql.catalog.routines import Routine
     from sql.catalog.snapshot import CatalogSnapshot
+
+_NAMED: Final = {
+    "regclass": PG_CLASS,
+    "regtype": PG_TYPE,
+    "regproc": PG_PROC,
+    "regprocedure": PG_PROC,
+}
 
 
 class Reference(NamedTuple):
@@ -44,7 +51,7 @@ def distinct(references: Iterable[Reference]) -> list[Reference]:
 
 
 def tree_references(snapshot: CatalogSnapshot, *trees: Node | None) -> Iterator[Reference]:
-    """Yield the types, routines, operators and regclass constants in stored trees."""
+    """Yield the types, routines, operators and relations that stored trees name by OID."""
     for node in (node for tree in trees if tree is not None for node in walk(tree)):
         match node:
             case TypeName() if node.type_id:
@@ -56,8 +63,10 @@ def tree_references(snapshot: CatalogSnapshot, *trees: Node | None) -> Iterator[
                 yield from column_references(snapshot, [(node.type_id, node.place)])
             case OperatorName():
                 yield from users_objects(PG_OPERATOR, node.operator_id)
-            case TypeCast(StringLiteral(text), TypeName("regclass")) if text.isdecimal():
-                yield from users_objects(PG_CLASS, int(text))
+            case TypeCast(StringLiteral(text), TypeName(name)) if (
+                name in _NAMED and text.isdecimal()
+            ):
+                yield from users_objects(_NAMED[name], int(text))
             case _:
                 pass
 

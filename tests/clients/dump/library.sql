@@ -111,6 +111,7 @@ CREATE OR REPLACE VIEW answer AS SELECT n FROM answers();
 CREATE VIEW bargain AS
     SELECT c.id, caption(c), (c.place).room, c.title =~= 'EMMA' AS is_emma FROM cheap(up_to => 900) c;
 CREATE VIEW all_bargains AS SELECT tally(*), total(id), listing(caption) FROM bargain;
+CREATE VIEW about AS SELECT 'loan'::regclass, 'wear'::regtype, 'tidy()'::regprocedure;
 CREATE VIEW desk AS SELECT title, reader FROM book JOIN loan ON id = book_id;
 CREATE MATERIALIZED VIEW heights AS SELECT id, place::shelf::numeric AS height FROM book;
 
@@ -137,6 +138,7 @@ CREATE RULE kept AS ON DELETE TO book WHERE old.price > 100 DO ALSO (
     INSERT INTO counter SELECT old.title, days FROM loan WHERE book_id = old.id
 );
 CREATE RULE told AS ON UPDATE TO archive DO NOTIFY archive, 'changed';
+CREATE RULE numbered AS ON UPDATE TO spare_shelf DO SELECT nextval('book_id_seq') AS n;
 CREATE RULE frozen AS ON DELETE TO archive DO INSTEAD NOTHING;
 ALTER TABLE archive DISABLE RULE told;
 
