@@ -18,7 +18,7 @@ from sql.ast.node import Node
 _BARE_FIELD: Final = re.compile(r"[a-z_][a-z0-9_]*\Z")
 _TRIM_SIDES: Final = {"btrim": "BOTH", "ltrim": "LEADING", "rtrim": "TRAILING"}
 _SUBSCRIPTABLE: Final = (q.ColumnRef, q.Parameter, q.Subscript, q.FieldSelect)
-_CAST_BARE: Final = (q.StringLiteral, q.NullLiteral, q.RowConstructor, q.Star)
+_CAST_BARE: Final = (q.StringLiteral, q.NullLiteral, q.RowConstructor)
 _FRAME_BOUNDS: Final = {
     "unbounded_preceding": "UNBOUNDED PRECEDING",
     "preceding": "{} PRECEDING",
@@ -175,7 +175,8 @@ class _Printer(QueryPrinter):
 
     def cast(self, node: q.TypeCast) -> str:
         operand = self.expression(node.operand)
-        if not isinstance(node.operand, _CAST_BARE) and operand != "ARRAY[]":
+        is_whole_row = isinstance(node.operand, q.Star) and node.type_name.type_id
+        if not (isinstance(node.operand, _CAST_BARE) or is_whole_row or operand == "ARRAY[]"):
             operand = f"({operand})" if not operand.startswith("(-") else operand
         return f"{operand}::{type_name_text(node.type_name)}"
 

@@ -56,7 +56,7 @@ _QUOTED: Final = r"""(?:'[^']*')+|(?:"[^"]*")+"""
 _NAMED_BY_OID: Final = re.compile(
     r'"type (?P<type>\d+)"|"routine (?P<routine>\d+)"|"field (?P<place>\d+) of (?P<row>\d+)"'
     r'|OPERATOR\("operator (?P<operator>\d+)"\.[^)]+\)'
-    rf"""|'(?P<oid>\d+)'(?=::"?(?P<reg>reg(class|type|proc|procedure))\b)|{_QUOTED}"""
+    rf"""|'(?P<oid>\d+)'(?=::"?(?P<reg>reg(class|type|proc(edure)?|oper(ator)?))\b)|{_QUOTED}"""
 )
 _MOMENT_TYPES: Final = {each.display_name: each for each in (DATE, TIMESTAMP, TIMESTAMPTZ)}
 _MOMENT: Final = re.compile(

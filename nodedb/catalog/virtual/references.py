@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 _NAMED: Final = {
     "regclass": PG_CLASS,
     "regtype": PG_TYPE,
+    "regoper": PG_OPERATOR,
+    "regoperator": PG_OPERATOR,
     "regproc": PG_PROC,
     "regprocedure": PG_PROC,
 }

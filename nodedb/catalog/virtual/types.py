@@ -77,9 +77,11 @@ def pg_type(view: CatalogView) -> Iterator[Record]:
     if not view.is_part:
         yield from static_rows("pg_type")
         for system in system_tables():
-            yield from _with_array(
-                _row_type(system.oid, system.name, system.schema_id, SUPERUSER_ID)
-            )
+            # Without their arrays, whose high OIDs would make tools take them for users' types.
+            yield {
+                **_row_type(system.oid, system.name, system.schema_id, SUPERUSER_ID),
+                "typarray": 0,
+            }
     for each in view.row_relations:
         yield from _with_array(_row_type(each.id, each.name, each.schema_id, each.owner))
     for descriptor in view.defined(TypeDescriptor):
