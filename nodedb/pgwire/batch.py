@@ -14,6 +14,7 @@ from nodedb.context.prepared import declared_type
 from nodedb.gateway.placement import Placement, changes_transaction, is_recordable
 from nodedb.pgwire import message as m
 from nodedb.pgwire.codec import KEPT_BYTES_MAX, FrontendDecoder
+from nodedb.pgwire.errors import log_unless_expected
 from nodedb.session import placing
 from nodedb.session.placing import Placed
 from nodedb.session.state import checksum_of
@@ -291,6 +292,16 @@ def place_batch(
 
     ``session`` is outside a block, or in one that has touched nothing.
     """
+    try:
+        return _place_messages(session, messages, is_whole=is_whole)
+    except Exception as error:  # noqa: BLE001  the messages are not taken yet: it would come again
+        log_unless_expected(error)
+        return ClientBatch("", Placement.EFFECTS, None)
+
+
+def _place_messages(
+    session: Session, messages: Sequence[m.FrontendMessage], *, is_whole: bool
+) -> ClientBatch:
     first = messages[0] if messages else None
     if isinstance(first, m.Query):
         return _place_query(session, first)

@@ -22,7 +22,7 @@ from nodedb.context.api import Notice, Notification, Result, ResultColumn, State
 from nodedb.context.portals import close_execution, rewind
 from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_type
 from nodedb.ddl.temporary import drop_temporary
-from nodedb.execution import admission, cursors, preparing, restart
+from nodedb.execution import admission, constraints, cursors, preparing, restart
 from nodedb.gateway.plan_cache import is_dml
 from nodedb.session import fast_path_async, placing, reading, running
 from nodedb.session.fast_path import FastStatement, fast_path_of
@@ -236,6 +236,9 @@ class Session:
                 result.finish = None
             if self._block.completes is None:
                 await commit(self.context)
+            elif self._block.has_waiting_checks():
+                # It commits with its answer, which has to be known by then.
+                await constraints.check_waiting(self.context)
             return
         if result.copy_in is not None:
             return

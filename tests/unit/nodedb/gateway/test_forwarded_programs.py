@@ -1,5 +1,6 @@
 """Programs whose leader is lost: none runs twice, and no handler hides the loss."""
 
+import pytest
 from forwarding_world import Client, World
 
 PAUSING = "INSERT INTO t VALUES (3); {}; PERFORM pg_sleep(1); INSERT INTO t VALUES (4);"
@@ -39,3 +40,24 @@ def test_notices_are_relayed_while_the_program_waits(world: World, client: Clien
     assert notice.endswith("begun")
     world.advance(1.1)
     assert client.take() == ["C DO", "Z I"]
+
+
+def test_a_deferred_trigger_fails_before_the_command_is_complete(client: Client) -> None:
+    client.run(
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql"
+        " AS $$ BEGIN RAISE NOTICE 'looking'; PERFORM pg_sleep(0); RAISE 'refused'; END $$;"
+        "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON t INITIALLY DEFERRED"
+        " FOR EACH ROW EXECUTE FUNCTION refuse()"
+    )
+    answers = client.run("INSERT INTO t VALUES (3)")
+    client.world.advance(0.1)
+    assert [answer[0] for answer in answers + client.take()] == ["N", "E", "Z"]
+
+
+def test_a_fault_in_planning_is_reported_once(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patched:
+        patched.setattr("nodedb.gateway.plan_cache.plan_statement", None)
+        assert client.run("SELECT max(a) FROM t") == ["E ERROR XX000 internal error", "Z I"]
+    assert client.rows("SELECT max(a) FROM t") == ["2"]
