@@ -171,9 +171,9 @@ delete from bed;
 select * from counts order by 1;
 select definition from pg_rules where rulename = 'c';
 create sequence ticket;
-create rule t as on update to counts do values (old.*, nextval('ticket'));
+create rule t as on update to counts do select old.*, nextval('ticket');
 alter sequence ticket rename to stub;
-update counts set total = 0;
+do $$ begin update counts set total = 0; end $$;
 select last_value, definition from stub, pg_rules where rulename = 't';
 drop sequence stub;
 -- ON SELECT
