@@ -491,6 +491,8 @@ _SHORT_INTEGERS: Final = {INT2: 5, INT4: 10, INT8: 19}
 
 
 def _unless_null(value: Value, code: str) -> str:
+    if value.code == "None":
+        return "None"
     return f"None if {value.code} is None else {code}" if value.nullable else code
 
 
