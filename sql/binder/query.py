@@ -15,10 +15,12 @@ from typing import TYPE_CHECKING, Any
 
 from sql.ast.query import (
     Expression,
+    FieldSelect,
     GroupingSet,
     RowConstructor,
     Select,
     SetOperation,
+    Star,
     Values,
 )
 from sql.binder.bound import (
@@ -71,6 +73,7 @@ from sql.binder.targets import (
     bind_order_by,
     bind_targets,
     check_distinct,
+    expand_row_items,
     find_target,
     note_targets,
     sort_items,
@@ -519,15 +522,14 @@ def bind_value_rows(
 ) -> list[list[BoundExpr]]:
     """Bind the rows of VALUES, which must have one length."""
     scope.clause = "values"
-    width = len(rows[0])
-    result = []
+    result: list[list[BoundExpr]] = []
     for row in rows:
-        if len(row) != width:
+        result.append(expand_row_items(state, row, scope))
+        if len(result[-1]) != len(result[0]):
             raise SqlSyntaxError(
                 "VALUES lists must all be the same length",
                 span=row[0].span if row else NO_SPAN,
             )
-        result.append([bind(state, item, scope) for item in row])
     return result
 
 
@@ -547,7 +549,8 @@ def _bind_values(state: BindState, node: Values, parent: Scope | None) -> BoundQ
         )
     if state.recorder is not None:
         for written, row in zip(node.rows, rows, strict=True):
-            note_bound(state.recorder, written, row)
+            if not any(isinstance(item, Star | FieldSelect) for item in written):
+                note_bound(state.recorder, written, row)
     outputs = tuple(columns)
     plan: LogicalPlan = ValuesPlan(tuple(tuple(r) for r in rows), outputs, "*VALUES*")
     plan = _order_and_limit(state, plan, outputs, node, scope)

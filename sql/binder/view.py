@@ -175,7 +175,9 @@ class Qualifier:
             elif name == "items" and isinstance(node, RowConstructor):
                 new = tuple(e for item in old for e in self._expand_item(item))
             elif name == "rows" and isinstance(node, Values):
-                new = tuple(tuple(map(self._item, row)) for row in old)
+                new = tuple(
+                    tuple(e for item in row for e in self._expand_item(item)) for row in old
+                )
             elif isinstance(old, tuple | msgspec.Struct):
                 new = self.node(old)
             else:

@@ -193,3 +193,8 @@ update stop set km = 1 where seen(id) = 2;
 update stop set km = seen(id) where id = 2 returning seen(-id);
 update stop set id = seen(7) where id = 6;
 delete from stop where id = 7 and seen(id) > 0;
+-- Stars in VALUES
+create view spread as select v.* from queue q, lateral (values (q.*, 0), ((split(n)).*)) v where n = 1;
+alter table queue add extra int;
+select * from spread;
+select * from queue q, lateral (values (q.*), (1)) v;
