@@ -1,0 +1,123 @@
+"""pg_dump and pg_restore carry every kind of object between nodes and PostgreSQL.
+
+``dump/library.sql`` makes the objects and ``dump/library_use.sql`` uses them. ``library.dump`` and
+``library_use.out`` beside them are what PostgreSQL 15 makes of both; ``GOLDEN_REWRITE=1`` records.
+"""
+
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from psycopg.conninfo import make_conninfo
+
+from tests.e2e.node_process import running
+from tests.isolation.postgresql import BINARIES, running_postgresql
+
+FOLDER = Path(__file__).parent / "dump"
+RECORDED_DUMP = FOLDER / "library.dump"
+RECORDED_USE = FOLDER / "library_use.out"
+COPY_ROWS = re.compile(r"(?<=FROM stdin;\n).*?(?=^\\\.$)", re.DOTALL | re.MULTILINE)
+WITHOUT_CONTENT = re.compile(r"^(--.*|\\(un)?restrict .*|)\n", re.MULTILINE)
+
+pytestmark = pytest.mark.skipif(
+    not (BINARIES / "pg_dump").exists(), reason="the clients of PostgreSQL 15 are not installed"
+)
+
+
+def run(program: str, dsn: str, *arguments: str | Path, script: str = "") -> str:
+    """Return what a client prints, its warnings and errors too."""
+    done = subprocess.run(
+        [BINARIES / program, "-d", dsn, *arguments],
+        input=script,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+        env=os.environ | {"LC_ALL": "C.UTF-8"},
+    )
+    assert done.returncode == 0, done.stdout
+    return done.stdout
+
+
+def execute(dsn: str, script: str) -> None:
+    run("psql", dsn, "-Xq", "-v", "ON_ERROR_STOP=1", script=script)
+
+
+def new_database(server: str, name: str, script: str) -> str:
+    execute(server, f"CREATE DATABASE {name}")
+    dsn = make_conninfo(server, dbname=name)
+    execute(dsn, script)
+    return dsn
+
+
+def dump(dsn: str) -> str:
+    """Return a dump without its comments, and with each table's rows sorted."""
+    text = WITHOUT_CONTENT.sub("", run("pg_dump", dsn))
+    return COPY_ROWS.sub(lambda rows: "".join(sorted(rows[0].splitlines(keepends=True))), text)
+
+
+def use(dsn: str) -> str:
+    return run("psql", dsn, "-XA", script=(FOLDER / "library_use.sql").read_text())
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with running(tmp_path_factory.mktemp("dump") / "store") as node:
+        execute(node.dsn(), "CREATE ROLE librarian")
+        yield node.dsn()
+
+
+@pytest.fixture(scope="module")
+def library(server: str) -> str:
+    return new_database(server, "library", (FOLDER / "library.sql").read_text())
+
+
+@pytest.fixture(scope="module")
+def archive(library: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    path = tmp_path_factory.mktemp("archive") / "library"
+    assert run("pg_dump", library, "--format=custom", "--file", path) == ""
+    return path
+
+
+@pytest.mark.skipif(not (BINARIES / "initdb").exists(), reason="PostgreSQL 15 is not installed")
+def test_into_postgresql_and_back(server: str, library: str) -> None:
+    first = dump(library)
+    with running_postgresql() as postgresql:
+        execute(postgresql, "CREATE ROLE librarian")
+        if os.environ.get("GOLDEN_REWRITE") == "1":
+            original = new_database(postgresql, "original", (FOLDER / "library.sql").read_text())
+            RECORDED_DUMP.write_text(dump(original))
+            RECORDED_USE.write_text(use(original))
+        there = new_database(postgresql, "there", first)
+        second = dump(there)
+        assert use(there) == RECORDED_USE.read_text()
+    assert second == first
+    assert dump(new_database(server, "back", second)) == first
+
+
+def test_a_node_dumps_what_postgresql_dumps(library: str) -> None:
+    assert dump(library) == RECORDED_DUMP.read_text()
+
+
+def test_objects_work_after_a_dump_of_postgresql_is_restored(server: str) -> None:
+    restored = new_database(server, "restored", RECORDED_DUMP.read_text())
+    assert dump(restored) == RECORDED_DUMP.read_text()
+    assert use(restored) == RECORDED_USE.read_text()
+
+
+def test_restore_replaces_what_is_there(server: str, archive: Path) -> None:
+    target = new_database(server, "cleaned", "")
+    assert run("pg_restore", target, archive) == ""
+    execute(target, "DELETE FROM book")
+    assert run("pg_restore", target, "--clean", "--single-transaction", archive) == ""
+    assert dump(target) == RECORDED_DUMP.read_text()
+
+
+def test_rows_are_restored_without_firing_triggers(server: str, archive: Path) -> None:
+    target = new_database(server, "refilled", "")
+    assert run("pg_restore", target, "--schema-only", archive) == ""
+    assert run("pg_restore", target, "--data-only", "--disable-triggers", archive) == ""
+    assert COPY_ROWS.findall(dump(target)) == COPY_ROWS.findall(RECORDED_DUMP.read_text())
