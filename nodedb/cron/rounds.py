@@ -17,7 +17,7 @@ from nodedb.catalog.cron_times import time_after
 from nodedb.clock import sql_timestamp
 from nodedb.cron.policy import due_times
 from nodedb.txn import run_records
-from nodedb.txn.run_records import RunRecord, RunStatus, SchedulePosition
+from nodedb.txn.run_records import CronRun, RunStatus, SchedulePosition
 from sql.catalog.descriptor import Database
 from sql.errors import (
     CannotConnectNow,
@@ -53,8 +53,8 @@ class SchedulingRound:
     """``to_start`` are the runs it has claimed, ``ended`` those it has put into the history."""
 
     def __init__(self, node: NodeContext, transaction: Transaction) -> None:
-        self.to_start: list[tuple[CronSchedule, RunRecord]] = []
-        self.ended: list[RunRecord] = []
+        self.to_start: list[tuple[CronSchedule, CronRun]] = []
+        self.ended: list[CronRun] = []
         self.coming_times: list[int] = []
         self._node = node
         self._transaction = transaction
@@ -99,7 +99,7 @@ class SchedulingRound:
         for record in islice(run_records.history(self._group, schedule_id), kept, None):
             run_records.delete_run(self._transaction, schedule_id, record.run_id)
 
-    def _resolve(self, claim: RunRecord, run: ScheduledRun | None) -> None:
+    def _resolve(self, claim: CronRun, run: ScheduledRun | None) -> None:
         """End a claim that nobody works on, or have it tried again."""
         schedule = self._schedules.get(claim.schedule_id)
         if run is not None and run.error is None:
@@ -125,13 +125,13 @@ class SchedulingRound:
         run_records.write_last_run_id(self._transaction, self._run_id)
         position = replace(position, through=due.through)
         run_records.write_position(self._transaction, schedule.id, position)
-        record = RunRecord(schedule_id=schedule.id, run_id=self._run_id, scheduled_at=due.first)
+        record = CronRun(schedule_id=schedule.id, run_id=self._run_id, scheduled_at=due.first)
         if due.skipped_because:
             self._end(record, "skipped", due.skipped_because)
         else:
             self._claim(schedule, record)
 
-    def _claim(self, schedule: CronSchedule, record: RunRecord) -> None:
+    def _claim(self, schedule: CronSchedule, record: CronRun) -> None:
         record = replace(
             record,
             attempts=record.attempts + 1,
@@ -145,7 +145,7 @@ class SchedulingRound:
         self._running[schedule.id] += 1
         self.to_start.append((schedule, record))
 
-    def _end(self, record: RunRecord, status: RunStatus, message: str) -> None:
+    def _end(self, record: CronRun, status: RunStatus, message: str) -> None:
         message = message[:TEXT_CHARACTERS_MAX]
         record = replace(record, status=status, ended_at=self._now, message=message)
         run_records.write_run(self._transaction, record)

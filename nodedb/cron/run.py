@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nodedb.schedule import Timer
     from nodedb.session.manager import SessionManager
     from nodedb.session.session import Session
-    from nodedb.txn.run_records import RunRecord
+    from nodedb.txn.run_records import CronRun
     from nodedb.txn.transaction import Transaction
     from sql.catalog.schedules import CronSchedule
 
@@ -41,7 +41,7 @@ _LOGGER: Final = logging.getLogger("nodedb.cron")
 class ScheduledRun:
     """When it ``has_ended`` without an ``error``, ``record`` is the one of its success."""
 
-    def __init__(self, node: SessionManager, schedule: CronSchedule, record: RunRecord) -> None:
+    def __init__(self, node: SessionManager, schedule: CronSchedule, record: CronRun) -> None:
         self.schedule = schedule
         self.record = record
         self.has_ended = False

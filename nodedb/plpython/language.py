@@ -52,6 +52,8 @@ class PythonLanguage:
 
     def compile_routine(self, source: ProgramSource, host: ProgramHost) -> Callable[..., Datum]:
         """Return a function, procedure or DO block as a callable of its input arguments."""
+        if source.kind == "trigger":
+            raise FeatureNotSupported("trigger functions can only be called as triggers")
         context, definition, title = host.context, _definition(source), _title(source)
         types = [parameter.type for parameter in source.parameters if parameter.is_input]
         plans: KeptPlans = {}

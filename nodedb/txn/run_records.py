@@ -4,8 +4,8 @@ They follow the records of schema changes, under the same storage id:
 
     3:2                              the last run's id
     4:2 | schedule id:4              SchedulePosition
-    5:2 | schedule id:4 | run id:8   RunRecord of a run that is claimed, and has not ended
-    6:2 | schedule id:4 | run id:8   RunRecord of one that has: the history
+    5:2 | schedule id:4 | run id:8   CronRun of a run that is claimed, and has not ended
+    6:2 | schedule id:4 | run id:8   CronRun of one that has: the history
 
 They take no locks: a claim is written by its run while that lasts, all else by the one scheduler.
 """
@@ -44,7 +44,7 @@ class SchedulePosition(msgspec.Struct, frozen=True, array_like=True):
     """Expression, zone and whether it is enabled: with others it begins anew."""
 
 
-class RunRecord(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
+class CronRun(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """One run. Times are SQL timestamps."""
 
     schedule_id: int
@@ -80,18 +80,18 @@ def positions(group: DataGroup) -> dict[int, SchedulePosition]:
     }
 
 
-def claims(group: DataGroup) -> list[RunRecord]:
+def claims(group: DataGroup) -> list[CronRun]:
     """Return the runs of all schedules that have not ended."""
-    return [msgspec.msgpack.decode(found, type=RunRecord) for _, found in _scan(group, _CLAIMS)]
+    return [msgspec.msgpack.decode(found, type=CronRun) for _, found in _scan(group, _CLAIMS)]
 
 
 def history(
     group: DataGroup, schedule_id: int, reader: Transaction | None = None
-) -> Iterator[RunRecord]:
+) -> Iterator[CronRun]:
     """Give the runs that have ended, the newest first, but for those the reader has deleted."""
     for key, payload in _scan(group, _HISTORY + _SCHEDULE.pack(schedule_id)):
         if reader is None or key not in reader.writes:
-            yield msgspec.msgpack.decode(payload, type=RunRecord)
+            yield msgspec.msgpack.decode(payload, type=CronRun)
 
 
 def write_last_run_id(transaction: Transaction, run_id: int) -> None:
@@ -106,7 +106,7 @@ def write_position(
     _put(transaction, _POSITIONS + _SCHEDULE.pack(schedule_id), position)
 
 
-def write_run(transaction: Transaction, record: RunRecord) -> None:
+def write_run(transaction: Transaction, record: CronRun) -> None:
     """Write a claim or, for a run that has ended, turn that into history."""
     key = _RUN.pack(record.schedule_id, record.run_id)
     if record.status == "running":

@@ -115,6 +115,8 @@ def test_a_trigger(connection: Connection) -> None:
         connection.execute("INSERT INTO t VALUES (%s)", (key,), prepare=True)
     rows = connection.execute("TABLE t ORDER BY k").fetchall()
     assert rows == [(1, 'INSERT "user"'), (3, 'INSERT "user"')]
+    with pytest.raises(errors.FeatureNotSupported, match="only be called as triggers"):
+        value(connection, "note()")
 
 
 def test_messages_and_tracebacks(connection: Connection) -> None:

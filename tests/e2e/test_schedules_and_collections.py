@@ -63,7 +63,7 @@ def test_objects_come_and_go_on_all_nodes_and_runs_outlive_the_leader(
 
 def test_collections(node: NodeProcess) -> None:
     run = node.connect().execute
-    run("CREATE COLLECTION people FIELDS (age int CHECK (age >= 0), tags jsonb)")
+    run("CREATE COLLECTION people FIELDS (age int CHECK (age >= 0), tags jsonb, s char(2))")
     run("CREATE COLLECTION IF NOT EXISTS people; CREATE TABLE plain (id int PRIMARY KEY)")
     run("CREATE COLLECTION fixed TYPE DOCUMENT STRICT (code int PRIMARY KEY, name varchar(5))")
     run("""INSERT INTO people (document) VALUES ('{"age": 41, "tags": ["a"], "more": 1}')""")
@@ -77,6 +77,9 @@ def test_collections(node: NodeProcess) -> None:
     for text, error in (
         ("""INSERT INTO people VALUES ('b', '{"age": "old"}')""", errors.InvalidTextRepresentation),
         ("""UPDATE people SET document = '{"age": -1}'""", errors.CheckViolation),
+        ("""UPDATE people SET document = '{"s": "long"}'""", errors.StringDataRightTruncation),
+        ("CREATE COLLECTION dated FIELDS (day date)", errors.InvalidObjectDefinition),
+        ("CREATE COLLECTION alike (LIKE plain)", errors.FeatureNotSupported),
         ("CREATE COLLECTION plain", errors.DuplicateTable),
         ("DROP COLLECTION plain", errors.WrongObjectType),
         ("DROP COLLECTION nothing", errors.UndefinedTable),
@@ -101,7 +104,7 @@ def test_a_job_of_pg_cron(node: NodeProcess, cron: psycopg.Connection) -> None:
     (job,) = run("SELECT cron.schedule('job', '@yearly', 'SELECT')").fetchone()
     again = "SELECT cron.schedule_in_database('job', '1 seconds', 'SELECT 1', 'postgres')"
     assert run(again).fetchone() == (job,)
-    ended = "SELECT runid, database, return_message FROM cron.job_run_details WHERE status = 'succeeded'"
+    ended = "SELECT runid, database, return_message FROM cron.job_run_details WHERE job_pid > 0"
     run_id, *rest = wait_for(lambda: run(ended).fetchone(), SECONDS, "a run")
     assert rest == ["postgres", "1 row"]
     run("UPDATE cron.job SET active = false")
@@ -135,3 +138,6 @@ def test_a_schema_named_cron_stays_the_users(connection: psycopg.Connection) -> 
         connection.execute("CREATE SCHEMA cron; CREATE TABLE cron.mine AS SELECT 1")
         connection.execute("CREATE EXTENSION pg_cron; TABLE cron.job; DROP EXTENSION pg_cron")
         assert connection.execute("TABLE cron.mine").fetchall() == [(1,)]
+        connection.execute("CREATE ROLE cron_owner; ALTER SCHEMA cron OWNER TO cron_owner")
+        with pytest.raises(errors.DuplicateSchema):
+            connection.execute("CREATE EXTENSION pg_cron")

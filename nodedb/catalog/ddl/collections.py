@@ -16,6 +16,7 @@ from sql.ast.ddl import (
     CreateTable,
     DefaultConstraint,
     GeneratedConstraint,
+    LikeClause,
     TableElement,
     UniqueConstraint,
 )
@@ -23,7 +24,7 @@ from sql.ast.deparse_names import quote_literal
 from sql.ast.query import TypeCast, TypeName
 from sql.catalog.collections import collection_created_at, collection_mark
 from sql.catalog.descriptor import Table
-from sql.errors import UndefinedTable, WrongObjectType
+from sql.errors import FeatureNotSupported, InvalidObjectDefinition, UndefinedTable, WrongObjectType
 from sql.parser import parse_expression
 
 if TYPE_CHECKING:
@@ -38,7 +39,12 @@ async def create_collection(env: DdlEnvironment, statement: CreateCollection) ->
         return
     document = ColumnDefinition("document", TypeName("jsonb"))
     elements = statement.columns or (document, *map(_taken_from_document, statement.fields))
-    await create_table(env, CreateTable(name, _with_key(elements)))
+    try:
+        await create_table(env, CreateTable(name, _with_key(elements)))
+    except InvalidObjectDefinition as error:
+        if statement.fields:
+            error.hint = "Declare fields that hold dates, times or arrays as text or jsonb."
+        raise
     table = env.overlay.snapshot.relation(schema_id, name.name)
     assert isinstance(table, Table), table
     mark = collection_mark((env.now() + POSTGRES_EPOCH_US) // 1_000_000)
@@ -52,12 +58,16 @@ async def create_collection(env: DdlEnvironment, statement: CreateCollection) ->
 def _taken_from_document(field: ColumnDefinition) -> ColumnDefinition:
     operator = "->" if field.type_name.name in ("json", "jsonb") else "->>"
     value = parse_expression(f"document {operator} {quote_literal(field.name)}")
-    generated = GeneratedConstraint(TypeCast(value, field.type_name, field.span), field.span)
+    # A cast would cut a text to the length that storing it checks.
+    unbounded = replace(field.type_name, modifiers=())
+    generated = GeneratedConstraint(TypeCast(value, unbounded, field.span), field.span)
     return replace(field, constraints=(generated, *field.constraints))
 
 
 def _with_key(elements: tuple[TableElement, ...]) -> tuple[TableElement, ...]:
     """Make ``id`` the primary key unless there is one, and add that column unless it is there."""
+    if any(isinstance(each, LikeClause) for each in elements):
+        raise FeatureNotSupported("LIKE is not supported in CREATE COLLECTION")
     columns = [each for each in elements if isinstance(each, ColumnDefinition)]
     parts = (*elements, *(each for column in columns for each in column.constraints))
     if any(isinstance(part, UniqueConstraint) and part.primary for part in parts):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
+from nodedb.catalog import acl
 from nodedb.catalog.ddl import pg_cron
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.dependency import CASCADE_HINT, drop_objects
@@ -19,6 +20,7 @@ from sql.catalog.routines import Routine
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateObject,
+    DuplicateSchema,
     FeatureNotSupported,
     InsufficientPrivilege,
     UndefinedObject,
@@ -57,7 +59,7 @@ async def create_extension(
         )
     before = env.overlay.mark()
     if name == "pg_cron":
-        schema = "" if env.catalog.schema_id("cron") else "CREATE SCHEMA cron;"
+        schema = "" if _has_cron_schema(env) else "CREATE SCHEMA cron;"
         for parsed in parse_statements(schema + pg_cron.SCRIPT):
             await execute(cast("DdlStatement", parsed.statement), env)
     made = [new.id for old, new in env.overlay.changed_since(before) if new and not old]
@@ -71,6 +73,17 @@ async def create_extension(
     )
     env.overlay.put(extension)
     return "CREATE EXTENSION"
+
+
+def _has_cron_schema(env: DdlEnvironment) -> bool:
+    """Raise 42P06 for an ordinary role's, who could put functions there that superusers call."""
+    snapshot = env.overlay.snapshot
+    schema = snapshot.schema(env.catalog.database_id, "cron")
+    if schema is not None and not acl.is_superuser(snapshot, schema.owner):
+        raise DuplicateSchema(
+            'schema "cron" already exists', hint="Rename it, or give it to a superuser."
+        )
+    return schema is not None
 
 
 async def drop_extension(env: DdlEnvironment, statement: Drop) -> str:

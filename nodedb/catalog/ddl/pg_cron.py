@@ -21,7 +21,7 @@ FROM nodedb_internal.schedule_history WHERE status <> 'skipped';
 CREATE FUNCTION cron.alter_job(
     job_id bigint, schedule text DEFAULT NULL, command text DEFAULT NULL,
     database text DEFAULT NULL, username text DEFAULT NULL, active boolean DEFAULT NULL
-) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog AS $$
+) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     known text := (SELECT s.name FROM nodedb_internal.schedules s WHERE s.id = job_id);
     changes text := concat_ws(', ',
@@ -42,14 +42,14 @@ BEGIN
 END $$;
 
 CREATE FUNCTION cron.schedule(job_name text, schedule text, command text)
-RETURNS bigint LANGUAGE plpgsql SET search_path = pg_catalog AS $$
+RETURNS bigint LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     RETURN cron.schedule_in_database(
         job_name, schedule, command, current_database()::text, NULL::text, NULL::boolean);
 END $$;
 
 CREATE FUNCTION cron.schedule(schedule text, command text)
-RETURNS bigint LANGUAGE plpgsql STRICT SET search_path = pg_catalog AS $$
+RETURNS bigint LANGUAGE plpgsql STRICT SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     RETURN cron.schedule(''::text, schedule, command);
 END $$;
@@ -57,7 +57,7 @@ END $$;
 CREATE FUNCTION cron.schedule_in_database(
     job_name text, schedule text, command text, database text,
     username text DEFAULT NULL, active boolean DEFAULT true
-) RETURNS bigint LANGUAGE plpgsql SET search_path = pg_catalog AS $$
+) RETURNS bigint LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     job bigint;
     free text := job_name::name;
@@ -89,7 +89,7 @@ BEGIN
 END $$;
 
 CREATE FUNCTION cron.unschedule(job_id bigint)
-RETURNS boolean LANGUAGE plpgsql STRICT SET search_path = pg_catalog AS $$
+RETURNS boolean LANGUAGE plpgsql STRICT SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     known text := (SELECT s.name FROM nodedb_internal.schedules s WHERE s.id = job_id);
 BEGIN
@@ -102,7 +102,7 @@ BEGIN
 END $$;
 
 CREATE FUNCTION cron.unschedule(job_name text)
-RETURNS boolean LANGUAGE plpgsql STRICT SET search_path = pg_catalog AS $$
+RETURNS boolean LANGUAGE plpgsql STRICT SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     job bigint;
 BEGIN
@@ -116,7 +116,7 @@ BEGIN
 END $$;
 
 CREATE FUNCTION cron.change_job()
-RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog AS $$
+RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     IF TG_OP = 'DELETE' THEN
         PERFORM cron.unschedule(OLD.jobid);
@@ -130,7 +130,7 @@ BEGIN
 END $$;
 
 CREATE FUNCTION cron.delete_run()
-RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog AS $$
+RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     IF OLD.end_time IS NULL THEN
         RETURN NULL;

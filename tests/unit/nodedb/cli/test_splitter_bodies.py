@@ -9,7 +9,7 @@ from nodedb.cli.splitter import Splitter
     "text",
     [
         "CREATE FUNCTION f(begin int) RETURNS int BEGIN ATOMIC\nSELECT 1;\nSELECT $1;\nEND",
-        "/* ; */ create or replace procedure p() begin /**/ atomic select case when a then 1 end; end",
+        "/*;*/create or replace procedure p() begin/**/atomic select case when a then 1 end; end",
         "CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT t.end, begin, 1 AS case, 'end;'; END",
         "CREATE FUNCTION begin() RETURNS text RETURN CASE WHEN true THEN E'\\';' END",
         "CREATE FUNCTION f() RETURNS int AS $a$ BEGIN ATOMIC; $a$",

@@ -121,7 +121,7 @@ def test_an_interrupted_run_is_repeated_unless_it_has_committed(
     "ending",
     [
         "DROP SCHEDULE s",
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'schedule s'",
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name ~ '^sch'",
     ],
 )
 def test_a_run_can_be_ended(scene: Scene, ending: str) -> None:
