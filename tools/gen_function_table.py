@@ -43,8 +43,8 @@ union select x.oid from pg_aggregate, lateral (values (aggtransfn::oid), (aggfin
   (aggdeserialfn), (aggmtransfn), (aggminvtransfn), (aggmfinalfn)) x(oid)
 union select x.oid from pg_operator, lateral (values (oprcode::oid), (oprrest), (oprjoin)) x(oid)
 union select castfunc from pg_cast union select amproc::oid from pg_amproc
-union select oid from pg_proc where proname in ('enum_in', 'enum_out', 'enum_recv', 'enum_send', 'domain_in', 'domain_recv')
-  or prorettype = 'trigger'::regtype
+union select oid from pg_proc where proname in ('enum_in', 'enum_out', 'enum_recv', 'enum_send')
+  or proname in ('domain_in', 'domain_recv') or prorettype = 'trigger'::regtype
 union select x.oid from pg_range, lateral (values (rngcanonical::oid), (rngsubdiff)) x(oid)
 union select x.oid from pg_language, lateral (values (lanplcallfoid), (laninline), (lanvalidator)) x(oid)
 """

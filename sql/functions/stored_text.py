@@ -54,7 +54,8 @@ if TYPE_CHECKING:
 
 _QUOTED: Final = r"""(?:'[^']*')+|(?:"[^"]*")+"""
 _NAMED_BY_OID: Final = re.compile(
-    r'"type (?P<type>\d+)"|"routine (?P<routine>\d+)"|"field (?P<place>\d+) of (?P<row>\d+)"'
+    r'"type (?P<type>\d{3,})"|"routine (?P<routine>\d{5,})"'
+    r'|"field (?P<place>\d+) of (?P<row>\d+)"'
     r'|OPERATOR\("operator (?P<operator>\d+)"\.[^)]+\)'
     rf"""|'(?P<oid>\d+)'(?=::"?(?P<reg>reg(class|type|proc(edure)?|oper(ator)?))\b)|{_QUOTED}"""
 )

@@ -1,4 +1,4 @@
-"""Binary records and arrays name their members' types by OID, and no two servers agree on users'."""
+"""Binary records and arrays name their members' types by OID, and servers differ in users'."""
 
 from __future__ import annotations
 

@@ -235,7 +235,7 @@ def _by_reference(view: CatalogView, oid: int) -> list[Descriptor] | None:
     """Return what may depend on an OID; None where it is not that of a subject."""
     found = list(_by_part(view, oid))
     for subject in tuple(found):
-        if not isinstance(subject, Relation) or oid >= MADE_UP_OID_MIN:
+        if not isinstance(subject, Table | View | Sequence) or oid >= MADE_UP_OID_MIN:
             return None
         found += filter(view.has, view.snapshot.users(subject.id, Descriptor))
         if isinstance(subject, Table):

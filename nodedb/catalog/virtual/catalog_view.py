@@ -15,7 +15,6 @@ from sql.catalog.descriptor import (
     SUPERUSER_ID,
     AclItem,
     Database,
-    Relation,
     Role,
     Schema,
     Sequence,
@@ -47,7 +46,9 @@ class CatalogView:
         result.tables = [subject] if isinstance(subject, Table) else []
         result.views = [subject] if isinstance(subject, View) else []
         result.sequences = [subject] if isinstance(subject, Sequence) else []
-        result.definitions = [] if subject is None or isinstance(subject, Relation) else [subject]
+        result.definitions = (
+            [] if subject is None or isinstance(subject, Table | View | Sequence) else [subject]
+        )
         return result
 
     @cached_property

@@ -104,7 +104,6 @@ alter table a2 rename;
 alter table a2 alter column nn type;
 alter table add column x int;
 alter table a2 frobnicate;
--- @differs: triggers are not supported
 alter table a2 disable trigger nosuch;
 alter table a2 add constraint u2 unique using index nosuch;
 insert into nopk values (5, 5), (6, 5);

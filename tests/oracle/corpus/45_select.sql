@@ -3,7 +3,6 @@ create table st (id int primary key, a int, b text, c numeric, "Mixed Case" int)
 insert into st values (1, 10, 'x', 1.5, 1), (2, 20, 'y', 2.5, 2), (3, 10, 'z', null, 3), (4, null, 'x', 0, null), (5, 30, null, -1, 5);
 select * from st order by id;
 select st.*, a + 1 from st where id = 1;
--- @differs: the row type of a table has no OID of its own: such a column is of type record
 select st from st where id = 1;
 select id as "My Id", a ident, b as b2, "Mixed Case" from st where id <= 2 order by "My Id" desc;
 select id, -a as neg, a * c, b || '!' from st order by 1;

@@ -41,7 +41,6 @@ comment on schema dsch is 'the schema';
 \df abs
 \dC nosuch
 \do nosuch
--- @differs: descriptions of built-in objects are not kept
 \dx
 \sv dv
 \dD

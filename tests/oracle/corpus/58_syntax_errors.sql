@@ -205,7 +205,6 @@ from t;
 where 1;
 do 5;
 call;
--- @differs: procedures are not supported
 call nosuch();
 listen;
 notify;

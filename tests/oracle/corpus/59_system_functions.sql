@@ -14,7 +14,6 @@ select to_regclass('sf')::text, to_regtype('integer')::text, to_regnamespace('pu
 select has_table_privilege('sf', 'select'), has_schema_privilege('public', 'create'), has_database_privilege(current_database(), 'create'), has_any_column_privilege('sf', 'update'), has_column_privilege('sf', 'v', 'insert'), has_function_privilege('upper(text)', 'execute');
 select pg_encoding_to_char(6), getdatabaseencoding(), pg_client_encoding(), pg_char_to_encoding('UTF8');
 -- @simple (its binary form has an oid)
--- @differs: the row type of a table has no OID of its own: such a column is of type record
 select pg_typeof(1), pg_typeof(null), pg_typeof(sf) from (select 1) q left join sf on true;
 select pg_column_size(1::int4), pg_column_size(1::int8), pg_column_size('2024-01-01'::date), pg_size_pretty(10240::bigint), pg_size_pretty(123456789::numeric), pg_size_bytes('1 kB'), pg_size_bytes('1.5 MB');
 select pg_relation_size('sf') >= 0, pg_total_relation_size('sf') >= 0, pg_table_size('sf') >= 0, pg_indexes_size('sf') >= 0, pg_database_size(current_database()) >= 0;
