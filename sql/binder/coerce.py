@@ -26,6 +26,7 @@ from sql.binder.bound import (
 )
 from sql.binder.literal import read_literal
 from sql.binder.tree import location
+from sql.binder.user_routines import cast_with_modifier
 from sql.catalog.row_types import fields_of
 from sql.errors import CannotCoerce, DatatypeMismatch, SqlError
 from sql.functions.collated import collatable
@@ -269,6 +270,8 @@ def coerce_with_typmod(
     if target is BIT and expression.type.base in (INT4, INT8):
         return _integer_to_bits(state, as_base(expression), typmod, span)
     result = coerce(state, expression, target, context, span)
+    if result is not expression and (told := cast_with_modifier(state.catalog, result, typmod)):
+        return replace(told, typmod=NO_TYPMOD)  # Nothing holds the function to it.
     return with_typmod(result, typmod, explicit=context == "explicit", span=span)
 
 

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.catalog.ddl.column_type import refuse_readers
-from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.ddl.stored_constants import TypeChange, follow_type
 from nodedb.catalog.ddl.type_use import (
@@ -126,9 +125,11 @@ async def _lay_out(env: DdlEnvironment, table_id: int) -> None:
 async def _make_keys_anew(env: DdlEnvironment, table: Table) -> None:
     await env.lock_table(table.id, "access exclusive")
     env.require_unused(table, "ALTER TABLE")
-    editor = TableEditor(env, table, table)
-    editor.needs_rewrite = True
-    await editor.store()
+    moved = replace(table, storage_id=env.overlay.allocate_id())
+    env.overlay.put(moved)
+    # Only the keys are new: the rows are not held to their checks again.
+    await env.rewrite_table(table, replace(moved, checks=()), {})
+    await env.clear_storage(table.storage_id)
 
 
 def _is_indexed_by(env: DdlEnvironment, table: Table, sql_type: SqlType) -> bool:

@@ -124,3 +124,7 @@ select '(1,1)'::noted order by 1;
 create procedure reset() begin atomic update trips set (id, via) = (7, null) where id = 9; update trips set (id) = row(8), stop.at.zip = 1 where id = 7; update singles set s = row(2); end;
 call reset();
 select id, stop, via, s from trips, singles where id = 8;
+create function label(single, int, bool) returns varchar language sql as 'select $2 || $3::text';
+create cast (single as varchar) with function label(single, int, bool) as assignment;
+select s::varchar(20), s::varchar from singles;
+update trips set start.city = null::single where false;
