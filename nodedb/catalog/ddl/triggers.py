@@ -65,7 +65,8 @@ def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> 
 
 def with_part(parts: tuple[PartT, ...], new: PartT) -> tuple[PartT, ...]:
     """Return triggers or rules in order, with one more or one replaced."""
-    return tuple(sorted({each.id: each for each in (*parts, new)}.values(), key=attrgetter("name")))
+    by_id = {each.id: each for each in parts} | {new.id: new}
+    return tuple(sorted(by_id.values(), key=attrgetter("name")))
 
 
 async def create_trigger(env: DdlEnvironment, statement: CreateTrigger) -> None:
