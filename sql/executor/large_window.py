@@ -189,15 +189,23 @@ class LargePartition:
         args = self._usable(call)
         held: deque[Row | None] = deque()
         begin = end = 0
+        retreat = call.function.retreat
+        state: Any = None
         for number in range(self._size):
+            # An aggregate that can take rows out goes on from the last frame, if they overlap.
+            kept = len(held) if retreat is not None and number + first < end else 0
             while end <= min(number + last, self._size - 1):
                 held.append(next(args))
                 end += 1
             while begin < min(number + first, end):
-                held.popleft()
+                gone = held.popleft()
                 begin += 1
-            state = create()
-            for arg in held:
+                if kept and gone is not None:
+                    state = retreat(state, *gone)
+                kept = kept - 1 if kept and state is not None else 0
+            if not kept:
+                state = create()
+            for arg in islice(held, kept, None):
                 if arg is not None:
                     state = step(state, *arg)
             yield finish(state)

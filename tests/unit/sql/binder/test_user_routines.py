@@ -11,12 +11,13 @@ from sql.binder.bound import BoundStatement, ParameterRef
 from sql.binder.inlining import BODIES_MAX
 from sql.binder.names import ArgumentNames
 from sql.binder.tree import walk
-from sql.catalog.descriptor import FIRST_USER_ID, PUBLIC_SCHEMA_ID
+from sql.catalog.descriptor import FIRST_USER_ID, PUBLIC_SCHEMA_ID, Index, IndexKey
 from sql.catalog.routines import Routine, RoutineArgument, UserCast
 from sql.errors import AmbiguousColumn, UndefinedFunction
-from sql.parser import parse_statements
+from sql.parser import parse_expression, parse_statements
+from sql.planner import plan_statement
 from sql.types.catalog import INT4, TEXT
-from tests.lib.catalog_fixture import DATABASE_ID, FixtureCatalog
+from tests.lib.catalog_fixture import DATABASE_ID, FixtureCatalog, make_table
 
 
 def routine(source: str, number: int = 0, **options: Any) -> Routine:
@@ -67,6 +68,20 @@ def test_inlining_stops_at_its_limit() -> None:
 
     assert not bound("select f0(1)", *tower(3)).runs_routines
     assert bound("select f0(1)", *tower(BODIES_MAX.bit_length())).runs_routines
+
+
+def test_an_index_on_an_inlined_function_serves() -> None:
+    key = IndexKey(position=-1, expression=parse_expression("f0(a)"))
+    index = Index(id=FIRST_USER_ID + 2, name="by_f0", index_id=2, keys=(key,))
+    table = make_table("t", [("a", INT4), ("b", INT4)], table_id=FIRST_USER_ID + 1, indexes=[index])
+    objects = table, routine("select n + 1", volatility="i")
+    plan = plan_statement(
+        bound("select a from t where f0(a) = 3", *objects), FixtureCatalog(objects)
+    )
+    assert plan.explain(costs=False) == [
+        "Index Scan using by_f0 on t",
+        "  Index Cond: ((a + 1) = 3)",
+    ]
 
 
 def test_a_cast_counts_only_in_its_catalog() -> None:
