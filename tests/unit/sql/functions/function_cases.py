@@ -6,8 +6,10 @@ A case is ``name(type,...) <- argument | argument``, types concrete, ``\\N`` for
 import asyncio
 import random
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
+from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import SqlError
 from sql.functions.builtin import REGISTRY
 from sql.functions.context import ExecutionContext, MemoryBudget
@@ -38,7 +40,7 @@ class FakeSession:
 def make_context(zone: str = "America/New_York") -> ExecutionContext:
     return ExecutionContext(
         parameters=(),
-        catalog=None,
+        catalog=SimpleNamespace(snapshot=CatalogSnapshot(), relation_by_id=lambda _: None),
         format_context=FormatContext(time_zone=zone, now=NOW, reg_resolver=RegResolver(None)),
         session=FakeSession(),
         store=None,
