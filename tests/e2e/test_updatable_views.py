@@ -186,7 +186,7 @@ def test_definitions_show_names_and_types(views: psycopg.Connection) -> None:
         " SELECT t.id AS x,\n    'k'::text AS z\n   FROM t\n"
         "  WHERE t.a::numeric > 1.5 AND t.b ~~ 'a%'::text;",
         ' SELECT "*VALUES*".column1 AS c,\n    "*VALUES*".column2 AS d\n'
-        '   FROM ( VALUES (1,2)) "*VALUES*";',
+        '   FROM (VALUES (1,2)) "*VALUES*";',
     )
 
 

@@ -208,9 +208,14 @@ def test_connections_of_this_node() -> None:
         cluster_rows.kill_connection(made, "10.0.0.7")
 
 
+# These need a catalog and rows: tests/e2e/test_object_views.py asks the same of them.
+OF_OBJECTS = ("schedules", "schedule_history", "collections")
+CLUSTER_VIEWS = {name: each for name, each in INTERNAL_VIEWS.items() if name not in OF_OBJECTS}
+
+
 def test_who_may_look() -> None:
     clerk = session(FakeView(), is_superuser=False)
-    for view in INTERNAL_VIEWS:
+    for view in CLUSTER_VIEWS:
         if view in ("routing", "schema_version", "settings"):
             assert rows_of(clerk, view)
         else:
@@ -223,6 +228,6 @@ def test_who_may_look() -> None:
 
 def test_views_have_as_many_values_as_columns() -> None:
     made = session(FakeView())
-    for view, columns in INTERNAL_VIEWS.items():
+    for view, columns in CLUSTER_VIEWS.items():
         for row in rows_of(made, view):
             assert len(row) == len(columns), view
