@@ -88,13 +88,6 @@ EXPECTED: Final[tuple[Known, ...]] = (
         "^(accepted: (22|0A000 cannot convert NaN)|SQLSTATE 22..., not (24000|42809))",
     ),
     Known(
-        "SQL leaves open in which order the statements of WITH write",
-        "with a as (update t3 set k = 1 returning *), b as (insert into t4 (a) values (1) "
-        "returning *) select",
-        r"with .*\b(insert|update|delete)\b.*\b(insert|update|delete)\b",
-        "^(SQLSTATE 2[23]|message (duplicate|null value|invalid input|insert or))",
-    ),
-    Known(
         "rows are changed a batch at a time: of faults in several rows any may be named",
         "update t1 set a = 10 / (id - 3) returning ('x' || id)::int",
         r"update|merge|insert.*(select|\) *, *\()",
