@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from nodedb.plpython.language import PythonLanguage
 from nodedb.waiter import Waiter
 from sql.catalog.routines import PYTHON_LANGUAGE
-from sql.errors import FeatureNotSupported, UndefinedFunction
+from sql.errors import FeatureNotSupported, InternalError, UndefinedFunction
 from sql.functions.programs import RoutineCall, TriggerCall
 from sql.plpgsql import language as plpgsql
 from sql.programs import sql_language
@@ -86,14 +86,23 @@ class ProgramCache:
             self._current.clear()
         found = self._current.get(call)
         if found is None:
-            # A statement that has begun goes on with a function that is dropped meanwhile.
-            routine_id = call.routine_id
-            routine = snapshot.routine(routine_id) or caller.catalog.snapshot.routine(routine_id)
-            if routine is None:
-                raise UndefinedFunction(f"function with OID {routine_id} does not exist")
+            routine = snapshot.routine(call.routine_id) or self._dropped(call.routine_id, caller)
             found = self._program(routine, call)
             _keep(self._current, call, found)
         return found
+
+    def _dropped(self, routine_id: int, caller: ExecutionContext) -> Routine:
+        """Return a routine that was dropped amid its statement, if that may go on calling it.
+
+        PostgreSQL keeps a body in SQL for the statement. It looks any other up for each call, in
+        a cache that is sure to be current only after DDL of the transaction's own.
+        """
+        routine = caller.catalog.snapshot.routine(routine_id)
+        if routine is None:
+            raise UndefinedFunction(f"function with OID {routine_id} does not exist")
+        if routine.language != "sql" and self._host.session.block.overlay is not None:
+            raise InternalError(f"cache lookup failed for function {routine_id}")
+        return routine
 
     def language(self, name: str) -> Language:
         """Return a procedural language."""

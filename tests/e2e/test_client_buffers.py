@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import struct
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import pytest
@@ -130,7 +131,9 @@ def test_a_long_copy_message_is_refused(
     client.send(query("COPY long FROM STDIN"))
     assert client.read()[0] == "G"
     body = b"2\t" + b"x" * (LIMIT_BYTES + 1_000_000) + b"\n"
-    client.send(b"d" + struct.pack("!i", len(body) + 4) + body, b"c\0\0\0\x04")
+    # The refusal comes with the header, and a forwarded session is closed behind it.
+    with suppress(ConnectionError):
+        client.send(b"d" + struct.pack("!i", len(body) + 4) + body, b"c\0\0\0\x04")
     assert client.read() == ("E", "53200")
     if "forwarded" not in request.node.name:
         # Else the leader has got the beginning of the COPY: the session ends with it.
