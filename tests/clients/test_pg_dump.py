@@ -87,14 +87,16 @@ def test_into_postgresql_and_back(server: str, library: str) -> None:
     first = dump(library)
     with running_postgresql() as postgresql:
         execute(postgresql, "CREATE ROLE librarian")
+        original = new_database(postgresql, "original", (FOLDER / "library.sql").read_text())
+        # Not the recording: 15.20 writes AS before the alias of MERGE's target, 15.18 does not.
+        expected = dump(original)
         if os.environ.get("GOLDEN_REWRITE") == "1":
-            original = new_database(postgresql, "original", (FOLDER / "library.sql").read_text())
-            RECORDED_DUMP.write_text(dump(original))
+            RECORDED_DUMP.write_text(expected)
             RECORDED_USE.write_text(use(original))
         there = new_database(postgresql, "there", first)
         second = dump(there)
         assert use(there) == RECORDED_USE.read_text()
-    assert second == first
+    assert second == expected
     assert dump(new_database(server, "back", second)) == first
 
 
