@@ -79,6 +79,11 @@ class Waiter(Generic[T]):
         """The exception it was completed with, if so."""
         return self._error
 
+    @property
+    def value(self) -> T | None:
+        """The value it was completed with, if so."""
+        return self._value
+
     def on_done(self, resume: Callable[[], None]) -> None:
         """Register the single resumer; only runners call this."""
         assert self._resume is None, "a waiter has one awaiting coroutine"

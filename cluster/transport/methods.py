@@ -19,6 +19,16 @@ TIMESTAMPS: Final = 8
 DATA_GROUP: Final = 9
 READ_POINT: Final = 10
 STATEMENT_ENTRY: Final = 11
+LIFE: Final = 12
+BOOK: Final = 13
+BOOK_HOLD: Final = 14
+CATALOG: Final = 15
+WAITS: Final = 16
+TIMESTAMP_BATCH: Final = 17
+SEQUENCE: Final = 18
+NOTIFY: Final = 19
+GROUP_LEADERS: Final = 20
+GROUP_LOAD: Final = 21
 
 # Streams.
 EXECUTE: Final = 1
@@ -36,5 +46,15 @@ METHOD_NAMES: Final = {
     DATA_GROUP: "data group",
     READ_POINT: "read point",
     STATEMENT_ENTRY: "statement entry",
+    LIFE: "life",
+    BOOK: "book",
+    BOOK_HOLD: "book hold",
+    CATALOG: "catalog",
+    WAITS: "waits",
+    TIMESTAMP_BATCH: "timestamp batch",
+    SEQUENCE: "sequence",
+    NOTIFY: "notify",
+    GROUP_LEADERS: "group leaders",
+    GROUP_LOAD: "group load",
 }
 STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot"}
