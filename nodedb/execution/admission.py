@@ -119,9 +119,7 @@ async def wait_until_served(session: SessionContext) -> None:
     forwarding = session.forwarding
     while not session.leadership.may_serve:
         transaction, manager = session.block.transaction, session.node.transactions
-        if not manager.leader_term or (
-            transaction and transaction.leader_term != manager.leader_term
-        ):
+        if not manager.life or (transaction and transaction.life != manager.life):
             raise LeaderChanged
         if forwarding is None:
             # For another node's client: the leases ran out while the groups slept, or a change

@@ -24,7 +24,7 @@ through several groups; those end by the limit of the wait.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import request as r
 from nodedb.kv.effects import (
@@ -39,21 +39,18 @@ from nodedb.kv.effects import (
     encode_effects,
     encode_slice,
 )
-from nodedb.kv.holders import Blocked, LockLeaseOver
-from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.pending import Pending
 from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, NewestTimestamp, Refusal, wake
-from nodedb.kv.served_reads import ServedReads
+from nodedb.kv.served_locking import ServedLocks
 from nodedb.waiter import Runner, Waiter
-from sql.errors import DeadlockDetected, SnapshotTooOld, SqlError
+from sql.errors import SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Sequence
 
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.holders import Holder
     from nodedb.kv.replicator import Replicator
     from nodedb.schedule import Schedule
 
@@ -66,12 +63,10 @@ MARKS_KEPT_MS: Final = 60_000
 CHECKED_KEYS: Final = 1000
 BEHIND_SECONDS: Final = 0.01
 """How often an oracle is asked again that gives timestamps of the past."""
-READER_SECONDS: Final = 30.0
-"""For how long a word of old readers counts."""
 _COUNTER_BITS: Final = 18
 
 
-class Leaseholder(ServedReads):
+class Leaseholder(ServedLocks):
     """One group on this node: answers while the node leads it, and says who does otherwise.
 
     ``allocate`` gives a fresh timestamp of the oracle; ``ask(group, request)`` reaches the leader
@@ -93,16 +88,12 @@ class Leaseholder(ServedReads):
         """Transactions that are being finished without their coordinator."""
         self._told_at: dict[int, float] = {}
         """When a decision was last seen to be on its way to the other groups."""
-        self._handlers: dict[type, Callable[[Any], Awaitable[r.Answer]]] = {
+        self._handlers |= {
             r.Read: self._read,
             r.Look: self._look,
             r.Scan: self._scan,
             r.Aggregate: self._aggregate,
             r.Extract: self._extract,
-            r.Lock: self._lock,
-            r.Release: self._release,
-            r.Unlock: self._unlock,
-            r.Touch: self._touch,
             r.Commit: self._commit,
             r.Stage: self._stage,
             r.Prepare: self._prepare,
@@ -112,8 +103,6 @@ class Leaseholder(ServedReads):
             r.Forget: self._forget,
             r.Clear: self._clear,
         }
-        self._oldest_readers: dict[int, tuple[int, float]] = {}
-        """A timestamp at which somebody may read, and when that was said, by the reader's node."""
 
     async def answer(self, request: r.Request) -> r.Answer:
         """Carry out a request, or refuse it."""
@@ -130,91 +119,6 @@ class Leaseholder(ServedReads):
     def _begin(self, term: int) -> None:
         self._told_at = {}
         super()._begin(term)
-
-    # Locks
-
-    async def _lock(self, request: r.Lock) -> r.Locked:
-        await self._enter()
-        holder = self._holder(request.transaction_id, request.lock_lease)
-        if holder.is_busy:
-            raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
-        holders = self._holders
-        deadline = self._now() + request.wait_ms / 1000
-        holder.is_busy = True
-        try:
-            for key, mode in request.keys:
-                if request.is_gateway and self._is_locked_plainly(key, mode):
-                    raise Refusal(r.LOCK_TIMEOUT)
-                holder.numbers[key] = max(request.number, holder.numbers.get(key, 0))
-                if not holders.take(holder, key, mode):
-                    await holders.wait(holder, key, mode, deadline - self._now())
-                    self._serve()
-                    if self._holders is not holders:
-                        raise LockLeaseOver
-        except LockLeaseOver as error:
-            raise Refusal(r.LOCK_LEASE_OVER) from error
-        except DeadlockDetected as error:
-            raise Refusal(r.DEADLOCK, detail=error.detail or "") from error
-        except Blocked as error:
-            raise Refusal(r.LOCK_TIMEOUT, blockers=error.blockers) from error
-        finally:
-            holder.is_busy = False
-            holder.seen_at = self._now()
-        # Whoever writes usually has the lock until that is applied; a move of vshards has none.
-        keys = [key for key, _ in request.keys]
-        outcomes_by = self._now() + WAIT_SECONDS_MAX
-        while (writer := self.pending.writer_of(keys)) is not None:
-            await self._wait_for(writer, outcomes_by)
-        if self._holders is not holders:
-            raise Refusal(r.LOCK_LEASE_OVER)
-        newest = self.group.newest_version
-        return r.Locked(holder.lock_lease, [newest(key) for key in keys])
-
-    def _is_locked_plainly(self, key: bytes, mode: int) -> bool:
-        """Tell whether a transaction of this process is in the way (``nodedb.kv.local_leader``)."""
-        del key, mode
-        return False
-
-    def _holder(self, transaction_id: int, lock_lease: int) -> Holder:
-        """Return a transaction's locks; a first request makes them."""
-        holder = self._holders.get(transaction_id)
-        if holder is None:
-            if lock_lease or self._records.outcome(transaction_id) is not None:
-                # They were freed, because nothing was heard of it.
-                raise Refusal(r.LOCK_LEASE_OVER)
-            return self._holders.add(transaction_id)
-        if lock_lease not in (0, holder.lock_lease):
-            raise Refusal(r.LOCK_LEASE_OVER)  # These are of a request that came late.
-        return holder
-
-    async def _release(self, request: r.Release) -> r.Done:
-        await self._enter()
-        transaction_id, lock_lease = request.transaction_id, request.lock_lease
-        is_lost = not self._holders.has_lock_lease(transaction_id, lock_lease)
-        if self.pending.get(transaction_id) is None:
-            self._records.note_refused(transaction_id)
-            self._free(transaction_id)
-        if lock_lease and is_lost:
-            raise Refusal(r.LOCK_LEASE_OVER)
-        return r.Done()
-
-    async def _unlock(self, request: r.Unlock) -> r.Done:
-        await self._enter()
-        if self._holders.has_lock_lease(request.transaction_id, request.lock_lease):
-            self._holders.unlock(request)
-        return r.Done()
-
-    async def _touch(self, request: r.Touch) -> r.Done:
-        self._serve()
-        now = self._now()
-        self._oldest_readers[request.node_id] = request.oldest, now
-        for transaction_id in request.transaction_ids:
-            holder, pending = self._holders.get(transaction_id), self.pending.get(transaction_id)
-            if holder is not None:
-                holder.seen_at = now
-            if pending is not None:
-                pending.since = now
-        return r.Done()
 
     # Validation
 
@@ -646,12 +550,6 @@ class Leaseholder(ServedReads):
             payload = encode_effects(effects)
             waiter = self._replicator.propose(self.group.group_id, payload, effects)
             waiter.on_done(lambda: self._repairing.discard(0))
-
-    def readable_from(self) -> int:
-        """Return the oldest timestamp at which transactions are known to read, or may."""
-        since = self._now() - READER_SECONDS
-        news = [oldest for oldest, said_at in self._oldest_readers.values() if said_at > since]
-        return min(filter(None, news), default=TIMESTAMP_MAX)
 
 
 _FINAL: Final = (r.Commit, r.Prepare)

@@ -18,6 +18,12 @@ import msgspec
 
 from nodedb.kv.effects import Write
 from nodedb.kv.recent_writes import Range
+from nodedb.kv.request_locks import Lock as Lock  # noqa: PLC0414
+from nodedb.kv.request_locks import Locked as Locked  # noqa: PLC0414
+from nodedb.kv.request_locks import LockingAnswer, LockingRequest
+from nodedb.kv.request_locks import Release as Release  # noqa: PLC0414
+from nodedb.kv.request_locks import Touch as Touch  # noqa: PLC0414
+from nodedb.kv.request_locks import Unlock as Unlock  # noqa: PLC0414
 
 
 class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
@@ -71,59 +77,6 @@ class Extract(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=17):
     start: bytes
     end: bytes
     timestamp: int
-
-
-class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
-    """Lock keys, in order, each in a mode of ``nodedb.kv.locks``; the answer is ``Locked``.
-
-    Waits up to ``wait_ms`` for all of them. What was taken before one that is not to be had stays.
-    """
-
-    transaction_id: int
-    lock_lease: int
-    keys: tuple[tuple[bytes, int], ...]
-    wait_ms: int
-    is_gateway: bool = False
-    """The coordinator does not run the transaction (``nodedb.txn.gateway_transactions``)."""
-    number: int = 0
-    """Counts the transaction's requests for locks (rule 75)."""
-
-
-class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
-    """A transaction that has not prepared here is over: its locks are free.
-
-    With a ``lock_lease`` it is refused if they were lost before: nothing was written, but what was
-    read under them may have changed (rule 27).
-    """
-
-    transaction_id: int
-    lock_lease: int = 0
-
-
-class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
-    """Keys that a transaction has locked and not written are free again.
-
-    Those of ``weakened`` stay locked, but in no other than these modes (bits). What was asked for
-    by a request with a number above ``last_number`` stays as it is: that has overtaken this one.
-    """
-
-    transaction_id: int
-    lock_lease: int
-    keys: tuple[bytes, ...]
-    weakened: tuple[tuple[bytes, int], ...] = ()
-    last_number: int = 0
-
-
-class Touch(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=5):
-    """These transactions are alive, though they ask for nothing.
-
-    Somebody at the node ``node_id`` may still read at the timestamp ``oldest``, 0 for nobody in
-    particular.
-    """
-
-    transaction_ids: tuple[int, ...]
-    oldest: int = 0
-    node_id: int = 0
 
 
 class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
@@ -263,10 +216,7 @@ Request = Union[
     Scan,
     Aggregate,
     Extract,
-    Lock,
-    Release,
-    Unlock,
-    Touch,
+    LockingRequest,
     Commit,
     Stage,
     Prepare,
@@ -307,13 +257,6 @@ class Extracted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
 
     rows: list[Write]
     bound: bytes | None
-
-
-class Locked(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
-    """The newest (commit timestamp, payload) of each key, final while the lock is held."""
-
-    lock_lease: int
-    versions: list[tuple[int, bytes | None]]
 
 
 class CaughtUp(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
@@ -380,7 +323,9 @@ NOT_PUSHED_DOWN: Final = "not sifted"
 TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 
-Answer = Union[Payloads, Items, Groups, Extracted, Locked, CaughtUp, Prepared, Ended, Done, Refused]
+Answer = Union[
+    Payloads, Items, Groups, Extracted, LockingAnswer, CaughtUp, Prepared, Ended, Done, Refused
+]
 _encode = msgspec.msgpack.Encoder().encode
 _request: msgspec.msgpack.Decoder[Request] = msgspec.msgpack.Decoder(Request)
 _answer: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)

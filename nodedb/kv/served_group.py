@@ -9,7 +9,7 @@ are made again from the log.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
@@ -87,6 +87,7 @@ class ServedGroup:
         self._began = 0
         """A timestamp from after the term's beginning, 0 until it is there."""
         self._holders = Holders(0, schedule, self._now)
+        self._handlers: dict[type, Callable[[Any], Awaitable[r.Answer]]] = {}
 
     @property
     def locks(self) -> LockTable:

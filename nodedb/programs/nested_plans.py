@@ -72,7 +72,7 @@ class NestedPlan:
         if (
             key is None
             or transaction is None
-            or transaction.leader_term != manager.leader_term
+            or transaction.life != manager.life
             or block.is_placed
             or not session.leadership.may_serve
             or session.catalog() is not context.catalog

@@ -71,7 +71,7 @@ def _change_now(
 ) -> bytes | None:
     """Validate once more, in the turn in which the decision is proposed; returns the change."""
     try:
-        manager.check_leader_term(transaction)
+        manager.check_life(transaction)
         manager.validate(transaction)
         change = catalog_change()
     except (DiskFull, SerializationFailure):

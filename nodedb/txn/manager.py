@@ -249,7 +249,7 @@ class TransactionManager(RunningTransactions):
                     return log_commit.commit_rows(self, transaction)
                 return routed_commit.commit_rows(self.router, transaction)
             if transaction.has_lost_locks:
-                self.check_leader_term(transaction)
+                self.check_life(transaction)
         except BaseException:
             self._end(transaction)
             raise
@@ -258,7 +258,7 @@ class TransactionManager(RunningTransactions):
 
     def _begin_commit(self, transaction: Transaction) -> None:
         """Refuse (40001) what is of another term, or a request that another executor has."""
-        if transaction.leader_term != self.leader_term:
+        if transaction.life != self.life:
             raise leader_has_changed()
         if transaction.completion is None:
             return

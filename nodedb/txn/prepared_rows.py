@@ -86,7 +86,7 @@ async def _send_pieces(
             slices.append(encoded.pop())
             byte_count += len(slices[-1])
         await propose(manager, RowsPiece(transaction_id, first, tuple(slices)))
-        manager.check_leader_term(transaction)  # A later one has dropped what was there.
+        manager.check_life(transaction)  # A later one has dropped what was there.
         first += len(slices)
 
 
@@ -101,7 +101,7 @@ async def commit_in_pieces(manager: RunningTransactions, transaction: Transactio
     await prepare(manager, transaction, transaction_id)
     try:
         # One step from here to the proposal: nobody else commits between.
-        manager.check_leader_term(transaction)
+        manager.check_life(transaction)
         manager.validate(transaction)
         await propose(
             manager, FinishPrepared(transaction_id, manager.timestamp_of_long(transaction))

@@ -145,7 +145,7 @@ def _admitted(
     found = []
     for group_id in {*writes, *part.terms, *part.lock_leases, *part.reads}:
         leader = router.local.leaders.get(group_id)
-        if leader is None or not (term := leader.term_for(router.running.leader_term)):
+        if leader is None or not (term := leader.term_for(router.running.life)):
             return None
         keys = [key for _, key, _ in writes.get(group_id, ())]
         held, reads = part.lock_leases.get(group_id, 0), part.reads.get(group_id)
@@ -168,9 +168,9 @@ async def _commit_by_requests(
         if transaction.writes:
             await _hand_over_writes(router, transaction)
         part = transaction.part
-        router.running.check_leader_term(transaction)
+        router.running.check_life(transaction)
         if part is not None:
-            part.declare_locks(transaction.leader_term)
+            part.declare_locks(transaction.life)
         if catalog_change is not None and catalog_change() is not None:
             return await _commit_change(router, transaction, catalog_change)
         if part is not None:
@@ -212,7 +212,7 @@ async def _commit_change(
     def make(timestamp: int) -> Command:
         nonlocal committed_at
         committed_at = timestamp
-        running.check_leader_term(transaction)
+        running.check_life(transaction)
         change = catalog_change()
         assert change is not None, "there was something to change a moment ago"
         if part is None:

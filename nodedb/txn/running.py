@@ -1,8 +1,9 @@
-"""The transactions that run in this process, and what they share: locks, timestamps, the term.
+"""The transactions that run in this process, and what they share: locks, timestamps, the life.
 
-``leader_term`` is the term in which this node leads the first data group, and constant on a node by
-itself. What began in one term is never committed in another (PROTOCOL rules 3, 27): locks and
-validation live in the leader's memory.
+``life`` is the epoch in which this process coordinates transactions, 0 while it does not. What
+began in one life is never committed in another (PROTOCOL rules 3, 27): locks and validation are in
+memory. ``leader_term`` is the term in which it is the metadata leader, and constant on a node by
+itself. Unless the cluster ``has_lives`` only that leader coordinates, and its term is its life.
 
 Statements and commits are built on this (``nodedb.txn.manager``).
 """
@@ -62,8 +63,8 @@ EVERY_KEY: Final = (b"", b"\xff" * 32)
 DECISIONS_MAX: Final = 64
 """So many decisions about finished transactions are kept before they are forgotten together."""
 
-_VOID_LEADER_TERM: Final = -1
-"""Of transactions that may commit in no term."""
+_VOID_LIFE: Final = -1
+"""Of transactions that may commit in no life."""
 SOLE_LEADER_TERM: Final = 1
 """Of a node by itself, whose term nobody contests."""
 
@@ -117,7 +118,9 @@ class RunningTransactions:
         self.written = WrittenRows()
         self.commit_count = 0
         self.rollback_count = 0
-        self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0
+        self.life = self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0
+        self.has_lives = False
+        """Every process coordinates. Set between two terms, for good."""
         self.is_replicated = self.timestamps.is_replicated = outcome_of is not None
         """Other nodes hold replicas: an entry is not durable by this node's flush alone."""
         self.finishing_count = 0
@@ -140,39 +143,57 @@ class RunningTransactions:
         """Return the transactions that have not ended."""
         return list(self._active.values())
 
-    def end_leader_term(self) -> None:
-        """Stop what this node was doing as the leader: another one has taken over, or may have."""
-        if not self.leader_term:
+    def begin_life(self, life: int) -> None:
+        """Begin to coordinate transactions."""
+        assert life > 0
+        self.end_life()
+        self.recent_writes = RecentWrites()
+        # Commits of this node's last life may still be on their way, if no other node has led.
+        committing = (t.completion for t in self._active.values() if not t.is_active)
+        self._requests = {completion.name for completion in committing if completion is not None}
+        self.life = life
+
+    def end_life(self) -> None:
+        """Stop coordinating: the transactions that run lose their locks, and end with 40001."""
+        if not self.life:
             return
-        self.leader_term = 0
-        self.finishing_count = 0
+        self.life = 0
         for transaction in list(self._active.values()):
             if transaction.is_active:
                 if transaction.held or transaction.writes or transaction.snapshot:
-                    # This one may begin again, in the same term.
-                    transaction.leader_term = _VOID_LEADER_TERM
+                    # A leader may begin again, in the same term.
+                    transaction.life = _VOID_LIFE
                 self.locks.forget(transaction)
                 transaction.has_lost_locks = bool(transaction.held)
                 self.locks.release_all(transaction)
                 self._forget_reads(transaction)
                 transaction.interrupts.interrupt(leader_has_changed())
 
+    def check_life(self, transaction: Transaction) -> None:
+        """Raise SerializationFailure (40001) for a transaction of another life."""
+        if transaction.life != self.life:
+            raise leader_has_changed()
+
+    check_leader_term = check_life
+
     def begin_leader_term(self, leader_term: int, oracle: TimestampOracle) -> None:
         """Begin to lead; the state is that of everything any earlier leader has acknowledged."""
         assert leader_term > 0
         self.end_leader_term()
         self.timestamps.reset(oracle)
-        self.recent_writes = RecentWrites()
         self._finished = []
-        # Commits of this node's last term may still be on their way, if no other node has led.
-        committing = (t.completion for t in self._active.values() if not t.is_active)
-        self._requests = {completion.name for completion in committing if completion is not None}
         self.leader_term = leader_term
+        if not self.has_lives:
+            self.begin_life(leader_term)
 
-    def check_leader_term(self, transaction: Transaction) -> None:
-        """Raise SerializationFailure (40001) for a transaction of another term."""
-        if transaction.leader_term != self.leader_term:
-            raise leader_has_changed()
+    def end_leader_term(self) -> None:
+        """Stop what this node was doing as the leader: another one has taken over, or may have."""
+        if not self.leader_term:
+            return
+        self.leader_term = 0
+        self.finishing_count = 0
+        if not self.has_lives:
+            self.end_life()
 
     @property
     def fence(self) -> int:
@@ -185,7 +206,7 @@ class RunningTransactions:
         transaction = Transaction(
             self._next_id, process_id, interrupts, self._bytes_max, began, self.memory
         )
-        transaction.leader_term = self.leader_term
+        transaction.life = self.life
         self._active[self._next_id] = transaction
         self._next_id += 1
         return transaction

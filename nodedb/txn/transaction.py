@@ -139,7 +139,7 @@ class Transaction:
         "is_snapshot",
         "is_unknown",
         "is_validated",
-        "leader_term",
+        "life",
         "lock_timeout_ms",
         "log_waits_ms",
         "moves",
@@ -170,8 +170,8 @@ class Transaction:
         self.log_waits_ms = 0
         """Waits for locks of so many milliseconds are logged; 0: none is."""
         self.id = transaction_id
-        self.leader_term = 0
-        """The leader's term that it began in: locks and reads hold in that one only."""
+        self.life = 0
+        """The life of its process that it began in: locks and reads hold in that one only."""
         self.started = transaction_id
         self.process_id = process_id
         self.deadlock_name = str(process_id)
@@ -210,6 +210,15 @@ class Transaction:
         free = memory.free_bytes
         self._bytes_asked = free if free < bytes_max else bytes_max
         """What it may write before it asks again."""
+
+    @property
+    def leader_term(self) -> int:
+        """Its ``life``."""
+        return self.life
+
+    @leader_term.setter
+    def leader_term(self, life: int) -> None:
+        self.life = life
 
     @property
     def has_rows(self) -> bool:
