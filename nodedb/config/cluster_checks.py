@@ -105,8 +105,8 @@ def _identity_faults(config: NodeConfig) -> list[str]:
 
 def _figure_faults(config: NodeConfig) -> list[str]:
     faults = []
-    if config.num_groups is not None and not 1 <= config.num_groups <= GROUPS_MAX:
-        faults.append(f"--num-groups {config.num_groups}: expected 1 to {GROUPS_MAX}")
+    if config.num_groups is not None and config.num_groups > GROUPS_MAX:
+        faults.append(f"--num-groups {config.num_groups}: expected 1 to {GROUPS_MAX}, or 0")
     factor = config.replication_factor
     if factor is not None and not 1 <= factor <= REPLICATION_FACTOR_MAX:
         faults.append(f"--replication-factor {factor}: expected 1 to {REPLICATION_FACTOR_MAX}")

@@ -82,6 +82,14 @@ class NodeConfig:
     otlp_endpoint: str | None = None
     config_file: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
     """The TOML file that was read."""
+    machine_id: int = dataclasses.field(default=0, metadata=_NO_SETTING)
+    """For a further process that has yet to join: the id of its machine's first one."""
+    join_token: str = dataclasses.field(default="", metadata=_NO_SETTING, repr=False)
+    """What the first process has issued for it."""
+    neighbours: tuple[tuple[int, str], ...] = dataclasses.field(default=(), metadata=_NO_SETTING)
+    """Ids and rpc addresses of the machine's processes: all may have moved since they last met."""
+    is_enclosed: bool = dataclasses.field(default=False, metadata=_NO_SETTING)
+    """The machine's processes are the whole cluster: they talk over loopback, without TLS."""
 
     @property
     def is_clustered(self) -> bool:

@@ -87,7 +87,7 @@ class Entrance:
             TransportSettings(
                 tls=_tls_files(config),
                 secret=self.secret,
-                is_insecure=config.insecure,
+                is_insecure=config.insecure or config.is_enclosed,
                 handshakes_max=handshakes_max,
             ),
             faults=faults,
@@ -200,13 +200,13 @@ def _read_secret(config: NodeConfig) -> bytes:
 
 def _read_token(config: NodeConfig) -> str:
     if config.join_token_file is None:
-        return ""
+        return config.join_token
     return config.join_token_file.read_text(encoding="ascii").strip()
 
 
 def _tls_files(config: NodeConfig) -> TlsFiles | None:
     directory = config.certs_dir
-    if directory is None:
+    if directory is None or config.is_enclosed:
         return None
     return TlsFiles(
         certificate=str(directory / "node.crt"),

@@ -136,6 +136,14 @@ class Sequences:
         running = self._find(sequence)
         return running.last, running.is_called
 
+    async def read(self, sequence: Sequence) -> tuple[int, bool]:
+        """Return (last_value, is_called)."""
+        return self.state(sequence)
+
+    async def read_all(self, sequences: list[Sequence]) -> list[tuple[int, bool]]:
+        """Return (last_value, is_called) of each."""
+        return [self.state(sequence) for sequence in sequences]
+
     async def _write(self, sequence: Sequence, running: _Running) -> None:
         await self._propose(
             sequence.storage_id or sequence.id, running.last, is_called=running.is_called
