@@ -106,7 +106,7 @@ def test_nothing_is_looked_at_without_join() -> None:
         ({"locality": "here"}, "--locality here: expected key=value"),
         ({"locality": "zone="}, "--locality zone=: expected key=value"),
         ({"locality": "a=1,a=2"}, "--locality a=2: a is given twice"),
-        ({"num_groups": "0"}, "--num-groups 0: expected 1 to 1024"),
+        ({"num_groups": "1025"}, "--num-groups 1025: expected 1 to 1024, or 0"),
         ({"replication_factor": "10"}, "--replication-factor 10: expected 1 to 9"),
         ({"join_retry_max_attempts": "0"}, "join_retry_max_attempts must be from 1 to 64"),
         (
@@ -141,7 +141,7 @@ def test_faults(flags: dict[str, Any], fault: str) -> None:
 
 
 def test_all_faults_are_reported_together() -> None:
-    faults = faults_of({**LOCAL, "join": "x,y", "node_id": "0", "num_groups": "0"})
+    faults = faults_of({**LOCAL, "join": "x,y", "node_id": "0", "num_groups": "1025"})
     assert len(faults) == 4
 
 
