@@ -23,7 +23,8 @@ from cluster.membership.message import (
     leader_redirect,
 )
 from cluster.membership.tokens import TokenFault, beginning, check_use, consumption, read_token
-from cluster.metadata.command import Batch, NodeJoin
+from cluster.metadata.command import Batch, NodeJoin, Setting
+from cluster.metadata.machines import MACHINE, MACHINES_VERSION, next_further_id, next_machine_id
 from cluster.transport.config import WIRE_VERSION, WIRE_VERSION_MIN
 
 if TYPE_CHECKING:
@@ -102,7 +103,10 @@ def decide(request: JoinRequest, data: ClusterData, view: LeaderView) -> Verdict
     if fault:
         return Refuse(fault)
     return (
-        _registered(request, data) or _clock_is_off(request, view) or _newcomer(request, data, view)
+        _registered(request, data)
+        or _clock_is_off(request, view)
+        or _lacks_machine(request, data)
+        or _newcomer(request, data, view)
     )
 
 
@@ -145,7 +149,8 @@ def _registered(request: JoinRequest, data: ClusterData) -> Known | Refuse | Non
         return _barred(request, data)
     same_address = _same_address(known.rpc_address, request.address)
     if request.node_id in (0, known.node_id):
-        if not same_address:
+        # A further process may have been given another free port since it first asked.
+        if not same_address and not request.machine_id:
             return Refuse(
                 f"node_id {known.node_id} already registered with different address "
                 f"{known.rpc_address} (request: {request.address})"
@@ -185,6 +190,18 @@ def _clock_is_off(request: JoinRequest, view: LeaderView) -> Refuse | None:
     )
 
 
+def _lacks_machine(request: JoinRequest, data: ClusterData) -> Refuse | None:
+    """Refuse a further process that placement would not count to its machine."""
+    if not request.machine_id:
+        return None
+    if data.cluster_version < MACHINES_VERSION:
+        return Refuse(f"several processes on a machine need cluster version {MACHINES_VERSION}")
+    first = data.nodes.get(request.machine_id)
+    if first is None or first.state not in ("learner", "active"):
+        return Refuse(f"node {request.machine_id} has left, or is leaving", is_final=False)
+    return None
+
+
 def _member_with(request: JoinRequest, data: ClusterData) -> NodeRecord | None:
     """Return the member with the request's store, else the one at its address."""
     nodes = [node for _, node in sorted(data.nodes.items())]
@@ -218,7 +235,8 @@ def _same_address(registered: str, requested: str) -> bool:
 
 def _newcomer(request: JoinRequest, data: ClusterData, view: LeaderView) -> Admit | Refuse:
     """Judge a node that nobody knows: by its token, if one is needed."""
-    next_id = max([*data.nodes, *data.removed], default=0) + 1
+    taken = {*data.nodes, *data.removed}
+    next_id = next_further_id(taken) if request.machine_id else next_machine_id(taken)
     if not view.secret or not (request.token or view.require_join_token):
         return Admit(request.node_id or next_id)
     if not request.token:
@@ -234,7 +252,7 @@ def _newcomer(request: JoinRequest, data: ClusterData, view: LeaderView) -> Admi
     reason = check_use(
         data.tokens.get(token.token_hash), token, node_id=node_id, now_ms=view.now_ms
     )
-    if not reason and node_id != request.node_id and node_id in {*data.nodes, *data.removed}:
+    if not reason and node_id != request.node_id and node_id in taken:
         reason = f"token: node_id {node_id}, for which it was made, is taken"
     return Refuse(reason) if reason else Admit(node_id, token.token_hash)
 
@@ -253,13 +271,17 @@ def join_command(admit: Admit, request: JoinRequest, now_ms: int) -> Command:
         spki_pin=request.spki_pin,
         incarnation=request.incarnation,
     )
+    machine = (
+        (Setting(admit.node_id, MACHINE, str(request.machine_id)),) if request.machine_id else ()
+    )
     if not admit.token_hash:
-        return join
+        return Batch((join, *machine)) if machine else join
     address = join.rpc_address
     return Batch(
         (
             beginning(admit.token_hash, address, node_id=admit.node_id, now_ms=now_ms),
             join,
+            *machine,
             consumption(admit.token_hash, address, now_ms=now_ms),
         )
     )

@@ -65,7 +65,8 @@ class JoinRequest(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3)
 
     ``cluster_id`` is not empty when the store was bound to a cluster already and the join was cut
     short. ``token`` is a one-time token in hex, "" without one. ``clock_ms``: the node's wall
-    clock, 0 from releases that do not tell it.
+    clock, 0 from releases that do not tell it. ``machine_id``: of the first process of its
+    machine, 0 if it is that itself.
     """
 
     node_id: int
@@ -83,6 +84,7 @@ class JoinRequest(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3)
     token: str = ""
     wire_version_min: int = 1
     clock_ms: int = 0
+    machine_id: int = 0
 
 
 class MemberNode(msgspec.Struct, frozen=True, gc=False, array_like=True):

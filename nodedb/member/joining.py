@@ -164,6 +164,7 @@ class Entrance:
             spki_pin=pin,
             token=_read_token(config),
             wire_version_min=WIRE_VERSION_MIN,
+            machine_id=config.machine_id,
         )
         self.driver = MembershipDriver(
             transport=self.transport,
