@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 NOTES_SECONDS: Final = 60.0
 """Notes are dropped when nothing was heard of their copy for so long."""
+_READING: Final = r.Read, r.Look, r.Scan, r.Aggregate
 
 
 class MovingGroup(CoordinatedGroup):
@@ -110,6 +111,17 @@ class MovingGroup(CoordinatedGroup):
             for vshard in request.vshards
             for key in sorted(notes.keys[vshard])
         ]
+
+    # For who reads
+
+    def for_routing(self, last_cut: int, request: r.Request, answer: r.Answer) -> r.Answer:
+        """Return an answer that was just made, unless its asker may have looked in the wrong group.
+
+        He asks until his routing has changed, and so sees that he has to route again.
+        """
+        if last_cut < self.fences.last_cut and isinstance(request, _READING):
+            return r.Refused(r.NOT_SERVED, detail="vshards have moved, which is not known here yet")
+        return answer
 
     # For who writes
 

@@ -34,7 +34,7 @@ from nodedb.kv import request as r
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
-from nodedb.txn.part import Part
+from nodedb.txn.part import Part, interruptible
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError
@@ -62,6 +62,7 @@ VSHARD_BYTES_MAX: Final = 40 << 20
 """A vshard that is larger does not fit into one transaction of two groups."""
 LOGGED_FENCE_VERSION: Final = 7
 FENCE_SECONDS: Final = 0.3
+FOLLOW_SECONDS: Final = 0.02
 POLL_SECONDS: Final = 0.002
 COMMITS_SECONDS: Final = 30.0
 SCAN_ROWS: Final = 1024
@@ -149,6 +150,19 @@ class Relocation:
             return False
         part.vshards_locked.add(vshard)
         return True
+
+    async def follow(self, transaction: Transaction) -> None:
+        """Wait a moment before routing again what a group has refused as moved."""
+        await interruptible(self._coordinator.pause(FOLLOW_SECONDS), transaction.interrupts)
+
+    async def hold_writes(self, transaction: Transaction, part: Part) -> None:
+        """Keep the vshards that a transaction is about to commit in where they are."""
+        # Rows that nobody else can know of were written without a lock.
+        vshards = {vshard for _, _, vshard, _ in transaction.writes.values()}
+        await self.enter(transaction, part, vshards)
+        if transaction.is_validated:
+            await self.begin_commit(transaction, part)
+        self.note_writes(transaction)
 
     async def begin_commit(self, transaction: Transaction, part: Part) -> None:
         """Let a serializable transaction with writes commit; 40001 when its reads have moved."""

@@ -8,7 +8,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
+    from collections.abc import Collection, Iterable, Mapping, Sequence
 
     from cluster.metadata.state import ClusterState
 
@@ -29,6 +29,19 @@ class Routing:
         self._moved: dict[int, list[tuple[int, int]]] = {}
         """By vshard: (timestamp, group that had it below), the oldest first."""
         self._in_use: tuple[int, ...] = ()
+        self._last_cut = 0
+
+    @property
+    def last_cut(self) -> int:
+        """The timestamp of the newest move that is known here; all before it are, too."""
+        if self._version != self._metadata.cluster.routing_version:
+            self._read()
+        return self._last_cut
+
+    @property
+    def wanted(self) -> Mapping[int, int]:
+        """The vshards that are about to move, and where to."""
+        return self._metadata.cluster.wanted
 
     @property
     def version(self) -> int:
@@ -91,6 +104,7 @@ class Routing:
         self._moved = {}
         for moved in cluster.moved:
             self._moved.setdefault(moved.vshard, []).append((moved.until, moved.group_id))
+        self._last_cut = max((moved.until for moved in cluster.moved), default=0)
         had = {moved.group_id for moved in cluster.moved}
         now = {*self._groups, *cluster.wanted.values()}
         self._in_use = tuple(sorted(now.union(had, self._in_use)))
