@@ -6,6 +6,9 @@ Three ways to speak to a peer, named by its address (``host:port``):
 * a **call**: a request and its answer within a deadline;
 * a **stream**: chunks in both directions, flow-controlled, opened by a request.
 
+Over TCP there is also a **duplex**: frames in both directions of one connection, whose owner is
+told of the connection's end, and matches answers to requests itself.
+
 The difference between *surely not handled* (``PeerUnavailable``) and *perhaps handled*
 (``CallUnanswered``) is kept up to the client of the database: it is the one thing that may not be
 blurred. What travels is opaque bytes; ``methods`` lists the numbers.
@@ -105,6 +108,30 @@ class Stream(Protocol):
 
     def abort(self, reason: str) -> None:
         """End both directions now; the other side sees StreamBroken with the reason. Idempotent."""
+
+
+class Duplex(Protocol):
+    """One connection, on which both sides send frames: ordered, and at most once."""
+
+    def send_duplex(self, payload: bytes) -> None:
+        """Send a frame now, or once the connection is made and has room."""
+
+    def violate(self, reason: str) -> None:
+        """End the connection because the peer broke the protocol."""
+
+
+class DuplexOwner(Protocol):
+    """Speaks on one duplex."""
+
+    @property
+    def is_idle(self) -> bool:
+        """Tell whether nothing waits for the peer."""
+
+    def on_frame(self, payload: bytes) -> None:
+        """Take what the peer has sent."""
+
+    def on_lost(self, reason: str, *, was_connected: bool) -> None:
+        """Take the connection's end; on one that was never made nothing was handled."""
 
 
 class Transport(Protocol):

@@ -46,6 +46,7 @@ from cluster.transport.session import PeerSession
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
+    from cluster.transport.api import Duplex, DuplexOwner
     from cluster.transport.credentials.driver import Credentials
     from cluster.transport.faults import FaultPolicy
     from cluster.transport.stream import StreamEnd
@@ -91,6 +92,7 @@ class TcpTransport:
         self.messages: dict[int, Callable[[Peer, bytes], None]] = {}
         self.calls: dict[int, Callable[[Peer, bytes], Awaitable[bytes]]] = {}
         self.streams: dict[int, Callable[[Peer, bytes, Any], Awaitable[None]]] = {}
+        self.own_duplex: Callable[[Duplex], DuplexOwner] | None = None
         self.loop: Any = None  # the event loop, from start on
         self.connections: dict[_SocketConnection, None] = {}  # a dict, because it keeps the order
         self.accepted: dict[tuple[int, str, str], PeerConnection] = {}
@@ -232,6 +234,23 @@ class TcpTransport:
         """Open a stream once there is a connection."""
         _check_length(payload)
         return await self._session(address).open_stream(method, payload)
+
+    def duplex_with(self, node_id: int, address: str) -> DuplexOwner:
+        """Return what ``own_duplex`` has made for a connection. Raises PeerUnavailable.
+
+        Both sides prefer the one that the lower node id has dialled: then one frame carries
+        requests and answers, and acknowledges the last one for TCP too.
+        """
+        session = None
+        if node_id < self.identity.node_id:
+            accepted = self.accepted.get((node_id, address, self.identity.address))
+            session = None if accepted is None else accepted.session
+        session = session or self._session(address)
+        if session.lost_by:
+            raise PeerUnavailable(f"{address}: {session.lost_by}")
+        owner = session.duplex_owner()
+        assert owner is not None
+        return owner
 
     # session.Environment
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from cluster.transport.api import Peer
+    from cluster.transport.api import Duplex, DuplexOwner, Peer
     from cluster.transport.completion import Loop
     from cluster.transport.config import TransportSettings
     from cluster.transport.faults import FaultPolicy
@@ -52,6 +52,7 @@ class Environment(Protocol):
     messages: dict[int, Callable[[Peer, bytes], None]]
     calls: dict[int, Callable[[Peer, bytes], Awaitable[bytes]]]
     streams: dict[int, Callable[[Peer, bytes, Any], Awaitable[None]]]
+    own_duplex: Callable[[Duplex], DuplexOwner] | None
 
     def now(self) -> float:
         """Return monotonic seconds."""

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from cluster.transport.frame import ANSWER, CALL, FAILURE, MESSAGE
+from cluster.transport.frame import ANSWER, CALL, DUPLEX, FAILURE, MESSAGE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from cluster.transport.frame import Frame
 
-_DROPPABLE: Final = frozenset((MESSAGE, CALL, ANSWER, FAILURE))
+_DROPPABLE: Final = frozenset((MESSAGE, CALL, ANSWER, FAILURE, DUPLEX))
 _STREAM_TYPES: Final = range(32, 48)
 DIRECTIONS: Final = ("in", "out")
 EVERY_PEER: Final = "*"

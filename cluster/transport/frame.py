@@ -17,6 +17,7 @@ the connection.
 | CALL | method | call | ms until its deadline | the request |
 | ANSWER | 0 | call | 0 | the answer |
 | FAILURE | 0 | call | 0 | MessagePack ``[code, message]`` |
+| DUPLEX | 0 | 0 | 0 | bytes, from either side; since wire version 9 |
 | STREAM_OPEN | method | stream | 0 | the request |
 | STREAM_PART | 1 on the last part of a chunk | stream | 0 | bytes |
 | STREAM_CREDIT | 0 | stream | bytes given back | none |
@@ -34,7 +35,7 @@ import struct
 from typing import Final
 from zlib import crc32
 
-from cluster.transport.config import FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX
+from cluster.transport.config import FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX, WIRE_VERSION
 
 ENVELOPE_VERSION: Final = 1
 
@@ -45,6 +46,7 @@ MESSAGE: Final = 16
 CALL: Final = 17
 ANSWER: Final = 18
 FAILURE: Final = 19
+DUPLEX: Final = 20
 STREAM_OPEN: Final = 32
 STREAM_PART: Final = 33
 STREAM_CREDIT: Final = 34
@@ -54,7 +56,7 @@ PING: Final = 48
 PONG: Final = 49
 FRAME_TYPES: Final = frozenset(
     (
-        *(HELLO, PROOF, REFUSED, MESSAGE, CALL, ANSWER, FAILURE, PING, PONG),
+        *(HELLO, PROOF, REFUSED, MESSAGE, CALL, ANSWER, FAILURE, DUPLEX, PING, PONG),
         *(STREAM_OPEN, STREAM_PART, STREAM_CREDIT, STREAM_FINISH, STREAM_ABORT),
     )
 )
@@ -171,6 +173,9 @@ class FrameDecoder:
         frames: list[Frame] = []
         while (frame := self.next_frame()) is not None:
             frames.append(frame)
+            if self._start == self._end:
+                self._start = self._end = 0
+                break
         return frames
 
     def next_frame(self) -> Frame | None:
@@ -269,6 +274,6 @@ def _strange_sentence(head: bytes, version: int) -> str:
         return "the peer speaks TLS, but this node does not (it runs with --insecure)"
     if head[:2] == b"\x15\x03":
         return "the peer speaks TLS and does not accept plain connections"
-    if head[0] in (1, 2, 3, 4, 5, 6, 7, 8) and head[0] != version and head[1] in FRAME_TYPES:
+    if 1 <= head[0] <= WIRE_VERSION and head[0] != version and head[1] in FRAME_TYPES:
         return f"a frame of wire version {head[0]} arrived on a connection of version {version}"
     return f"what arrived is not of this protocol: {head!r}"

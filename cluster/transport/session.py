@@ -1,8 +1,8 @@
 """One established connection: calls, streams, priorities, pings; frames in, bytes out, no I/O.
 
-The dialler of a connection sends messages and requests on it, the accepter only answers. Two
-queues wait for the socket: **control** (messages, requests, answers, credit) goes first, **bulk**
-(parts of streams, of at most 64 KiB) fills what is left, so a heartbeat waits for one part at most.
+The dialler of a connection sends messages and requests on it, the accepter answers; both send the
+frames of its duplex. Two queues wait for the socket: **control** (all but streams) goes first,
+**bulk** (parts of at most 64 KiB) fills what is left, so a heartbeat waits for one part at most.
 Both are bounded; sequence numbers are given when a frame really leaves.
 
 A session is made before its connection exists: what is queued until then leaves with the first
@@ -29,6 +29,7 @@ from cluster.transport.stream import StreamEnd
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from cluster.transport.api import DuplexOwner
     from cluster.transport.environment import Environment, SessionIo
 
 _LOGGER: Final = logging.getLogger("cluster.transport")
@@ -64,6 +65,7 @@ class PeerSession:
         self.serial = 0  # grows from one dialled session of the node to the next
         self.round_trip_seconds: float | None = None
         self.dropped_count = 0
+        self._duplex: DuplexOwner | None = None
         self._environment = environment
         self._is_dialler = is_dialler
         self._on_silent_call = on_silent_call
@@ -110,7 +112,14 @@ class PeerSession:
     @property
     def is_idle(self) -> bool:
         """Tell whether nothing waits for an answer, and no stream is open."""
-        return not (self._calls or self._streams) and self._outbox.is_empty
+        is_awaited = self._duplex is not None and not self._duplex.is_idle
+        return not (self._calls or self._streams or is_awaited) and self._outbox.is_empty
+
+    def duplex_owner(self) -> DuplexOwner | None:
+        """Return who speaks on this connection's duplex; None while the node has nobody."""
+        if self._duplex is None and self._environment.own_duplex is not None:
+            self._duplex = self._environment.own_duplex(self)
+        return self._duplex
 
     @property
     def queue_bytes(self) -> int:
@@ -148,6 +157,10 @@ class PeerSession:
         for waiter in self._connect_waiters:
             waiter.set_result(None)
         self._connect_waiters.clear()
+        if self._duplex is not None:
+            self._duplex.on_lost(
+                f"{self.address}: {self.lost_by}", was_connected=self.peer is not None
+            )
 
     def pause(self) -> None:
         """Take that the socket is full."""
@@ -199,6 +212,15 @@ class PeerSession:
         if not self._is_receiving:
             self.flush()
         return True
+
+    def send_duplex(self, payload: bytes) -> None:
+        """Send a frame of the duplex; its owner bounds how much is under way."""
+        self._environment.counters.messages_sent += 1
+        frame = (f.DUPLEX, 0, 0, 0, payload)
+        if self._io is not None and not self._is_paused and not self._outbox.queue_bytes:
+            self._emit([frame])
+        elif not self.lost_by:
+            self._send(frame)
 
     async def call(self, method: int, payload: bytes, timeout_seconds: float) -> bytes:
         """Send a request and wait for its answer; see ``api.Transport.call``."""
@@ -350,6 +372,10 @@ class PeerSession:
                 if frame_type == f.MESSAGE:
                     self._on_message(messages.get(tag), peer, payload)
                     continue
+                if frame_type == f.DUPLEX and (owner := self._duplex or self.duplex_owner()):
+                    self._environment.counters.messages_received += 1
+                    owner.on_frame(payload)
+                    continue
                 violation = self._on_frame(frame_type, tag, number, argument, payload)
                 if violation:
                     self.violate(violation)
@@ -404,6 +430,8 @@ class PeerSession:
                 self._send((f.PONG, 0, number, 0, b""))
             case f.PONG if self._is_dialler:
                 self._on_pong(number)
+            case f.DUPLEX:
+                return "this node takes no requests yet"
             case f.REFUSED:
                 reason = clean_reason(payload.decode(errors="replace"))
                 if self._io is not None:

@@ -1,0 +1,211 @@
+"""Requests and answers on one connection between two processes: one frame for each turn. No I/O.
+
+A frame is MessagePack of ``[requests, answers]``. A request is ``[number, group, life, request]``,
+an answer ``[number, answer]``, with nil where the request has failed and nobody knows what it did.
+
+A request is delivered at most once, and its asker is called back exactly once: with the answer,
+with None when it may have been carried out, or with ``NOT_SERVED`` when it surely was not. No
+request has a timer: the owner calls ``expire`` a few times a second.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.transport.config import FRAME_BYTES_MAX
+from nodedb.kv import request as r
+from nodedb.waiter import Waiter
+
+if TYPE_CHECKING:
+    from cluster.transport.api import Duplex
+
+_LOGGER: Final = logging.getLogger("nodedb.groups")
+ANSWER_SECONDS: Final = 8.0
+"""Longer than a leader lets a request wait."""
+WAITING_MAX: Final = 50_000
+"""Requests that wait for the answers of one peer."""
+
+OnAnswer = Callable[[r.Answer | None], object]
+Answering = Callable[[int, r.Request, int], r.Answer | Waiter[r.Answer]]
+"""Carries out (group, request, life)."""
+_Asked = tuple[int, int, int, r.Request]
+_Answered = tuple[int, r.Answer | None]
+_encode: Final = msgspec.msgpack.Encoder().encode
+_decode: Final = msgspec.msgpack.Decoder(tuple[list[_Asked], list[_Answered]]).decode
+
+
+class Exchange:
+    """One end. Implements ``cluster.transport.api.DuplexOwner``.
+
+    ``on_due(exchange)`` asks for a ``flush``. ``on_not_served(group, node, leader)`` hears that the
+    node which was asked has not served a group, and whom it named instead, or 0.
+    """
+
+    frame_bytes_max = FRAME_BYTES_MAX
+
+    def __init__(
+        self,
+        duplex: Duplex,
+        answer: Answering,
+        on_due: Callable[[Exchange], None],
+        on_not_served: Callable[[int, int, int], None],
+    ) -> None:
+        self.node_id = 0
+        """Whom the owner takes the peer for."""
+        self.is_lost = False
+        self._duplex = duplex
+        self._answer = answer
+        self._on_due = on_due
+        self._on_not_served = on_not_served
+        self._is_due = False
+        self._number = 0
+        self._requests: list[_Asked] = []
+        self._answers: list[_Answered] = []
+        self._waiting: dict[int, tuple[int, OnAnswer]] = {}
+        self._ages: deque[tuple[float, int]] = deque()
+        """(when, the last number that had been given by then), the oldest first."""
+
+    @property
+    def is_idle(self) -> bool:
+        """Tell whether nothing waits for the peer."""
+        return not self._waiting
+
+    # Out
+
+    def ask(self, group_id: int, request: r.Request, life: int, on_answer: OnAnswer) -> None:
+        """Have a request leave with the next frame."""
+        if len(self._waiting) >= WAITING_MAX:
+            on_answer(r.Refused(r.NOT_SERVED, detail="too many requests wait for its leader"))
+            return
+        number = self._number = self._number + 1
+        self._waiting[number] = group_id, on_answer
+        self._requests.append((number, group_id, life, request))
+        if not self._is_due:
+            self._is_due = True
+            self._on_due(self)
+
+    def flush(self) -> None:
+        """Send what has gathered."""
+        self._is_due = False
+        requests, answers = self._requests, self._answers
+        self._requests, self._answers = [], []
+        if requests or answers:
+            self._send(requests, answers)
+
+    def _send(self, requests: list[_Asked], answers: list[_Answered]) -> None:
+        """Send one frame; or, where that cannot be made, one for each, so that one fails alone."""
+        try:
+            payload = _encode((requests, answers))
+        except (MemoryError, OverflowError, TypeError):
+            _LOGGER.exception("a frame for node %d could not be encoded", self.node_id)
+            payload = b""
+        if 0 < len(payload) <= self.frame_bytes_max:
+            self._duplex.send_duplex(payload)
+        elif len(requests) + len(answers) > 1:
+            del payload
+            for answered in answers:
+                self._send([], [answered])
+            for asked in requests:
+                self._send([asked], [])
+        elif answers:
+            self._duplex.send_duplex(_encode(([], [(answers[0][0], None)])))
+        else:
+            detail = f"A request to another node has at most {self.frame_bytes_max} bytes."
+            self._deliver([(requests[0][0], r.Refused(r.TOO_LONG, detail=detail))])
+
+    # In
+
+    def on_frame(self, payload: bytes) -> None:
+        """Hand answers to those who wait, and carry out requests."""
+        try:
+            requests, answers = _decode(payload)
+        except msgspec.MsgspecError as error:
+            self._duplex.violate(f"a frame of requests cannot be read: {error}")
+            return
+        if answers:
+            self._deliver(answers)
+        carry_out = self._answer
+        for number, group_id, life, request in requests:
+            answer: r.Answer | Waiter[r.Answer] | None
+            try:
+                answer = carry_out(group_id, request, life)
+            except Exception as error:  # noqa: BLE001  the others of the frame must not suffer
+                answer = None
+                note_failure(error)
+            if not isinstance(answer, Waiter):
+                self._answers.append((number, answer))
+            elif answer.done:
+                self._answer_late(number, answer)
+            else:
+                answer.on_done(partial(self._answer_late, number, answer))
+        if self._answers and not self._is_due:
+            self._is_due = True
+            self._on_due(self)
+
+    def _answer_late(self, number: int, waiter: Waiter[r.Answer]) -> None:
+        answer = waiter.value
+        if answer is None:
+            note_failure(waiter.error)
+        self._answers.append((number, answer))
+        if not self._is_due:
+            self._is_due = True
+            self._on_due(self)
+
+    def _deliver(self, answers: list[_Answered]) -> None:
+        take = self._waiting.pop
+        for number, answer in answers:
+            waiting = take(number, None)
+            if waiting is None:
+                continue  # It was given up.
+            if answer is None:
+                self._on_not_served(waiting[0], self.node_id, 0)
+            elif type(answer) is r.Refused and answer.reason == r.NOT_SERVED:
+                self._on_not_served(waiting[0], self.node_id, answer.leader_id)
+            try:
+                waiting[1](answer)
+            except Exception:  # The others of the frame must not suffer.
+                _LOGGER.exception("an answer of node %d could not be taken", self.node_id)
+
+    # Giving up
+
+    def expire(self, now: float, is_led_elsewhere: Callable[[int, int], bool]) -> None:
+        """Give up requests that are too old, and those whose (group, node) is no longer right.
+
+        The latter have the time between two calls: a leader that hands over still answers.
+        """
+        ages = self._ages
+        if not self._waiting:
+            ages.clear()
+            return
+        seen_before, too_old = ages[-1][1] if ages else 0, 0
+        while ages and now - ages[0][0] >= ANSWER_SECONDS:
+            too_old = ages.popleft()[1]
+        ages.append((now, self._number))
+        self._deliver(
+            [
+                (number, None)
+                for number, (group_id, _) in self._waiting.items()
+                if number <= too_old
+                or (number <= seen_before and is_led_elsewhere(group_id, self.node_id))
+            ]
+        )
+
+    def on_lost(self, reason: str, *, was_connected: bool) -> None:
+        """Take the connection's end."""
+        self.is_lost = True
+        last_sent = self._number - len(self._requests) if was_connected else 0
+        self._requests = []
+        unsent = r.Refused(r.NOT_SERVED, detail=reason)
+        self._deliver([(n, None if n <= last_sent else unsent) for n in self._waiting])
+
+
+def note_failure(error: BaseException | None) -> None:
+    """Log why a request has no answer, unless that is another one's silence."""
+    if not isinstance(error, r.Unanswered):
+        _LOGGER.error("a request for a data group failed", exc_info=error)
