@@ -12,15 +12,17 @@ are what is measured.
 
 | benchmark | ours | theirs |
 | --- | --- | --- |
-| update | pgbench -N at the leader | the same at PostgreSQL's primary |
-| update-spread | the same, clients at all three nodes | clients at the leader |
+| select | pgbench -S at the first node, the metadata leader | the same at PostgreSQL's primary |
+| update | pgbench -N there | the same |
+| tpcb | pgbench's own transaction there | the same |
+| update-spread | pgbench -N, clients at all three nodes | clients at the leader |
 | upsert | single-row upserts at the leader | puts at etcd's leader, the same loop |
 | upsert-spread | the same, clients at all nodes | clients at all members |
 | select-spread | pgbench -S, clients at all nodes | clients at the leader |
 | select-stale | the same with ``nodedb.read_consistency = eventual`` | clients at one follower |
 
 Usage: ``make bench-cluster``, or
-``python -m bench.cluster [--name NAME] [--seconds 10] [--rounds 3] [--num-groups 1]``
+``python -m bench.cluster [--name NAME] [--seconds 10] [--rounds 3] [--num-groups 0]``
 """
 
 import argparse
@@ -177,6 +179,12 @@ def run_upserts(members: list[Server], seconds: float) -> float:
     return count / seconds
 
 
+def beside_postgresql(name: str, load: Load, first_target: float) -> Comparison:
+    """Return a comparison with all clients at one member of each system."""
+    ours, theirs = (Side(system, system, at_leader, load) for system in ("nodedb", "postgresql"))
+    return Comparison(name, "tps", (ours, theirs), first_target=first_target, goal=1.0)
+
+
 def comparisons() -> list[Comparison]:
     """Return the benchmarks in the order to run."""
     select, update = run_pgbench("-S"), run_pgbench("-N")
@@ -194,13 +202,9 @@ def comparisons() -> list[Comparison]:
             "tps",
             (Side(ours, ours, everywhere, stale), Side("follower", ours, at_follower, stale)),
         ),
-        Comparison(
-            "update",
-            "tps",
-            (leader, Side("postgresql", "postgresql", at_leader, update)),
-            first_target=0.3,
-            goal=1.0,
-        ),
+        beside_postgresql("select", select, 0.6),
+        beside_postgresql("update", update, 0.5),
+        beside_postgresql("tpcb", run_pgbench(), 0.4),
         Comparison(
             "update-spread",
             "tps",
@@ -361,7 +365,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--name", help="only benchmarks of these names, by commas")
     parser.add_argument("--seconds", type=float, default=10, help="length of one run")
     parser.add_argument("--rounds", type=int, default=3, help="runs per side; the median counts")
-    parser.add_argument("--num-groups", type=int, default=1, help="data groups of our cluster")
+    parser.add_argument("--num-groups", type=int, default=0, help="of our cluster; 0: by itself")
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     return parser.parse_args()
 

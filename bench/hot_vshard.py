@@ -13,7 +13,6 @@ half a core of its own, as if it had a machine to itself (for root, by control g
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
 import statistics
 import tempfile
@@ -23,12 +22,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.clusters import nodedb_cluster
+from bench.limits import limited
 from bench.servers import cpu_seconds
 from bench.side_by_side import pgbench
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     import psycopg
 
     from bench.clusters import System
@@ -104,25 +102,6 @@ def measure_all(measure: Measure, servers: list[Server], seconds: float) -> floa
         return sum(pool.map(lambda server: measure(server, seconds).rate, servers))
 
 
-@contextlib.contextmanager
-def limited(system: System, cores: float) -> Iterator[None]:
-    """Give each node so many cores and no more, if it is above 0."""
-    folders: list[Path] = []
-    try:
-        for member in system.members if cores else ():
-            folder = Path(f"/sys/fs/cgroup/cpu/bench-{member.process_id}")
-            folder.mkdir()
-            folders.append(folder)
-            (folder / "cpu.cfs_period_us").write_text(str(PERIOD_US))
-            (folder / "cpu.cfs_quota_us").write_text(str(round(PERIOD_US * cores)))
-            (folder / "cgroup.procs").write_text(str(member.process_id))
-        yield
-    finally:
-        for folder, member in zip(folders, system.members, strict=False):
-            (folder.parent / "cgroup.procs").write_text(str(member.process_id))
-            folder.rmdir()
-
-
 def main() -> None:
     """Measure both places in turn, and compare."""
     parser = argparse.ArgumentParser(description=__doc__)
@@ -139,7 +118,7 @@ def main() -> None:
         folder = Path(directory)
         with (
             nodedb_cluster(folder / "cluster", 3) as system,
-            limited(system, options.cores),
+            limited([each.process_id for each in system.members], options.cores, PERIOD_US),
             system.leader().connect() as admin,
         ):
             tenants = fill(admin, options.rows)

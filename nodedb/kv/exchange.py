@@ -43,8 +43,7 @@ _decode: Final = msgspec.msgpack.Decoder(tuple[list[_Asked], list[_Answered]]).d
 class Exchange:
     """One end. Implements ``cluster.transport.api.DuplexOwner``.
 
-    ``on_due(exchange)`` asks for a ``flush``. ``on_not_served(group, node, leader)`` hears that the
-    node which was asked has not served a group, and whom it named instead, or 0.
+    ``on_due(exchange)`` asks for a ``flush``.
     """
 
     frame_bytes_max = FRAME_BYTES_MAX
@@ -54,7 +53,6 @@ class Exchange:
         duplex: Duplex,
         answer: Answering,
         on_due: Callable[[Exchange], None],
-        on_not_served: Callable[[int, int, int], None],
     ) -> None:
         self.node_id = 0
         """Whom the owner takes the peer for."""
@@ -62,7 +60,6 @@ class Exchange:
         self._duplex = duplex
         self._answer = answer
         self._on_due = on_due
-        self._on_not_served = on_not_served
         self._is_due = False
         self._number = 0
         self._requests: list[_Asked] = []
@@ -163,10 +160,6 @@ class Exchange:
             waiting = take(number, None)
             if waiting is None:
                 continue  # It was given up.
-            if answer is None:
-                self._on_not_served(waiting[0], self.node_id, 0)
-            elif type(answer) is r.Refused and answer.reason == r.NOT_SERVED:
-                self._on_not_served(waiting[0], self.node_id, answer.leader_id)
             try:
                 waiting[1](answer)
             except Exception:  # The others of the frame must not suffer.
