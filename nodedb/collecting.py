@@ -61,11 +61,12 @@ class LeaderVersions:
         self.group = group
         self._replicator = replicator
         self._readable_from = readable_from
+        self._core = replicator.replicas[group.group_id].core
 
     @property
     def leader_term(self) -> int:
         """The leader's term, 0 where this node does not lead the group."""
-        core = self._replicator.replicas[self.group.group_id].core
+        core = self._core
         return core.term if core.is_leader else 0
 
     def raise_watermark(self, watermark: int) -> Waiter[int]:
@@ -101,6 +102,7 @@ class Collection:
         self._schedule = schedule
         self._ttl_seconds = ttl_seconds
         self._is_hurried = False
+        self._is_stopped = False
         self._next_round: Timer | None = None
         """The wait between two rounds."""
 
@@ -118,6 +120,13 @@ class Collection:
         interval = max(self._ttl / ROUNDS_PER_TTL, 1.0)
         self._next_round = self._schedule.later(interval, self._begin_round)
 
+    def stop(self) -> None:
+        """Collect no more: the replica is removed."""
+        self._is_stopped = True
+        if self._next_round is not None:
+            self._next_round.cancel()
+            self._next_round = None
+
     def hurry(self, is_hurried: bool) -> None:  # noqa: FBT001  a listener's shape
         """Keep replaced versions for seconds only, from now on, or as long as ever."""
         if is_hurried == self._is_hurried:
@@ -134,6 +143,8 @@ class Collection:
         self._step(b"\0")
 
     def _step(self, position: bytes) -> None:
+        if self._is_stopped:
+            return
         try:
             following, _ = self._transactions.collect(position, BATCH)
         except StorageError:
@@ -163,7 +174,7 @@ class Collection:
         if waiter is not None:
             await waiter
         position: bytes | None = b"\0"
-        while position is not None:
+        while position is not None and not self._is_stopped:
             position, _ = self._transactions.collect(position, BATCH)
             pause: Waiter[None] = Waiter()
             self._schedule.soon(partial(_wake, pause))

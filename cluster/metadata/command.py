@@ -43,7 +43,7 @@ class TimestampWindow(_Strict, frozen=True, tag=1):
 class CatalogCommand(_Strict, frozen=True, tag=2):
     """A change of descriptors; only ``nodedb.catalog`` reads the payload.
 
-    ``fence`` is the term of data group 1 under which it was made (0: not checked). A
+    ``fence`` is the life, or term of data group 1, in which it was made (0: not checked). A
     ``transaction_id`` other than 0 leaves a decision record: the transaction has committed, and the
     same id never takes effect twice (PROTOCOL rule 55).
     """
@@ -322,6 +322,22 @@ class ForgetDecisions(_Strict, frozen=True, tag=25):
     upto_transaction_ids: tuple[int, ...]
 
 
+# Lives
+
+
+class BeginLife(_Strict, frozen=True, tag=30):
+    """A process coordinates from now on. That ends the life of an earlier run of its store."""
+
+    node_id: int
+    incarnation: int
+
+
+class EndLife(_Strict, frozen=True, tag=31):
+    """A life is over, and so is its lease: nothing of it commits at a later timestamp."""
+
+    life: int
+
+
 Command = Union[
     TimestampWindow,
     CatalogCommand,
@@ -352,6 +368,8 @@ Command = Union[
     JoinTokenTransition,
     CatalogFence,
     ForgetDecisions,
+    BeginLife,
+    EndLife,
 ]
 _decoder: Final[msgspec.msgpack.Decoder[Command]] = msgspec.msgpack.Decoder(Command)
 _encoder: Final = msgspec.msgpack.Encoder()

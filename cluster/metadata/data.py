@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 
 DATA_FORMAT: Final = 1
 FIRST_CLUSTER_VERSION: Final = 1
+LIVES_VERSION: Final = 9
+FIRST_LIFE: Final = 1 << 32
+"""A life is this plus the index of the entry that began it: above every leader's term."""
 _GROUPS_WITHOUT_CHOICE: Final = 2
 """That of the metadata, and one with all rows."""
 ALL_VSHARDS_IN_FIRST_GROUP: Final = (VshardRange(0, VSHARD_COUNT, FIRST_DATA_GROUP),)
@@ -110,6 +113,14 @@ class TokenRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     changed_at: int
 
 
+class LifeRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """The epoch in which one run of a process coordinates transactions."""
+
+    life: int
+    node_id: int
+    incarnation: int
+
+
 class _Saved(msgspec.Struct, frozen=True, array_like=True):
     applied_index: int
     cluster_id: str
@@ -133,6 +144,8 @@ class _Saved(msgspec.Struct, frozen=True, array_like=True):
     decisions: tuple[tuple[int, int], ...]
     wanted: tuple[tuple[int, int], ...] = ()
     moved: tuple[MovedVshard, ...] = ()
+    lives: tuple[LifeRecord, ...] = ()
+    lives_version: int = 0
 
 
 _encoder: Final = msgspec.msgpack.Encoder()
@@ -150,6 +163,7 @@ _MARKED: Final = (
     "fence",
     "vshards",
     "moved",
+    "lives_version",
 )
 _MARKED_TABLES: Final = (
     "nodes",
@@ -162,6 +176,8 @@ _MARKED_TABLES: Final = (
     "tokens",
     "decisions",
     "wanted",
+    "lives",
+    "living",
 )
 
 
@@ -204,6 +220,11 @@ class ClusterData:
         """Vshards that are to move, and to which group."""
         self.moved: tuple[MovedVshard, ...] = ()
         """Where vshards were before, in the order in which they left."""
+        self.lives: dict[int, LifeRecord] = {}
+        """By node."""
+        self.living: dict[int, LifeRecord] = {}
+        """The same, by life."""
+        self.lives_version = 0
 
     def mark(self) -> dict[str, object]:
         """Remember everything for ``rollback``."""
@@ -244,6 +265,8 @@ class ClusterData:
             decisions=tuple(sorted(self.decisions.items())),
             wanted=tuple(sorted(self.wanted.items())),
             moved=self.moved,
+            lives=_by_key(self.lives),
+            lives_version=self.lives_version,
         )
         return bytes((DATA_FORMAT,)) + _encoder.encode(saved)
 
@@ -270,6 +293,8 @@ class ClusterData:
         self.tokens = {token.token_hash: token for token in saved.tokens}
         self.decisions = dict(saved.decisions)
         self.wanted = dict(saved.wanted)
+        self.lives = {record.node_id: record for record in saved.lives}
+        self.living = {record.life: record for record in saved.lives}
 
     def digest(self) -> str:
         """Return the SHA-256 of the state, in hex: equal on replicas that applied the same log."""
@@ -279,6 +304,20 @@ class ClusterData:
     def has_several_groups(self) -> bool:
         """Tell whether rows may be in more than one data group."""
         return len(self.groups) > _GROUPS_WITHOUT_CHOICE
+
+    @property
+    def has_lives(self) -> bool:
+        """Tell whether every process coordinates its own clients' transactions; for good."""
+        return self.cluster_version >= LIVES_VERSION and len(self.groups) > _GROUPS_WITHOUT_CHOICE
+
+    def has_ended(self, life: int) -> bool:
+        """Tell whether a life is over; not so one that this replica has yet to hear of.
+
+        Where there are lives, the terms of the one coordinator that there was have all ended.
+        """
+        return (
+            life not in self.living and life <= FIRST_LIFE + self.applied_index and self.has_lives
+        )
 
     def group_of_vshard(self, vshard: int) -> int:
         """Return the group that holds a vshard."""

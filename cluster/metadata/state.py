@@ -20,9 +20,10 @@ from __future__ import annotations
 
 from typing import Final, assert_never
 
-from cluster.metadata import grants, routing, topology, trust
+from cluster.metadata import grants, lives, routing, topology, trust
 from cluster.metadata.command import (
     Batch,
+    BeginLife,
     CatalogChangeWithRows,
     CatalogCommand,
     CatalogFence,
@@ -33,6 +34,7 @@ from cluster.metadata.command import (
     DescriptorDrainStart,
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
+    EndLife,
     FinishDecommission,
     ForgetDecisions,
     FoundCluster,
@@ -54,7 +56,7 @@ from cluster.metadata.command import (
     WantVshards,
     flatten,
 )
-from cluster.metadata.data import ClusterData
+from cluster.metadata.data import FIRST_LIFE, ClusterData
 from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
 
 SETTING_BYTES_MAX: Final = 1024
@@ -70,6 +72,8 @@ class ClusterState(ClusterData):
             return APPLIED
         outcome = self._apply_together(command, index)
         self.applied_index = index
+        if not self.lives_version and self.has_lives:
+            self.lives_version = index
         return outcome
 
     def _apply_together(self, command: Command, index: int) -> Outcome:
@@ -142,6 +146,10 @@ class ClusterState(ClusterData):
                 return _fence(self, command)
             case ForgetDecisions():
                 return _forget_decisions(self, command)
+            case BeginLife():
+                return lives.begin(self, command, index)
+            case EndLife():
+                return lives.end(self, command, index)
             case Batch():
                 raise AssertionError("batches are taken apart before")
             case _ as unreachable:
@@ -175,7 +183,9 @@ def _change_catalog(data: ClusterData, command: CatalogCommand, index: int) -> O
 
 
 def _behind_fence(data: ClusterData, fence: int) -> CommandRefused | None:
-    """Refuse what an earlier leader of the data has decided, however late it comes."""
+    """Refuse what an ended life or an earlier leader has decided, however late it comes."""
+    if fence >= FIRST_LIFE and fence not in data.living:
+        return CommandRefused("the change was made in a life that has ended", "fenced")
     newest, _ = data.fence
     if not fence or fence >= newest:
         return None

@@ -122,7 +122,7 @@ class ClusterMember:
         self._replicator = replicator
         self._metadata = metadata
         self._clock = clock
-        self._schedule = schedule
+        self.schedule = schedule
         self._on_foreign = on_foreign
         self._on_decommissioned = on_decommissioned
         self._topology = started.topology
@@ -486,7 +486,7 @@ class ClusterMember:
                     await self._applied(index)
                     return index
             pause: Waiter[None] = Waiter()
-            self._schedule.later(0.05 * 2**attempt, partial(_wake, pause))
+            self.schedule.later(0.05 * 2**attempt, partial(_wake, pause))
             await pause
         raise CannotConnectNow(
             "the metadata group has no leader",
