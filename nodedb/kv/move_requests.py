@@ -13,14 +13,14 @@ import msgspec
 from nodedb.kv.effects import Write
 
 
-class BeginCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=60):
+class BeginCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
     """To the new group: rows of these vshards are to come, hidden; of none: the copy is over."""
 
     copy_id: int
     vshards: tuple[int, ...] = ()
 
 
-class ReadCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=61):
+class ReadCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=71):
     """To the old group: the newest rows from the key ``start`` on; the answer is ``Extracted``."""
 
     copy_id: int
@@ -28,7 +28,7 @@ class ReadCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=61):
     start: bytes
 
 
-class ReadNotes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=62):
+class ReadNotes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72):
     """To the old group: what was written behind the note ``after``; the answer is ``NotedRows``."""
 
     copy_id: int
@@ -36,7 +36,7 @@ class ReadNotes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=62):
     after: int
 
 
-class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=63):
+class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
     """To the new group: keep rows, as versions of a timestamp from after they were read."""
 
     copy_id: int
@@ -44,7 +44,7 @@ class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=63):
     writes: list[Write]
 
 
-class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=64):
+class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=74):
     """Keep everybody from vshards until this transaction ends; the answer is ``CutFenced``.
 
     ``term`` is 0 for the new group.
@@ -56,11 +56,11 @@ class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=64):
     term: int = 0
 
 
-class VshardSizes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=65):
+class VshardSizes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=75):
     """How much a group holds; the answer is ``VshardBytes``."""
 
 
-class NotedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=60):
+class NotedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
     """The newest state of the keys up to the note ``last``; ``has_more``: there are later ones."""
 
     rows: list[Write]
@@ -68,14 +68,14 @@ class NotedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=60):
     has_more: bool
 
 
-class CutFenced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=61):
+class CutFenced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=71):
     """The vshards behind the fence: not those in which somebody kept his locks."""
 
     lock_lease: int
     vshards: tuple[int, ...]
 
 
-class VshardBytes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=62):
+class VshardBytes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72):
     """By vshard."""
 
     byte_counts: list[int]

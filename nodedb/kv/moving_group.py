@@ -21,10 +21,11 @@ from nodedb.kv.served_group import Refusal
 from nodedb.kv.vshard_fences import CopyNotes, written_vshards
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Collection
 
     from nodedb.kv.effects import Write
     from nodedb.kv.group import DataGroup
+    from nodedb.kv.holders import Holder
     from nodedb.kv.pending import Pending
     from nodedb.kv.replicator import Replicator
     from nodedb.kv.served_group import NewestTimestamp
@@ -50,6 +51,8 @@ class MovingGroup(CoordinatedGroup):
         super().__init__(group, replicator, schedule, newest, allocate, ask)
         self._handlers |= {r.NoteWrites: self._note_writes, r.FenceVshards: self._fence_vshards}
         self.fences = group.records.vshard_fences
+        self._closing: frozenset[int] = frozenset()
+        """Vshards whose locks are waited for, to put up a fence."""
         self._copy_id = 0
         self._copied_at = 0.0
 
@@ -124,6 +127,21 @@ class MovingGroup(CoordinatedGroup):
         return answer
 
     # For who writes
+
+    def check_vshards(self, vshards: Collection[int], holder: Holder | None) -> None:
+        """Refuse locks in vshards that have left, are not here yet, or are about to leave.
+
+        Whoever is being waited for may go on.
+        """
+        closed, closing = self.fences.closed, self._closing
+        if closed and not closed.isdisjoint(vshards):
+            raise Refusal(r.MOVED)
+        if (
+            closing
+            and not closing.isdisjoint(vshards)
+            and (holder is None or closing.isdisjoint(holder.vshards))
+        ):
+            raise Refusal(r.MOVED)
 
     async def _stage(self, request: r.Stage) -> r.Locked:
         answer = await super()._stage(request)

@@ -17,7 +17,7 @@ from nodedb.kv.effects import VshardFence
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Iterable
 
     from nodedb.kv.effects import Write
     from nodedb.storage.engine import Space
@@ -41,23 +41,8 @@ class VshardFences:
         self.gone: set[int] = set()
         self.closed: set[int] = set()
         """The vshards of both."""
-        self.closing: frozenset[int] = frozenset()
-        """Those whose locks the leader waits for, to put up a fence; in its memory only."""
         self.last_cut = 0
         """When vshards left last. Who routes by less than that is shown no rows."""
-
-    def pin(self, pinned: set[int], vshards: Collection[int]) -> bool:
-        """Add to the vshards in which a transaction locks; False: it has to route again.
-
-        Whoever is being waited for may go on.
-        """
-        closed, closing = self.closed, self.closing
-        if closed and not closed.isdisjoint(vshards):
-            return False
-        if closing and not closing.isdisjoint(vshards) and closing.isdisjoint(pinned):
-            return False
-        pinned.update(vshards)
-        return True
 
     def load(self) -> None:
         """Read what is durable."""

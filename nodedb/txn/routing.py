@@ -39,6 +39,11 @@ class Routing:
         return self._last_cut
 
     @property
+    def is_moving(self) -> bool:
+        """Tell whether vshards are about to move."""
+        return bool(self._metadata.cluster.wanted)
+
+    @property
     def wanted(self) -> Mapping[int, int]:
         """The vshards that are about to move, and where to."""
         return self._metadata.cluster.wanted
