@@ -180,6 +180,36 @@ class VshardFence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14
     is_leaving: bool = False
 
 
+class CutFence(VshardFence, frozen=True, gc=False, array_like=True, tag=70):
+    """The fence of a move whose rows were copied before (``nodedb.kv.hidden_vshards``).
+
+    This and the next three are written from cluster version 9 on.
+    """
+
+
+class CopyBegun(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=71):
+    """Rows of these vshards are to come, and are hidden; without any the copy is over."""
+
+    copy_id: int
+    vshards: tuple[int, ...] = ()
+
+
+class CopiedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72):
+    """Rows of vshards that are still another group's."""
+
+    copy_id: int
+    timestamp: int
+    writes: list[Write]
+
+
+class SweptRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
+    """Tombstones for hidden rows of another group; the vshards ``finished`` have no more."""
+
+    writes: list[Write]
+    finished: tuple[int, ...] = ()
+
+
+MoveEffects = Union[CutFence, CopyBegun, CopiedRows, SweptRows]
 TransactionEffects = Union[
     Intent, LongIntent, OneGroupCommit, Outcome, ForgetOutcomes, Fenced, VshardFence
 ]
@@ -192,6 +222,7 @@ Effects = Union[
     Completed,
     RowsPiece,
     TransactionEffects,
+    MoveEffects,
 ]
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final[msgspec.msgpack.Decoder[Effects]] = msgspec.msgpack.Decoder(Effects)

@@ -250,7 +250,7 @@ class Leaseholder(ServedLocks):
 
     def _check_term(self, term: int) -> None:
         """Refuse to propose what was validated in another term (rule 3)."""
-        if self._replicator.term(self.group.group_id) != term or self._term != term:
+        if self._replica.core.term != term or self._term != term:
             raise Refusal(r.LOCK_LEASE_OVER)
 
     def _check_timestamp(self, timestamp: int, keys: Sequence[bytes]) -> None:
@@ -450,7 +450,7 @@ class Leaseholder(ServedLocks):
 
         The group sleeps, and nobody has left anything here.
         """
-        core = self._replicator.replicas[self.group.group_id].core
+        core = self._replica.core
         has_begun = core.term == self._term and self._began
         return (
             core.is_quiescent

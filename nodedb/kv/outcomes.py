@@ -182,7 +182,7 @@ class TransactionRecords:
         if fence.vshards:
             self.vshard_fences.put_up(fence)
         elif fence.transaction_id not in self.intents:
-            self.vshard_fences.end(fence.transaction_id, is_moved=False)
+            self.vshard_fences.end(fence.transaction_id, 0)
 
     def _remember_after(self, slices: Iterator[int], value: OneGroupCommit) -> Iterator[int]:
         yield from slices
@@ -216,7 +216,7 @@ class TransactionRecords:
         was_prepared = self.intents.pop(transaction_id, None) is not None
         if was_prepared:
             self._meta.delete(_key(_INTENT, transaction_id))
-            self.vshard_fences.end(transaction_id, is_moved=outcome.commit_timestamp > 0)
+            self.vshard_fences.end(transaction_id, outcome.commit_timestamp)
             if transaction_id in self._pieces.counts:
                 self._pieces.forget(transaction_id)
         if outcome.is_decision:

@@ -17,6 +17,7 @@ from typing import Any, Final, Union
 import msgspec
 
 from nodedb.kv.effects import Write
+from nodedb.kv.move_requests import MoveAnswer, MoveRequest
 from nodedb.kv.recent_writes import Range
 from nodedb.kv.request_locks import Lock as Lock  # noqa: PLC0414
 from nodedb.kv.request_locks import Locked as Locked  # noqa: PLC0414
@@ -31,6 +32,14 @@ class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
 
     keys: tuple[bytes, ...]
     timestamp: int
+
+
+class Get(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=22):
+    """One key's payload as of a timestamp, -1: the newest. The answer is ``Payloads``."""
+
+    key: bytes
+    vshard: int
+    timestamp: int = -1
 
 
 class Look(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=15):
@@ -212,6 +221,7 @@ class FenceVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2
 
 Request = Union[
     Read,
+    Get,
     Look,
     Scan,
     Aggregate,
@@ -229,6 +239,7 @@ Request = Union[
     Bar,
     NoteWrites,
     FenceVshards,
+    MoveRequest,
 ]
 
 
@@ -309,6 +320,8 @@ LOCK_LEASE_OVER: Final = "tenure over"
 FENCED: Final = "fenced"
 """Another node coordinates the transactions by now. Nothing was looked at: what an earlier try of
 the same request has done is as it was. Who wants to commit is told that in place of this."""
+MOVED: Final = "moved"
+"""Its vshards have left the group, or are being moved: it is to be routed again."""
 CONFLICT: Final = "conflict"
 """Something it has read was changed, or is about to be."""
 TOO_OLD: Final = "too old"
@@ -324,7 +337,17 @@ TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 
 Answer = Union[
-    Payloads, Items, Groups, Extracted, LockingAnswer, CaughtUp, Prepared, Ended, Done, Refused
+    MoveAnswer,
+    Payloads,
+    Items,
+    Groups,
+    Extracted,
+    LockingAnswer,
+    CaughtUp,
+    Prepared,
+    Ended,
+    Done,
+    Refused,
 ]
 _encode = msgspec.msgpack.Encoder().encode
 _request: msgspec.msgpack.Decoder[Request] = msgspec.msgpack.Decoder(Request)

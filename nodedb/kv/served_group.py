@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
-from nodedb.kv.effects import LongIntent, RowsPiece, encode_effects
+from nodedb.kv.effects import LongIntent, encode_effects
 from nodedb.kv.holders import SILENCE_SECONDS, Holders
 from nodedb.kv.locks import ROW_UPDATE
 from nodedb.kv.pending import Pending, PendingTable
@@ -24,7 +24,7 @@ from sql.errors import ConfigurationLimitExceeded, DiskFull, StatementCompletion
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.kv.effects import ClearStorage, Intent, TransactionEffects
+    from nodedb.kv.effects import ClearStorage, Effects, Intent, TransactionEffects
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks import LockTable
     from nodedb.kv.replicator import Replicator
@@ -78,6 +78,7 @@ class ServedGroup:
         self.group = group
         self.pending = PendingTable()
         self._replicator = replicator
+        self._replica = replicator.replicas[group.group_id]
         self._schedule = schedule
         self._newest = newest
         self._allocate = allocate
@@ -88,6 +89,8 @@ class ServedGroup:
         """A timestamp from after the term's beginning, 0 until it is there."""
         self._holders = Holders(0, schedule, self._now)
         self._handlers: dict[type, Callable[[Any], Awaitable[r.Answer]]] = {}
+        self.at_once: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer] | None]] = {}
+        """Handlers without a coroutine, of a request and a life. None: nothing was done."""
 
     @property
     def locks(self) -> LockTable:
@@ -96,9 +99,14 @@ class ServedGroup:
 
     # Serving
 
+    def has_ended(self, life: int) -> bool:
+        """Tell whether the life of a coordinator is known to be over (rule 73)."""
+        del life
+        return False
+
     async def _enter(self) -> int:
         """Return the term in which this node serves the group from this very step on."""
-        core = self._replicator.replicas[self.group.group_id].core
+        core = self._replica.core
         if core.is_leader and not core.may_serve(self._now()):
             # The lease has run out, in silence or for good: a quorum knows (rule 43).
             await self._replicator.read_index(self.group.group_id)
@@ -106,7 +114,7 @@ class ServedGroup:
 
     def _serve(self) -> int:
         """Return the term in which this node may serve now; refuse if it may not."""
-        replica = self._replicator.replicas[self.group.group_id]
+        replica = self._replica
         core = replica.core
         if replica.is_installing or not core.may_serve(self._now()):
             raise Refusal(r.NOT_SERVED, 0 if core.is_leader else core.leader_id)
@@ -180,7 +188,7 @@ class ServedGroup:
 
     async def _propose(
         self,
-        effects: TransactionEffects | ClearStorage | RowsPiece,
+        effects: Effects,
         term: int,
         transaction_id: int = 0,
     ) -> bool:

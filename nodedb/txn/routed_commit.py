@@ -11,11 +11,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.command import (
-    CatalogChangeWithRows,
-    CatalogCommand,
-    Command,
-)
 from nodedb.kv.effects import (
     RowWrites,
     Write,
@@ -25,6 +20,7 @@ from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.vshard_fences import written_vshards
 from nodedb.memory import STEP_BYTES
 from nodedb.txn import requests
+from nodedb.txn.change_commit import commit_change
 from nodedb.txn.distributed import outcome_unknown
 from nodedb.txn.prepared_rows import PIECE_BYTES
 from nodedb.txn.timestamps import leader_has_changed
@@ -172,7 +168,7 @@ async def _commit_by_requests(
         if part is not None:
             part.declare_locks(transaction.life)
         if catalog_change is not None and catalog_change() is not None:
-            return await _commit_change(router, transaction, catalog_change)
+            return await commit_change(router, transaction, catalog_change)
         if part is not None:
             router.running.note_moves(transaction, await part.commit())
         return 0
@@ -199,33 +195,3 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
         ),
         router.routing.cluster_version,
     )
-
-
-async def _commit_change(
-    router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None]
-) -> int:
-    """Commit a catalog change, and the rows that come with it; returns its index."""
-    running = router.running
-    part = transaction.part if transaction.writes else None
-    committed_at = 0
-
-    def make(timestamp: int) -> Command:
-        nonlocal committed_at
-        committed_at = timestamp
-        running.check_life(transaction)
-        change = catalog_change()
-        assert change is not None, "there was something to change a moment ago"
-        if part is None:
-            return CatalogCommand(change, running.fence)
-        return CatalogChangeWithRows(change, running.fence, part.id, timestamp)
-
-    await router.gateway_transactions.bar(transaction)
-    running.change_count += 1
-    try:
-        index = await router.decisions.decide_with(part, make)
-    finally:
-        running.change_count -= 1
-    running.note_moves(transaction, committed_at)
-    if part is None:
-        router.leave(transaction)
-    return index
