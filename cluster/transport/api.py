@@ -128,7 +128,7 @@ class DuplexOwner(Protocol):
         """Tell whether nothing waits for the peer."""
 
     def on_frame(self, payload: bytes) -> None:
-        """Take what the peer has sent."""
+        """Take what the peer has sent; empty: it has dropped a frame, having no owner yet."""
 
     def on_lost(self, reason: str, *, was_connected: bool) -> None:
         """Take the connection's end; on one that was never made nothing was handled."""

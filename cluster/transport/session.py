@@ -430,8 +430,8 @@ class PeerSession:
                 self._send((f.PONG, 0, number, 0, b""))
             case f.PONG if self._is_dialler:
                 self._on_pong(number)
-            case f.DUPLEX:
-                return "this node takes no requests yet"
+            case f.DUPLEX if payload:
+                self._send((f.DUPLEX, 0, 0, 0, b""))
             case f.REFUSED:
                 reason = clean_reason(payload.decode(errors="replace"))
                 if self._io is not None:

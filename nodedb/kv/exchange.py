@@ -1,7 +1,8 @@
 """Requests and answers on one connection between two processes: one frame for each turn. No I/O.
 
-A frame is MessagePack of ``[requests, answers]``. A request is ``[number, group, life, request]``,
-an answer ``[number, answer]``, with nil where the request has failed and nobody knows what it did.
+A frame is MessagePack of ``[last cut, requests, answers]``; the first names the sender's routing.
+A request is ``[number, group, life, request]``, an answer ``[number, answer]``, with nil where the
+request has failed and nobody knows what it did.
 
 A request is delivered at most once, and its asker is called back exactly once: with the answer,
 with None when it may have been carried out, or with ``NOT_SERVED`` when it surely was not. No
@@ -32,12 +33,12 @@ WAITING_MAX: Final = 50_000
 """Requests that wait for the answers of one peer."""
 
 OnAnswer = Callable[[r.Answer | None], object]
-Answering = Callable[[int, r.Request, int], r.Answer | Waiter[r.Answer]]
-"""Carries out (group, request, life)."""
+Answering = Callable[[int, r.Request, int, int], r.Answer | Waiter[r.Answer]]
+"""Carries out (group, request, life, last cut)."""
 _Asked = tuple[int, int, int, r.Request]
 _Answered = tuple[int, r.Answer | None]
 _encode: Final = msgspec.msgpack.Encoder().encode
-_decode: Final = msgspec.msgpack.Decoder(tuple[list[_Asked], list[_Answered]]).decode
+_decode: Final = msgspec.msgpack.Decoder(tuple[int, list[_Asked], list[_Answered]]).decode
 
 
 class Exchange:
@@ -87,18 +88,18 @@ class Exchange:
             self._is_due = True
             self._on_due(self)
 
-    def flush(self) -> None:
+    def flush(self, last_cut: int) -> None:
         """Send what has gathered."""
         self._is_due = False
         requests, answers = self._requests, self._answers
         self._requests, self._answers = [], []
         if requests or answers:
-            self._send(requests, answers)
+            self._send(last_cut, requests, answers)
 
-    def _send(self, requests: list[_Asked], answers: list[_Answered]) -> None:
+    def _send(self, last_cut: int, requests: list[_Asked], answers: list[_Answered]) -> None:
         """Send one frame; or, where that cannot be made, one for each, so that one fails alone."""
         try:
-            payload = _encode((requests, answers))
+            payload = _encode((last_cut, requests, answers))
         except (MemoryError, OverflowError, TypeError):
             _LOGGER.exception("a frame for node %d could not be encoded", self.node_id)
             payload = b""
@@ -107,11 +108,11 @@ class Exchange:
         elif len(requests) + len(answers) > 1:
             del payload
             for answered in answers:
-                self._send([], [answered])
+                self._send(last_cut, [], [answered])
             for asked in requests:
-                self._send([asked], [])
+                self._send(last_cut, [asked], [])
         elif answers:
-            self._duplex.send_duplex(_encode(([], [(answers[0][0], None)])))
+            self._duplex.send_duplex(_encode((last_cut, [], [(answers[0][0], None)])))
         else:
             detail = f"A request to another node has at most {self.frame_bytes_max} bytes."
             self._deliver([(requests[0][0], r.Refused(r.TOO_LONG, detail=detail))])
@@ -120,8 +121,11 @@ class Exchange:
 
     def on_frame(self, payload: bytes) -> None:
         """Hand answers to those who wait, and carry out requests."""
+        if not payload:
+            self._deliver([(number, None) for number in self._waiting])
+            return
         try:
-            requests, answers = _decode(payload)
+            last_cut, requests, answers = _decode(payload)
         except msgspec.MsgspecError as error:
             self._duplex.violate(f"a frame of requests cannot be read: {error}")
             return
@@ -131,7 +135,7 @@ class Exchange:
         for number, group_id, life, request in requests:
             answer: r.Answer | Waiter[r.Answer] | None
             try:
-                answer = carry_out(group_id, request, life)
+                answer = carry_out(group_id, request, life, last_cut)
             except Exception as error:  # noqa: BLE001  the others of the frame must not suffer
                 answer = None
                 note_failure(error)

@@ -1,4 +1,8 @@
-"""The way to the data groups' leaders: in process where that is this one, else by a call."""
+"""The way to the data groups' leaders over the transport.
+
+Where every process coordinates it is that of ``nodedb.kv.group_requests``. Until then each request
+is a call of its own, which nodes of earlier releases understand (PROTOCOL rule 83).
+"""
 
 from __future__ import annotations
 
@@ -10,10 +14,14 @@ from cluster.ids import METADATA_GROUP
 from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
 from cluster.transport.methods import DATA_GROUP
 from nodedb.kv import request as r
+from nodedb.kv.exchange import ANSWER_SECONDS, Exchange
+from nodedb.kv.group_requests import GroupRequests, begin_answer
 from nodedb.kv.local_leader import LocalLeader
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from cluster.transport.api import Peer
     from nodedb.catalog.metadata import MetadataState
     from nodedb.member.decided_changes import DecidedChanges
@@ -21,14 +29,12 @@ if TYPE_CHECKING:
     from nodedb.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
 
-CALL_SECONDS: Final = 8.0
-"""Longer than a leader lets a request wait."""
 _FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare, r.FenceVshards
 _ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
 """(group, life of the coordinator or 0, request)."""
 
 
-class GroupCalls:
+class GroupCalls(GroupRequests):
     """Both ends of it."""
 
     def __init__(
@@ -40,21 +46,49 @@ class GroupCalls:
         fencing: Fencing,
         decided: DecidedChanges,
     ) -> None:
+        replicator = transactions.replicator
+        super().__init__(
+            replicator.node_id, transactions, leaders, transactions.schedule, replicator.now
+        )
         self._member = member
         self._transactions = transactions
         self._metadata = metadata
-        self._replicator = transactions.replicator
+        self._replicator = replicator
         self._transport = member.transport
-        self._leaders = leaders
         self._fencing = fencing
         self._decided = decided
+        self._transport.own_duplex = self.make_exchange
 
     def attach(self) -> None:
         """Begin to answer."""
         self._transport.on_call(DATA_GROUP, self._on_request)
+        self.serve(r.Status, lambda request, _life: begin_answer(self._decided.status(request)))
 
-    async def ask(self, group_id: int, request: r.Request) -> r.Answer:
-        """Have a group's leader answer. Raises Unanswered."""
+    def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
+        """Have a group's leader answer. Awaiting it raises Unanswered."""
+        if self._transactions.has_lives:
+            return super().ask(group_id, request)
+        return self._call(group_id, request)
+
+    def _leader_of(self, group_id: int) -> int:
+        replica = self._replicator.replicas.get(group_id)
+        return 0 if replica is None else replica.core.leader_id
+
+    def _exchange_with(self, node_id: int) -> Exchange:
+        address = self._member.address_of(node_id) if node_id else None
+        if address is None:
+            raise PeerUnavailable("it has no leader")
+        exchange = self._transport.duplex_with(node_id, address)
+        assert isinstance(exchange, Exchange)
+        return exchange
+
+    def _last_cut(self) -> int:
+        router = self._transactions.router
+        return 0 if router is None else router.routing.last_cut
+
+    # One coordinator
+
+    async def _call(self, group_id: int, request: r.Request) -> r.Answer:
         life = self._transactions.life
         if isinstance(request, _FENCING) and self._fencing.is_due(group_id, life):
             try:
@@ -66,13 +100,13 @@ class GroupCalls:
             return r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
         core = replica.core
         if core.is_leader:
-            return await self._answer(group_id, life, request)
+            return await self._answer_call(group_id, life, request)
         address = self._member.address_of(core.leader_id) if core.leader_id else None
         if address is None:
             return r.Refused(r.NOT_SERVED, detail="it has no leader")
         payload = msgspec.msgpack.encode((group_id, life, r.encode(request)))
         try:
-            answer = await self._transport.call(address, DATA_GROUP, payload, CALL_SECONDS)
+            answer = await self._transport.call(address, DATA_GROUP, payload, ANSWER_SECONDS)
         except PeerUnavailable as error:
             return r.Refused(r.NOT_SERVED, detail=str(error))
         except TransportError as error:
@@ -83,16 +117,19 @@ class GroupCalls:
         del peer
         try:
             group_id, life, request = _ADDRESSED.decode(payload)
-            answer = await self._answer(group_id, life, r.decode_request(request))
+            answer = await self._answer_call(group_id, life, r.decode_request(request))
         except (r.Unanswered, r.UnknownRequest, msgspec.MsgspecError) as error:
             raise RemoteError("", str(error)) from error
         return r.encode(answer)
 
-    async def _answer(self, group_id: int, life: int, request: r.Request) -> r.Answer:
+    async def _answer_call(self, group_id: int, life: int, request: r.Request) -> r.Answer:
         if group_id != METADATA_GROUP:
             leaseholder = self._leaders.get(group_id)
             if leaseholder is None:
                 return r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
-            return await leaseholder.answer_coordinator(request, life)
+            answer = await leaseholder.answer_coordinator(request, life)
+            # A call names no routing: its sender has not heard that every process coordinates.
+            has_lives = self._metadata.cluster.has_lives
+            return leaseholder.for_routing(0, request, answer) if has_lives else answer
         assert isinstance(request, r.Status)
         return await self._decided.status(request)
