@@ -131,6 +131,21 @@ class Outcome(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
     marked: int = 0
 
 
+class DecidingCommit(OneGroupCommit, frozen=True, gc=False, array_like=True, tag=15):
+    """The same as the decision for other ``groups``, in which the transaction is prepared."""
+
+    groups: tuple[int, ...] = ()
+
+
+CommitStep = Union[Intent, OneGroupCommit, DecidingCommit, Outcome]
+
+
+class CommitSteps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=16):
+    """What short transactions do in one turn of the leader's loop. From cluster version 9 on."""
+
+    steps: list[CommitStep]
+
+
 class ForgetOutcomes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
     """Drop decisions that everybody knows, and old abort marks.
 
@@ -211,7 +226,7 @@ class SweptRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
 
 MoveEffects = Union[CutFence, CopyBegun, CopiedRows, SweptRows]
 TransactionEffects = Union[
-    Intent, LongIntent, OneGroupCommit, Outcome, ForgetOutcomes, Fenced, VshardFence
+    Intent, LongIntent, OneGroupCommit, Outcome, CommitSteps, ForgetOutcomes, Fenced, VshardFence
 ]
 Effects = Union[
     RowWrites,
