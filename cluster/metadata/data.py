@@ -20,6 +20,7 @@ import msgspec
 
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import GroupReplicas, VshardRange
+from cluster.metadata.machines import MACHINE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -328,6 +329,10 @@ class ClusterData:
     def vshard_groups(self) -> list[int]:
         """Return the group of each vshard."""
         return [r.group_id for r in self.vshards for _ in range(r.start, r.end)]
+
+    def machine_of(self, node_id: int) -> int:
+        """Return the id of the first process of a member's machine."""
+        return int(self.settings.get((node_id, MACHINE), node_id))
 
     def groups_of_node(self, node_id: int) -> tuple[int, ...]:
         """Return the groups with a replica on a node, by id."""
