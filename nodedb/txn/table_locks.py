@@ -1,0 +1,167 @@
+"""Taking locks other than rows': of tables, of the catalog, and advisory ones.
+
+With one coordinator all are in its lock table. Where every process coordinates only weak table
+locks are, up to ROW EXCLUSIVE; the others are asked of the book (``nodedb.book``).
+"""
+
+from __future__ import annotations
+
+import logging
+from enum import Enum
+from typing import TYPE_CHECKING, Final
+
+from nodedb.errors import LeaderChanged
+from nodedb.kv.lock_waits import described
+from nodedb.kv.locks import ROW_EXCLUSIVE, LockRequest, QueuedLock
+from sql.errors import LockNotAvailable
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.book.client import BookClient, Booked
+    from nodedb.book.message import BookResource, Verdict
+    from nodedb.clock import Clock
+    from nodedb.kv.locks import LockOwner, LockTable
+    from nodedb.schedule import Schedule, Timer
+    from nodedb.txn.transaction import Transaction
+    from nodedb.txn.waiting import LockWaits
+
+_LOGGER: Final = logging.getLogger("nodedb.locks")
+LAST_TRY_MS: Final = 500
+"""``lock_timeout`` is for locks that others have: a free one may take so much longer to come."""
+
+
+class Taken(Enum):
+    """What came of asking for a lock."""
+
+    NOT = "it is not free, and was not waited for"
+    FREE = "what was looked up before still holds"
+    AFTER_OTHERS = "who had it may have changed what was looked up"
+
+
+def is_weak(resource: BookResource, mode: int) -> bool:
+    """Tell whether any process grants a lock by itself."""
+    return isinstance(resource, int) and mode <= ROW_EXCLUSIVE
+
+
+class TableLocks:
+    """Those of one process. ``book`` is there while it has a life."""
+
+    def __init__(
+        self,
+        locks: LockTable,
+        waits: LockWaits,
+        schedule: Schedule,
+        clock: Clock,
+        has_lives: Callable[[], bool],
+    ) -> None:
+        self.book: BookClient | None = None
+        self._locks = locks
+        self._waits = waits
+        self._schedule = schedule
+        self._clock = clock
+        self._has_lives = has_lives
+
+    async def take(
+        self,
+        running: Transaction,
+        resource: BookResource,
+        mode: int,
+        *,
+        owner: LockOwner | None = None,
+        waits: bool = True,
+        seen_index: int = 0,
+    ) -> Taken:
+        """Take a lock for a session's ``running`` transaction, or for another ``owner`` of its.
+
+        The caller has looked at the catalog of ``seen_index``. Raises as ``LockWaits.wait``, 40001
+        when the transaction's life is over, 57P03 when the book is out of reach.
+        """
+        owner = running if owner is None else owner
+        has_lives = self._has_lives()
+        if not has_lives or is_weak(resource, mode):
+            if self._locks.try_acquire(owner, resource, mode):
+                return Taken.FREE
+            if waits:
+                await self._waits.wait(owner, resource, mode, running)
+                return Taken.AFTER_OTHERS
+            if not has_lives:
+                return Taken.NOT
+            # The proxy in its way may stand for a lock that was given back: the book knows.
+        elif self._locks.holds(owner, resource, mode):
+            return Taken.FREE
+        try:
+            timeout_ms = running.lock_timeout_ms if waits else 0
+            verdict = await self._ask(running, owner, resource, mode, timeout_ms, waits=waits)
+        except LockNotAvailable:
+            verdict = await self._ask(running, owner, resource, mode, LAST_TRY_MS, waits=False)
+            if not verdict.is_granted:
+                raise
+        if not verdict.is_granted:
+            if waits:
+                raise LeaderChanged  # A proxy has lost its place in the queue.
+            return Taken.NOT
+        return Taken.AFTER_OTHERS if verdict.changed_index > seen_index else Taken.FREE
+
+    def release(self, owner: LockOwner, resource: BookResource, mode: int) -> bool:
+        """Release one lock; False if it was not held."""
+        if self.book is not None:
+            self.book.release(owner, resource, mode)
+        return self._locks.release(owner, resource, mode)
+
+    def release_all(self, owner: LockOwner) -> None:
+        """Release all that an owner has."""
+        self._locks.release_all(owner)
+        self.follow(owner)
+
+    def follow(self, owner: LockOwner) -> None:
+        """Give back to the book what an owner has just released in this process's lock table."""
+        if self.book is not None and owner in self.book.granted:
+            self.book.follow(owner)
+
+    def book_of(self, running: Transaction) -> BookClient:
+        """Return the book. LeaderChanged (40001) for a transaction of another life, or of none."""
+        if self.book is None or self.book.life != running.life:
+            raise LeaderChanged
+        return self.book
+
+    async def _ask(
+        self,
+        running: Transaction,
+        owner: LockOwner,
+        resource: BookResource,
+        mode: int,
+        timeout_ms: int,
+        *,
+        waits: bool,
+    ) -> Verdict:
+        book, later = self.book_of(running), self._schedule.later
+        booked = book.ask(owner, resource, mode, waits=waits, now_us=self._clock.wall_us())
+        log_ms = running.log_waits_ms if waits else 0
+        timers: list[Timer] = []
+        if timeout_ms:
+            timers.append(later(timeout_ms / 1000, lambda: _expire(booked)))
+        if log_ms:
+            timers.append(later(log_ms / 1000, lambda: self._log(booked, "still waiting for")))
+        try:
+            verdict = await running.interrupts.wait(booked.verdict)
+        finally:
+            book.withdraw(booked)
+            for timer in timers:
+                timer.cancel()
+        if log_ms:
+            self._log(booked, "acquired", log_ms)
+        return verdict
+
+    def _log(self, booked: Booked, what: str, waited_ms_min: int = 0) -> None:
+        want = booked.want
+        waited_ms = (self._clock.wall_us() - want.since_us) / 1000
+        if waited_ms >= waited_ms_min:
+            lock = QueuedLock(want.resource)
+            request = LockRequest(booked.owner, lock, want.mode, 0, is_upgrade=False)
+            name = described(request, self._locks.names)
+            _LOGGER.info("process %s %s %s after %.3f ms", want.session, what, name, waited_ms)
+
+
+def _expire(booked: Booked) -> None:
+    booked.verdict.set_error(LockNotAvailable("canceling statement due to lock timeout"))
