@@ -116,6 +116,7 @@ class Replicator:
         self._pending: list[_Proposal] = []
         self._bundles: list[list[_Proposal]] = []
         """Those of them that were proposed together."""
+        self._closers: list[Callable[[], None]] = []
         self._is_turn_due = False
         self._is_retry_due = False
         self._stopped = False
@@ -225,6 +226,11 @@ class Replicator:
         if len(entries) > 1:
             self._bundles.append(self._pending[-len(entries) :])
         return waiters
+
+    def before_flush(self, close: Callable[[], None]) -> None:
+        """Have something called once, at the last moment at which it can propose for this turn."""
+        self._closers.append(close)
+        self._take_turn()
 
     def check_size(self, payload: bytes) -> None:
         """Raise ConfigurationLimitExceeded (53400) for what does not fit into one entry.
@@ -394,6 +400,11 @@ class Replicator:
 
     def flush(self) -> None:
         """Make everything appended durable, send, apply in order, and wake those who wait."""
+        while self._closers:
+            try:
+                self._closers.pop()()
+            except Exception as error:  # noqa: BLE001  the end of the node
+                self._stop_for(error, "the entries of a turn could not be made")
         self._is_turn_due = False
         proposals = self._pending
         if self._stopped or not (proposals or self.raft.has_work or self._wal.needs_flush):

@@ -16,7 +16,6 @@ from cluster.transport.methods import DATA_GROUP
 from nodedb.kv import request as r
 from nodedb.kv.exchange import ANSWER_SECONDS, Exchange
 from nodedb.kv.group_requests import GroupRequests, begin_answer
-from nodedb.kv.local_leader import LocalLeader
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -24,6 +23,7 @@ if TYPE_CHECKING:
 
     from cluster.transport.api import Peer
     from nodedb.catalog.metadata import MetadataState
+    from nodedb.kv.local_leader import LocalLeader
     from nodedb.member.decided_changes import DecidedChanges
     from nodedb.member.fencing import Fencing
     from nodedb.member.member import ClusterMember
