@@ -28,7 +28,6 @@ from cluster.transport.credentials.driver import CredentialsError
 from cluster.transport.methods import EXECUTE
 from nodedb import preemption, stack
 from nodedb.admin.leaving import go_or_stay
-from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
 from nodedb.catalog.virtual import virtual_tables
 from nodedb.certificates import CertificateError
 from nodedb.certificates.client_tls import describe_tls
@@ -65,6 +64,7 @@ from nodedb.member.key_change import change_key, is_new_key
 from nodedb.member.links import RaftLinks
 from nodedb.member.member import ClusterMember
 from nodedb.member.processor import ProcessorWatch
+from nodedb.member.session_wiring import join_sessions
 from nodedb.member.timekeeping import Timekeeping
 from nodedb.memory import (
     MemoryReturn,
@@ -394,9 +394,8 @@ class NodeServer:
             on_decommissioned=self._on_decommissioned,
             trouble=lambda: self._processor.trouble,
         )
-        leadership = member.leadership
-        sessions.stale_reads.source = member.follower_reads
-        sessions.stale_reads.reach_newest_by(member.newest_reads)
+        member.leadership.on_begin.append(timekeeping.step)
+        join_sessions(sessions, self._scheduler, member)
         DataGroups(
             member,
             self.data.groups,
@@ -409,16 +408,10 @@ class NodeServer:
             member.follower_reads.closed_in,
             pass_no_step if self._faults is None else self._faults.pass_step,
         ).start()
-        leadership.on_begin.append(timekeeping.step)
-        leadership.on_begin.append(sessions.sequences.forget_all)
-        leadership.on_begin += sessions.schema_changes.resume, self._scheduler.resume
-        leadership.on_end += sessions.schema_changes.stop, self._scheduler.stop
-        member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer
             member.placing.pass_step = self._faults.pass_step
-        sessions.cluster = self._services.cluster = member.view
-        sessions.propose_metadata = member.propose_metadata
+        self._services.cluster = member.view
 
         async def order(command: JoinTokenTransition) -> Outcome | None:
             index: int = await loop_result(member.propose_metadata(command))
@@ -426,7 +419,6 @@ class NodeServer:
 
         self._services.issue_token = TokenIssuer(self._entrance.secret, order, self._clock)
         self._services.move_node = self._move_node
-        sessions.forward_by(leadership, member.transport)
         self._activity = Activity(
             sessions, member.transport, member.address_of, member.view.leaving
         )
@@ -666,6 +658,8 @@ class NodeServer:
             if self.transactions.leader_term:
                 self.sessions.sequences.write_back()
         await self.sql.close()
+        if self._member is not None and self._fatal is None:
+            await loop_result(self._member.lives.resign())
 
     async def _leave(self) -> None:
         """Stop listening and talking, also after a start that failed."""

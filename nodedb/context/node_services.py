@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from nodedb.fibers import BackgroundRoutines
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.signals import Signals
+    from nodedb.lives.process import Lives
     from nodedb.schedule import Schedule
     from nodedb.temporary_files import TemporaryFiles
     from nodedb.tracing import Tracer
@@ -122,6 +123,7 @@ class NodeServices(Generic[SessionT]):
         "is_draining",
         "latency",
         "leadership",
+        "lives",
         "load",
         "make_scram_secret",
         "metadata",
@@ -192,6 +194,8 @@ class NodeServices(Generic[SessionT]):
         self.leadership: Leadership = AlwaysLeader()
         """Whether this node serves rows; see ``forward_by``."""
         self.executor_leadership: Leadership = self.leadership
+        self.lives: Lives | None = None
+        """Of a member of a cluster; in use where ``transactions.has_lives``."""
         self.stale_reads = StaleReads(transactions.group, metadata)
         self.forwarding: Forwarding | None = None
         self.executors: dict[int, SessionT] = {}

@@ -1,8 +1,11 @@
-"""Who may ask a data group's leader: one coordinator at a time, and gateway transactions.
+"""Who may ask a data group's leader: all who live, or one coordinator and gateway transactions.
 
-``nodedb.kv.leaseholder`` serves any number of coordinators. A cluster has one, which has the locks
-of tables and names, and the records of what clients have asked for; so a new one *fences* the
-groups against the one before. Other nodes run single statements by themselves, as *gateway
+With lives (``nodedb.lives``) nothing is taken for one that has ended, and a commit looks once more
+when it has its timestamp (PROTOCOL rule 73).
+
+A cluster without them has one coordinator, which has the locks of tables and names, and the records
+of what clients have asked for; so a new one *fences* the groups against the one before.
+Other nodes run single statements by themselves, as *gateway
 transactions* (``nodedb.txn.gateway_transactions``): they have been told at which timestamp
 definitions and tables were free to rely on, and that timestamp is the transaction's name. When
 something is about to change that, the coordinator *bars* them from all groups up to a timestamp of
@@ -18,6 +21,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.data import FIRST_LIFE
 from nodedb.kv import request as r
 from nodedb.kv.effects import Fenced
 from nodedb.kv.leaseholder import Leaseholder
@@ -27,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.kv.group import DataGroup
+    from nodedb.kv.pending import Pending
     from nodedb.kv.replicator import Replicator
     from nodedb.kv.served_group import NewestTimestamp
     from nodedb.schedule import Schedule
@@ -56,16 +61,54 @@ class CoordinatedGroup(Leaseholder):
         self._barred_until = 0
         self._gateway_transactions: dict[int, int] = {}
         """The same of gateway transactions, by their names."""
+        self.has_ended: Callable[[int], bool] = lambda _: False
+        """Tells whether this process has applied the end of a life."""
+        self._committing: dict[int, list[int]] = {}
+        """The life of each request to commit that is being carried out, by transaction."""
 
-    async def answer_coordinator(self, request: r.Request, leader_term: int) -> r.Answer:
-        """Carry out a request of a cluster's one coordinator, unless there is a later one."""
+    def is_barred(self, life: int) -> bool:
+        """Tell whether a life, or a coordinator's term, may take nothing here any more."""
+        return self.has_ended(life) or life < self._fence_term or life < self._records.fence
+
+    def admits_life(self, life: int) -> bool:
+        """Tell whether a life may take something by plain calls; a term has to fence first."""
+        if life >= FIRST_LIFE:
+            return not self.has_ended(life)
+        return 0 < life == self._records.fence >= self._fence_term
+
+    def free_life(self, life: int) -> None:
+        """Free the locks of a life that has ended; else they go when they have been silent."""
+
+    async def answer_coordinator(self, request: r.Request, life: int) -> r.Answer:
+        """Carry out a request of a life, or of a cluster's one coordinator, unless it is barred."""
+        if not isinstance(request, r.Commit):
+            return await self._answer_life(request, life)
+        lives = self._committing.setdefault(request.transaction_id, [])
+        lives.append(life)
+        try:
+            return await self._answer_life(request, life)
+        finally:
+            lives.remove(life)
+            if not lives:
+                del self._committing[request.transaction_id]
+
+    async def _answer_life(self, request: r.Request, life: int) -> r.Answer:
         if not isinstance(request, _TAKING):
             return await self.answer(request)
+        if self.has_ended(life):
+            return await self._answer_deposed(request)
         if isinstance(request, _OF_GATEWAY_TRANSACTIONS) and request.is_gateway:
             return await self._answer_gateway_transaction(request)
-        if leader_term < max(self._fence_term, self._records.fence):
+        if self.is_barred(life):
             return await self._answer_deposed(request)
-        return await self._count(request, self._running, leader_term)
+        return await self._count(request, self._running, life)
+
+    async def _commit_timestamp(self, pending: Pending, deadline: float) -> int:
+        """Give none from after the end of the transaction's life: others rely on that end."""
+        timestamp = await super()._commit_timestamp(pending, deadline)
+        if any(map(self.has_ended, self._committing.get(pending.transaction_id, ()))):
+            raise r.Unanswered("its life has ended")
+        return timestamp
 
     async def _count(self, request: r.Request, running: dict[int, int], key: int) -> r.Answer:
         running[key] = running.get(key, 0) + 1

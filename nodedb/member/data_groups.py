@@ -105,6 +105,7 @@ class DataGroups:
         self._member.supervisor.repeat("data groups", TICK_SECONDS, self._tick)
         if len(self._groups) > 1 or self._metadata.cluster.has_several_groups:
             self._begin_routing()
+            self._await_lives()
 
     def _await_second_group(self) -> None:
         """Begin to route once there is one, and nothing of the last term is on its way."""
@@ -116,6 +117,20 @@ class DataGroups:
             self._begin_routing()
             _LOGGER.info("there are several data groups now")
             self._pass_step("second_group/end")
+
+    def _await_lives(self) -> None:
+        """Coordinate once every process does, and nothing of the last term is on its way."""
+        manager, lives = self._transactions, self._member.lives
+        if self._metadata.cluster.has_lives and not (manager.leader_term or manager.is_committing):
+            manager.has_lives = True
+            lives.on_barred.append(self._bar)
+            for term in (0, self._metadata.cluster.fence[0]):
+                self._bar(0, term)
+            lives.start()
+
+    def _bar(self, _node_id: int, life: int) -> None:
+        for leader in list(self.leaseholders.values()):
+            leader.free_life(life)
 
     def _begin_routing(self) -> None:
         self._transactions.route_by(self.router)
@@ -130,7 +145,7 @@ class DataGroups:
         self.gateway_statements.attach()
 
     def _make_leader(self, group: DataGroup) -> LocalLeader:
-        return LocalLeader(
+        leader = LocalLeader(
             group,
             self._replicator,
             self._schedule,
@@ -139,12 +154,16 @@ class DataGroups:
             self.ask,
             self.router.is_locked_plainly,
         )
+        leader.has_ended = self._member.lives.has_ended
+        return leader
 
     def _tick(self) -> None:
         if self._transactions.router is None:
             self._await_second_group()
         if self._transactions.router is None:
             return
+        if not self._transactions.has_lives:
+            self._await_lives()
         self.replicas.tick()
         for leaseholder in self.leaseholders.values():
             leaseholder.tick()

@@ -83,6 +83,8 @@ class GatewayStatements:
     @property
     def is_open(self) -> bool:
         """Tell whether it is worth while to ask."""
+        if self._router.running.has_lives:
+            return False
         leader_id = self._replicator.replicas[FIRST_DATA_GROUP].core.leader_id
         return leader_id not in (0, self._replicator.node_id) and self._now() >= self._paused_until
 
@@ -141,7 +143,11 @@ class GatewayStatements:
         transaction that reads above their timestamp would take them for something else.
         """
         router = self._router
-        if router.decisions.is_changing or not self._leadership.may_serve:
+        if (
+            router.running.has_lives
+            or router.decisions.is_changing
+            or not self._leadership.may_serve
+        ):
             return _NO_ENTRY
         timestamp = router.running.timestamps.sample(count)
         index = self._replicator.applied_index(METADATA_GROUP)

@@ -10,6 +10,9 @@ this node's term, is applied in the metadata group, after which no catalog chang
 leader takes effect; a new oracle starts above the replicated window (rule 40); transactions that
 were left prepared are finished or dropped; sequences are read anew. Only then the *leader's term*
 begins. It ends with Raft's term or the lead of either group: running transactions are told (40001).
+
+In a cluster with lives this is the *metadata leader*. Statements then run in every process
+(``nodedb.member.serving``), and the end of the term ends no transaction.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.command import CatalogFence, encode_command
+from cluster.metadata.command import CatalogFence, Command, encode_command
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.metadata.outcome import CommandRefused
 from nodedb.txn.catalog_commit import finish_orphans
@@ -29,6 +32,7 @@ from sql.errors import SqlError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from cluster.metadata.state import ClusterState
     from cluster.raft.core import RaftCore
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.replicator import Replicator
@@ -159,6 +163,32 @@ class DataLeadership:
         for waiter in waiting:
             waiter.set_result(None)
 
+    # For lives; implements ``nodedb.lives.host.MetadataAccess``
+
+    @property
+    def cluster(self) -> ClusterState:
+        """What this node has applied of the metadata group."""
+        return self._metadata.cluster
+
+    @property
+    def applied_index(self) -> int:
+        """Up to which entry."""
+        return self._replicator.applied_index(METADATA_GROUP)
+
+    @property
+    def leader_id(self) -> int:
+        """Who leads the first data group, which the metadata group follows; 0: not known."""
+        return self._data.leader_id
+
+    def propose(self, command: Command) -> Waiter[int]:
+        """Have a command applied, as the leader."""
+        return self._replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def doubt_leader(self) -> None:
+        """Wake the groups of a leader that does not answer."""
+        if self.leader_id not in (0, self._node_id):
+            self._replicator.on_node_suspected(self.leader_id)
+
     # For the member
 
     def on_turn(self) -> None:
@@ -199,6 +229,7 @@ class DataLeadership:
                 self._transactions.router is not None
                 or not self._metadata.cluster.has_several_groups
             )
+            and (self._transactions.has_lives or not self._metadata.cluster.lives_version)
         )
 
     def followed_leader(self) -> int:
@@ -267,9 +298,8 @@ class DataLeadership:
 
     async def _become_leader(self, term: int) -> None:
         """Take over; returns without a leader's term when another node has meanwhile."""
-        replicator, manager, metadata = self._replicator, self._transactions, self._metadata
-        fence = CatalogFence(term, self._node_id)
-        index = await replicator.propose(METADATA_GROUP, encode_command(fence), fence)
+        manager, metadata = self._transactions, self._metadata
+        index = await self.propose(CatalogFence(term, self._node_id))
         outcome = metadata.outcome(index)
         refusal = outcome.reason if isinstance(outcome, CommandRefused) else ""
         if refusal or not self._leads_in(term):

@@ -43,6 +43,7 @@ from nodedb.member.follower_reads import FollowerReads
 from nodedb.member.leadership import DataLeadership
 from nodedb.member.newest_reads import NewestReads
 from nodedb.member.placing import PERIOD_SECONDS, Placing
+from nodedb.member.serving import Serving, lives_of
 from nodedb.member.snapshots import SnapshotTransfers
 from nodedb.member.tuning import ElectionWindow
 from nodedb.member.view import LiveClusterView
@@ -77,6 +78,7 @@ UPDATE_PERIOD_SECONDS: Final = 0.5
 CATALOG_SECONDS_MAX: Final = 60.0
 LONELY_SECONDS: Final = 3.0
 """How often a node without a leader asks whether it is a member at all."""
+LIVES_SECONDS: Final = 0.2
 LEAVING_SECONDS: Final = 0.25
 PROBE_SECONDS_MAX: Final = 5.0
 DATA_VOTERS: Final = 3
@@ -127,7 +129,6 @@ class ClusterMember:
         self._on_decommissioned = on_decommissioned
         self._topology = started.topology
         self._topology_written = -1
-        self._applied_waiters: list[tuple[int, Waiter[None]]] = []
         self._window = ElectionWindow(replicator, entrance.file.save_promise)
         self._is_serving = False
         self.addresses: Addresses = entrance.addresses()
@@ -135,6 +136,15 @@ class ClusterMember:
         self.node_id = started.identity.node_id
         self.supervisor = Supervisor("member")
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
+        self.lives = lives_of(
+            transactions,
+            metadata,
+            self.leadership,
+            self.transport,
+            self.address_of,
+            entrance.incarnation,
+        )
+        self.serving = Serving(self.leadership, self.lives, transactions)
         self.follower_reads = FollowerReads(
             replicator,
             transactions,
@@ -288,6 +298,7 @@ class ClusterMember:
         self.supervisor.start("ticks", self._tick())
         self.supervisor.start("health", self.health.run())
         self.supervisor.repeat("placement", PERIOD_SECONDS, self.placing.step)
+        self.supervisor.repeat("lives", LIVES_SECONDS, partial(self.lives.tick, self._is_live))
         self.supervisor.repeat("processor", LONELY_SECONDS, self._tell_trouble)
         self.supervisor.repeat("promise", LONELY_SECONDS, self._window.settle)
         self.supervisor.repeat("yielding", STEP_SECONDS, self._yield_leads)
@@ -313,7 +324,9 @@ class ClusterMember:
         while True:
             has_catalog = self._metadata.catalog.schema_version > 0
             is_known = self.node_id in self._metadata.cluster.nodes
-            has_leader = self.leadership.may_serve or self.leadership.leader_address is not None
+            has_leader = self.serving.may_serve or (
+                self.serving.leader_address is not None and not self._metadata.cluster.has_lives
+            )
             if has_catalog and is_known and has_leader and meta.leader_id:
                 if self._votes_as_it_should() or self._replicator.now() > restart_deadline:
                     return
@@ -421,12 +434,7 @@ class ClusterMember:
 
     def _on_turn(self) -> None:
         self.leadership.on_turn()
-        if self._applied_waiters:
-            applied = self._replicator.applied_index(METADATA_GROUP)
-            ready = [waiter for index, waiter in self._applied_waiters if index <= applied]
-            self._applied_waiters = [w for w in self._applied_waiters if w[0] > applied]
-            for waiter in ready:
-                waiter.set_result(None)
+        self.lives.on_turn()
 
     # Liveness
 
@@ -483,7 +491,7 @@ class ClusterMember:
                 )
                 index = msgspec.msgpack.decode(answer, type=_Proposed).index
                 if index:
-                    await self._applied(index)
+                    await self.lives.applied(index)
                     return index
             pause: Waiter[None] = Waiter()
             self.schedule.later(0.05 * 2**attempt, partial(_wake, pause))
@@ -506,13 +514,6 @@ class ClusterMember:
         except SqlError as error:
             raise RemoteError(error.sqlstate, error.message) from error
         return msgspec.msgpack.encode(_Proposed(index))
-
-    async def _applied(self, index: int) -> None:
-        if self._replicator.applied_index(METADATA_GROUP) >= index:
-            return
-        waiter: Waiter[None] = Waiter()
-        self._applied_waiters.append((index, waiter))
-        await waiter
 
     # Leading, drain and stop
 

@@ -178,7 +178,8 @@ class Executor:
         if self.is_in_batch:
             self.abort("a batch amid a batch")
             return
-        if block.state == "idle" and (self._node.is_draining or not session.leadership.may_serve):
+        is_closed = self._node.is_draining or self._node.transactions.has_lives
+        if block.state == "idle" and (is_closed or not session.leadership.may_serve):
             self._refuse("it does not lead the group")
             self.connection.lost()
             return

@@ -16,6 +16,8 @@ reads, as long as the client has got none of the answer. A batch that commits by
 too: its commit has recorded it, and the next leader answers from that or executes it. Of any other
 batch nobody knows whether it was committed: 40003. A block is lost with its leader: 40001, unless
 its COMMIT was on the way. A session that is pinned to its executor ends with it (57P01).
+
+In a cluster with lives there is nobody to go to: a batch waits here for its process's lease.
 """
 
 from __future__ import annotations
@@ -24,6 +26,7 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
+from cluster.follower_read import Strong
 from nodedb.context.api import Notification
 from nodedb.errors import LeaderChanged
 from nodedb.gateway import message as f
@@ -74,6 +77,7 @@ class Forwarder:
         self._front = session
         self._session = session.context
         self._forwarding = forwarding
+        self._transactions = self._session.node.transactions
         self._link: ExecutorLink | None = None
         self._batch: ClientBatch | None = None
         self._event: Waiter[None] | None = None
@@ -101,7 +105,7 @@ class Forwarder:
 
         Not after a batch that was to read in the past: ``admit`` has to take that back.
         """
-        is_placed = self._session.block.is_placed
+        is_placed = self._session.block.is_placed or self._prefers_replicas()
         return self._link is None and not self._is_block_lost and not is_placed
 
     async def admit(self) -> None:
@@ -113,7 +117,8 @@ class Forwarder:
         while not decoder.is_empty():
             if self._may_run_here():
                 break
-            if self._is_at_home:
+            self._note_seen()
+            if self._is_at_home and not self._transactions.has_lives:
                 self._leave_home()
             batch = await self._collect()
             if batch is None:
@@ -154,19 +159,27 @@ class Forwarder:
         session = self._session
         if session.block.executor_state != "idle" or self._is_block_lost:
             return False
-        if session.leadership.has_lease:
+        if session.leadership.has_lease and not self._prefers_replicas():
             self._come_home()
             self._has_seen_newest = True
             return True
         block = session.block
         if block.state == "failed" or block.is_touched:
             return True  # It is of this node; if it has lost the group, its statement says so.
+        if self._transactions.has_lives:
+            return False
         # For a moment nobody may, or the groups sleep: statements that need rows see to it.
         leadership = session.leadership
         if self._is_at_home and leadership.leader_term and leadership.leader_address is None:
             self._has_seen_newest = True
             return True
         return False
+
+    def _prefers_replicas(self) -> bool:
+        """Tell whether a session that may be served here would rather not ask the leaders."""
+        return (
+            self._transactions.has_lives and type(self._session.settings.read_level) is not Strong
+        )
 
     def _come_home(self) -> None:
         """Run the session's statements here from now on."""
@@ -178,14 +191,18 @@ class Forwarder:
         self._is_at_home = True
         self._session.node.notifications.attach(self._session)
 
-    def _leave_home(self) -> None:
-        """Run the session's statements elsewhere from now on."""
+    def _note_seen(self) -> None:
         session = self._session
         if self._has_seen_newest:
             # While this node led. A closed timestamp may be below what it had applied then.
             here = session.node.transactions.shown_timestamp()
             session.seen_timestamp = max(session.seen_timestamp, here)
             self._has_seen_newest = False
+
+    def _leave_home(self) -> None:
+        """Run the session's statements elsewhere from now on."""
+        session = self._session
+        self._note_seen()
         self._pinned = pinned_by(session)
         if self._pinned:
             raise pinned_lost(self._pinned)
@@ -233,6 +250,12 @@ class Forwarder:
 
     async def _enters_newest(self, batch: ClientBatch) -> bool:
         """Have a single statement run here as of now, if this node soon can."""
+        if self._transactions.has_lives:
+            if not self._session.leadership.may_serve:
+                return False
+            self._come_home()
+            self._has_seen_newest = True
+            return True
         local = self._local
         was_refused, local.was_refused = local.was_refused, False
         if self._pinned or was_refused:
@@ -243,6 +266,8 @@ class Forwarder:
     def _choose(self, batch: ClientBatch) -> Choice | None:
         leader_address = self._session.leadership.leader_address
         has_leader = leader_address not in (None, self._silent_address)
+        if (lives := self._session.node.lives) is not None and lives.is_on:
+            has_leader = lives.knows_leader
         return local_reads.choose_as_of(self._session, batch, has_leader=has_leader)
 
     # Forwarding a batch
@@ -648,7 +673,7 @@ class Forwarder:
             return
         leadership = session.leadership
         try:
-            if leadership.may_serve:
+            if self._transactions.has_lives or leadership.may_serve:
                 self._come_home()
                 return
             if self._is_at_home and not leadership.leader_term:

@@ -1,0 +1,76 @@
+"""Joins a member's sessions to the cluster: who serves them, and what goes with lead and life."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
+from sql.errors import AdminShutdown
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from nodedb.cron.scheduler import Scheduler
+    from nodedb.member.member import ClusterMember
+    from nodedb.session.manager import SessionManager
+
+
+def join_sessions(sessions: SessionManager, scheduler: Scheduler, member: ClusterMember) -> None:
+    """Do so before the member starts."""
+    leadership, lives = member.leadership, member.lives
+    sessions.lives = lives
+    sessions.cluster = member.view
+    sessions.propose_metadata = member.propose_metadata
+    sessions.stale_reads.source = member.follower_reads
+    sessions.stale_reads.reach_newest_by(member.newest_reads)
+    # First: the others make sessions forget what they had.
+    lives.on_end.insert(0, partial(_end_attached_sessions, sessions))
+    sessions.forward_by(member.serving, member.transport)
+    leadership.on_begin.append(sessions.sequences.forget_all)
+    jobs = _LeaderJobs(sessions, scheduler, member)
+    for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):
+        hooks.append(jobs.follow)
+    member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
+
+
+class _LeaderJobs:
+    """What the metadata leader does by transactions, for which it needs a life too."""
+
+    def __init__(
+        self, sessions: SessionManager, scheduler: Scheduler, member: ClusterMember
+    ) -> None:
+        self._jobs = sessions.schema_changes, scheduler
+        self._transactions = sessions.transactions
+        self._leadership = member.leadership
+        self._are_running = False
+
+    def follow(self) -> None:
+        are_wanted = bool(self._leadership.leader_term and self._transactions.life)
+        if are_wanted != self._are_running:
+            self._are_running = are_wanted
+            for job in self._jobs:
+                if are_wanted:
+                    job.resume()
+                else:
+                    job.stop()
+
+
+def _end_attached_sessions(sessions: SessionManager) -> None:
+    """End the sessions that rely on something which has gone with the process's life (57P01)."""
+    for session in list(sessions.sessions.values()):
+        reason = _attached_by(session)
+        if reason and sessions.front_end is not None:
+            error = AdminShutdown(
+                "terminating connection because its node was out of reach",
+                detail=f"The cluster has gone on without the session, and {reason}.",
+                hint="Connect again.",
+            )
+            sessions.front_end.terminate(session.process_id, error)
+
+
+def _attached_by(session: SessionContext) -> str:
+    if session.advisory_locks.are_held:
+        return "has freed its advisory locks"
+    if session.catalog().temp_schema_id:
+        return "drops its temporary tables"
+    return "has sent notifications that it may have missed" if session.channels else ""
