@@ -1,0 +1,86 @@
+"""What each process tells all others about the groups that it leads, and what is made of it. Pure.
+
+A *bulletin* is whole, and numbered within its sender's incarnation, so it may be lost, late or
+doubled. Two processes exchange theirs whenever one has news or has started; otherwise nothing is
+sent. That a process leads is a hint. The members of a group as of a committed entry are a fact,
+however old: it is on that word that a replica is removed.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from cluster.membership.placement import TargetPlacement  # noqa: TC001  msgspec reads it
+from cluster.raft.message import Configuration, EntryId  # noqa: TC001  and these
+
+
+class LedGroup(msgspec.Struct, frozen=True, array_like=True):
+    """A group that the sender leads in a term, with its members as of a committed entry."""
+
+    group_id: int
+    term: int
+    configuration: Configuration
+    as_of: EntryId
+
+
+class PlacementPlan(msgspec.Struct, frozen=True, array_like=True):
+    """What the metadata group's leader of a term wants (``spreading``)."""
+
+    term: int = 0
+    targets: dict[int, TargetPlacement] = {}
+    heirs: dict[int, tuple[int, int]] = {}
+    """By group: (term, node) to which the leader of that term should hand it."""
+    focus: int = 0
+
+
+class Bulletin(msgspec.Struct, frozen=True, array_like=True):
+    """All that a process has to say."""
+
+    incarnation: int
+    number: int = 0
+    led: tuple[LedGroup, ...] = ()
+    plan: PlacementPlan | None = None
+    lack_of_room: str = ""
+    """Why its store takes no more rows, "" if it does."""
+    statement_rate: int = 0
+    """Of its clients, a second; kept up to date at the metadata leader only."""
+
+
+encode_bulletin: Final = msgspec.msgpack.Encoder().encode
+decode_bulletin: Final = msgspec.msgpack.Decoder(Bulletin).decode
+
+
+class BulletinBoard:
+    """The newest that one process has heard, from itself too."""
+
+    def __init__(self) -> None:
+        self.bulletins: dict[int, Bulletin] = {}
+        self.leaders: dict[int, tuple[int, int]] = {}
+        """By group: (term, node); node 0 once that one has ceased to lead."""
+        self.members: dict[int, LedGroup] = {}
+        """By group: the word about its latest entry, which need not be the latest leader's."""
+        self.plan = PlacementPlan()
+        self.version = 0
+        """Rises with each bulletin that is taken."""
+
+    def take(self, sender: int, bulletin: Bulletin) -> None:
+        """Note a bulletin, unless a later one of its sender is known."""
+        known = self.bulletins.get(sender)
+        if known is not None:
+            if (bulletin.incarnation, bulletin.number) <= (known.incarnation, known.number):
+                return
+            for led in known.led:
+                if self.leaders[led.group_id] == (led.term, sender):
+                    self.leaders[led.group_id] = led.term, 0
+        self.bulletins[sender] = bulletin
+        self.version += 1
+        for led in bulletin.led:
+            group_id = led.group_id
+            if led.term >= self.leaders.get(group_id, (0, 0))[0]:
+                self.leaders[group_id] = led.term, sender
+            if led.as_of >= self.members.get(group_id, led).as_of:
+                self.members[group_id] = led
+        if bulletin.plan is not None and bulletin.plan.term >= self.plan.term:
+            self.plan = bulletin.plan

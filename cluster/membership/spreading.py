@@ -1,0 +1,332 @@
+"""Which processes should hold and lead the data groups, so that each has its share. Pure.
+
+The metadata leader asks again whenever something has changed, with its last answer; the groups'
+leaders take the steps (``placement``). What is well placed stays, so asking twice changes nothing.
+
+**Replicas.** A group has ``replication_factor`` of them, never two on a machine, and one more on
+each machine of role replica. An odd number vote. A process that is merely down keeps what it has.
+Shares are counted in groups that have rows: that those are alike in size and load is the matter of
+``cluster.rebalance``. The first data group is not placed here, for every process has it.
+
+**Leaders** are evened out among the voters, by a chain of hand-overs where no single one helps.
+While one machine has nearly all clients (``LoadFocus``) it leads whatever it votes in.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from cluster.ids import FIRST_DATA_GROUP
+from cluster.membership.placement import PlacementNode, TargetPlacement, may_hold, odd
+from cluster.metadata.settings import value_of
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Mapping, Sequence
+
+    from cluster.metadata.state import ClusterState
+
+MOVING_GROUPS_MAX: Final = 4
+"""While so many groups get new replicas, no other one moves for the sake of evenness."""
+METADATA_WEIGHT: Final = 0.5
+"""What leading the metadata counts as, in groups."""
+FOCUS_RATE_MIN: Final = 200
+"""Fewer statements a second are not worth a hand-over."""
+FOCUS_SHARE: Final = 0.9
+FOCUS_KEPT_SHARE: Final = 0.7
+FOCUS_SECONDS: Final = 2.0
+FOCUS_IDLE_SECONDS: Final = 30.0
+
+
+class GroupFacts(NamedTuple):
+    """A data group as it is; ``leader_id`` 0: nobody is known to lead it."""
+
+    group_id: int
+    voters: tuple[int, ...]
+    learners: tuple[int, ...] = ()
+    leader_id: int = 0
+    has_rows: bool = True
+
+    @property
+    def replicas(self) -> set[int]:
+        """Voters and learners."""
+        return {*self.voters, *self.learners}
+
+
+# What the metadata alone tell
+
+
+def replication_factor(cluster: ClusterState) -> int:
+    """Return the setting."""
+    return int(value_of("replication_factor", cluster.setting("replication_factor")))
+
+
+def copies_wanted(cluster: ClusterState) -> int:
+    """Return how many replicas a group is to have: the setting, if there are machines for it."""
+    machines = {node.machine for node in _active(cluster)}
+    return max(min(replication_factor(cluster), len(machines)), 1)
+
+
+def groups_with_rows(cluster: ClusterState) -> set[int]:
+    """Return the groups that will have vshards when those that are to move have."""
+    if not cluster.wanted:
+        return {each.group_id for each in cluster.vshards}
+    return {cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())}
+
+
+def founders_for(cluster: ClusterState, absent: Collection[int] = ()) -> tuple[int, ...]:
+    """Return who should vote in a new group; those ``absent`` only for want of others."""
+    nodes = [node._replace(is_live=node.node_id not in absent) for node in _active(cluster)]
+    with_rows = groups_with_rows(cluster)
+    had_rows = {moved.group_id for moved in cluster.moved}
+    shares = _Shares(nodes)
+    for group_id, record in cluster.groups.items():
+        # One that never had rows was founded to get some.
+        if group_id > FIRST_DATA_GROUP and (group_id in with_rows or group_id not in had_rows):
+            shares.counts.update(record.voters)
+    voters: list[int] = []
+    shares.fill(GroupFacts(0, ()), voters, odd(copies_wanted(cluster)))
+    return tuple(sorted(voters))
+
+
+def _active(cluster: ClusterState) -> list[PlacementNode]:
+    return [
+        PlacementNode(
+            node_id, node.join_order, locality=node.locality, machine_id=cluster.machine_of(node_id)
+        )
+        for node_id, node in cluster.nodes.items()
+        if node.state == "active" and node.role != "replica"
+    ]
+
+
+# Replicas
+
+
+def spread_replicas(
+    nodes: Sequence[PlacementNode],
+    groups: Sequence[GroupFacts],
+    before: Mapping[int, TargetPlacement],
+    factor: int,
+) -> dict[int, TargetPlacement]:
+    """Return where each data group but the first should be; ``before`` is the last answer."""
+    staying = [node for node in nodes if may_hold(node)]
+    shares = _Shares([node for node in staying if node.role != "replica"])
+    copies = min(factor, shares.machine_count)
+    placed = []
+    for group in groups:
+        if group.group_id != FIRST_DATA_GROUP and group.leader_id and copies:
+            placed.append(group)
+        elif group.has_rows:
+            shares.counts.update(group.voters)  # Nobody could move it.
+    last = {
+        group.group_id: before.get(group.group_id) or TargetPlacement(group.voters, group.learners)
+        for group in placed
+    }
+    had_votes = {group_id: target.voters for group_id, target in last.items()}
+    had = {group_id: target.learners for group_id, target in last.items()}
+    voters = shares.deal(placed, had_votes, {}, least=odd(copies), most=odd(factor))
+    spares = shares.deal(placed, had, voters, least=copies, most=copies)
+    readers = _Shares([node for node in staying if node.role == "replica"])
+    read = readers.deal(placed, had, {}, least=readers.machine_count, most=readers.machine_count)
+    targets = {
+        group_id: TargetPlacement(
+            tuple(sorted(chosen)), tuple(sorted(spares[group_id] + read[group_id]))
+        )
+        for group_id, chosen in voters.items()
+    }
+    return {**before, **targets}
+
+
+class _Shares:
+    """How many groups with rows each of some processes is to hold."""
+
+    def __init__(self, nodes: Sequence[PlacementNode]) -> None:
+        self.counts: Counter[int] = Counter()
+        self.machine_count = len({node.machine for node in nodes})
+        self._nodes = {node.node_id: node for node in nodes}
+
+    def deal(
+        self,
+        groups: Sequence[GroupFacts],
+        had: Mapping[int, Sequence[int]],
+        beside: Mapping[int, Sequence[int]],
+        *,
+        least: int,
+        most: int,
+    ) -> dict[int, list[int]]:
+        """Choose holders of each group; the bounds include those that it has ``beside`` them."""
+        chosen = {}
+        for group in groups:
+            others = beside.get(group.group_id, ())
+            chosen[group.group_id] = self._keep(group, had[group.group_id], most, others)
+        for group in groups:
+            self.fill(group, chosen[group.group_id], least, beside.get(group.group_id, ()))
+        while self._even_out(groups, chosen, beside):
+            pass
+        return chosen
+
+    def _keep(
+        self, group: GroupFacts, had: Sequence[int], most: int, others: Sequence[int]
+    ) -> list[int]:
+        nodes = [self._nodes[node_id] for node_id in had if node_id in self._nodes]
+        nodes.sort(key=lambda n: (not n.is_live, n.node_id != group.leader_id, self._rank(n)))
+        kept: list[int] = []
+        for node in nodes:
+            is_of_use = node.is_live or node.node_id in group.replicas
+            if is_of_use and len(kept) + len(others) < most and self._fits(node, (*kept, *others)):
+                kept.append(node.node_id)
+                self.counts[node.node_id] += group.has_rows
+        return kept
+
+    def fill(
+        self, group: GroupFacts, chosen: list[int], count: int, others: Sequence[int] = ()
+    ) -> None:
+        """Add to a group's holders until there are so many, or every machine has one."""
+
+        def reluctance(node: PlacementNode) -> tuple[int, ...]:
+            is_new = node.node_id not in group.replicas
+            crowd = self._crowd(node, (*chosen, *others))
+            return not node.is_live, node.lacks_room, crowd, is_new, *self._rank(node)
+
+        while len(chosen) + len(others) < count:
+            free = [node for node in self._nodes.values() if self._fits(node, (*chosen, *others))]
+            if not free:
+                return
+            chosen.append(min(free, key=reluctance).node_id)
+            self.counts[chosen[-1]] += group.has_rows
+
+    def _even_out(
+        self,
+        groups: Sequence[GroupFacts],
+        chosen: dict[int, list[int]],
+        beside: Mapping[int, Sequence[int]],
+    ) -> bool:
+        """Move one replica to a process that has at least two fewer; False if none can."""
+        live = sorted((node for node in self._nodes.values() if node.is_live), key=self._rank)
+        there = {node.node_id for node in live}
+        movable = [g for g in groups if g.has_rows and there.issuperset(chosen[g.group_id])]
+        moving = [g for g in movable if not g.replicas.issuperset(chosen[g.group_id])]
+        if len(moving) >= MOVING_GROUPS_MAX:
+            return False
+        pairs = (
+            (giver, taker)
+            for giver in reversed(live)
+            for taker in live
+            if self.counts[giver.node_id] - self.counts[taker.node_id] > 1 and not taker.lacks_room
+        )
+        for giver, taker in pairs:
+            held = [group for group in movable if giver.node_id in chosen[group.group_id]]
+            for group in sorted(held, key=lambda g: _cost_of_move(g, giver, taker)):
+                staying = [n for n in chosen[group.group_id] if n != giver.node_id]
+                others = (*staying, *beside.get(group.group_id, ()))
+                is_as_apart = self._crowd(taker, others) <= self._crowd(giver, others)
+                if self._fits(taker, others) and is_as_apart:
+                    chosen[group.group_id] = [*staying, taker.node_id]
+                    self.counts.update({giver.node_id: -1, taker.node_id: 1})
+                    return True
+        return False
+
+    def _rank(self, node: PlacementNode) -> tuple[int, int]:
+        return self.counts[node.node_id], node.join_order
+
+    def _fits(self, node: PlacementNode, holders: Iterable[int]) -> bool:
+        return all(self._nodes[holder].machine != node.machine for holder in holders)
+
+    def _crowd(self, node: PlacementNode, holders: Iterable[int]) -> int:
+        return sum(bool(node.locality) and self._nodes[h].locality == node.locality for h in holders)
+
+
+def _cost_of_move(group: GroupFacts, giver: PlacementNode, taker: PlacementNode) -> tuple[int, ...]:
+    """Order groups: those that need no copy, that have not arrived yet, that keep their leader."""
+    return (
+        taker.node_id not in group.replicas,
+        giver.node_id in group.replicas,
+        giver.node_id == group.leader_id,
+        -group.group_id,
+    )
+
+
+# Leaders
+
+
+def spread_leaders(
+    nodes: Sequence[PlacementNode], groups: Sequence[GroupFacts], focus: int = 0
+) -> dict[int, int]:
+    """Return the groups that another voter should lead, and which.
+
+    ``focus`` is the machine that has nearly all clients, 0 for none. But for that the first data
+    group stays: the metadata group follows it, and everybody waits for both elections.
+    """
+    willing = {n.node_id: n for n in nodes if n.is_live and may_hold(n) and not n.yields}
+    counts = dict.fromkeys(willing, 0.0)
+    leaders: dict[int, int] = {}
+    options: dict[int, list[int]] = {}
+    for group in groups:
+        is_first = group.group_id == FIRST_DATA_GROUP
+        if group.leader_id not in willing or not (is_first or group.has_rows):
+            continue
+        able = [
+            voter
+            for voter in group.voters
+            if voter in willing and (not is_first or willing[voter].is_metadata_voter)
+        ]
+        near = [voter for voter in able if willing[voter].machine == focus]
+        leader = near[0] if near and group.leader_id not in near else group.leader_id
+        leaders[group.group_id] = leader
+        options[group.group_id] = [] if near or is_first else able
+        counts[leader] += group.has_rows + METADATA_WEIGHT * is_first
+    while any(
+        _relieve(node_id, counts, leaders, options)
+        for node_id in sorted(counts, key=lambda node_id: (-counts[node_id], node_id))
+    ):
+        pass
+    return {
+        group.group_id: leaders[group.group_id]
+        for group in groups
+        if leaders.get(group.group_id, group.leader_id) != group.leader_id
+    }
+
+
+def _relieve(
+    giver: int, counts: dict[int, float], leaders: dict[int, int], options: dict[int, list[int]]
+) -> bool:
+    """Pass one lead on, by the shortest chain that ends at somebody who has clearly fewer."""
+    chains: dict[int, dict[int, int]] = {giver: {}}
+    reached = [giver]
+    for node_id in reached:
+        for group_id in [g for g in reversed(leaders) if leaders[g] == node_id]:
+            for heir in sorted(options[group_id], key=counts.__getitem__):
+                if heir in chains:
+                    continue
+                chains[heir] = {**chains[node_id], group_id: heir}
+                reached.append(heir)
+                if counts[giver] - counts[heir] > 1:
+                    leaders.update(chains[heir])
+                    counts[giver] -= 1
+                    counts[heir] += 1
+                    return True
+    return False
+
+
+class LoadFocus:
+    """The machine at which nearly all statements have arrived for a while; 0 for none."""
+
+    def __init__(self, machine_id: int = 0) -> None:
+        self.machine_id = machine_id
+        self._seen: tuple[int, float] | None = None
+        """The machine that the rates speak for, and how long they have to."""
+        self._since = 0.0
+
+    def observe(self, rates: Mapping[int, int], now: float) -> None:
+        """Take statements a second, by machine."""
+        total = sum(rates.values())
+        if total < FOCUS_RATE_MIN:
+            seen = 0, FOCUS_IDLE_SECONDS
+        else:
+            busiest = max(rates, key=rates.__getitem__)
+            share = FOCUS_KEPT_SHARE if busiest == self.machine_id else FOCUS_SHARE
+            seen = busiest if rates[busiest] >= share * total else 0, FOCUS_SECONDS
+        if seen != self._seen:
+            self._seen, self._since = seen, now
+        if now - self._since >= seen[1]:
+            self.machine_id = seen[0]
