@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
-from cluster.raft.message import Configuration
+from cluster.raft.message import NO_ENTRY, Configuration
 from nodedb.catalog.metadata import MetadataState
 from nodedb.clock import (
     Clock,
@@ -17,6 +17,8 @@ from nodedb.clock import (
 )
 from nodedb.collecting import REPLICATED_TTL_SECONDS_MIN, Collection, LeaderVersions
 from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import TIMESTAMP_MAX
+from nodedb.kv.removal import floor_of
 from nodedb.kv.replicator import Replicator
 from nodedb.member.member import founding_configuration
 from nodedb.member.tuning import agreed_config, raft_config
@@ -63,10 +65,12 @@ class NodeData:
     ) -> None:
         """Read the log back into the groups."""
         self._config = config
+        self._wal = wal
         self._engine = engine
         self._clock = clock
         self._schedule = schedule
         self._started = started
+        self._collection_of: dict[int, Collection] = {}
         self.metadata = MetadataState(engine)
         self.replicator = Replicator(
             wal,
@@ -90,9 +94,7 @@ class NodeData:
         phases.enter("data_groups_replay")
         self.replicator.start_group(FIRST_DATA_GROUP, self.group, founding)
         if started is not None:
-            # The metadata group has those that were founded since; a new node was told of all.
-            known = self.metadata.cluster.groups or {g.group_id for g in started.routing.groups}
-            for group_id in sorted(known):
+            for group_id in sorted(self._groups_at_start(started)):
                 if group_id > FIRST_DATA_GROUP:
                     self.open_group(group_id)
         oracle = TimestampOracle(
@@ -118,18 +120,42 @@ class NodeData:
             Collection(self.transactions, clock, schedule, ttl_seconds, line_at=self._line_at)
         ]
 
+    def _groups_at_start(self, started: Started) -> set[int]:
+        """Return the groups that this node had; others are opened when it hears of them."""
+        cluster = self.metadata.cluster
+        if cluster.has_lives:
+            return set(filter(self.has_log, cluster.groups))
+        if cluster.groups or not started.identity.is_founder:
+            return set(cluster.groups)
+        return {group.group_id for group in started.routing.groups}
+
+    def has_log(self, group_id: int) -> bool:
+        """Tell whether anything of a group is here, open or not."""
+        return bool(self._wal.last_index(group_id) or self._engine.applied(group_id)[0])
+
     def open_group(self, group_id: int) -> DataGroup:
         """Start this node's replica of a data group that is not the first one."""
         assert self._started is not None
         record = self.metadata.cluster.groups.get(group_id)
         configuration = founding_configuration(self._started)
-        if record is not None and record.founders:
+        if floor_of(self._engine, group_id) != NO_ENTRY:
+            configuration = Configuration((), ())
+        elif record is not None and record.founders:
             # All who are to vote begin alike; others hear from the log who is in the group.
             is_founder = self.replicator.node_id in record.founders
             configuration = Configuration(record.founders if is_founder else (), ())
         machine = self.groups[group_id] = DataGroup(group_id, self._engine)
         self.replicator.start_group(group_id, machine, configuration)
         return machine
+
+    def close_group(self, group_id: int) -> None:
+        """Let go of a group whose replica was removed."""
+        group = self.groups.pop(group_id)
+        group.kept.clear()
+        group.watermark = TIMESTAMP_MAX  # Whoever still reads it must not take it for empty.
+        collection = self._collection_of.pop(group_id)
+        collection.stop()
+        self.collections.remove(collection)
 
     def reload_group(self, group_id: int) -> None:
         """Have a group's machine read its state again: a snapshot has replaced it."""
@@ -141,7 +167,7 @@ class NodeData:
         """Collect garbage in a group as far as nobody reads it; the first one has that already."""
         if leader.group.group_id == FIRST_DATA_GROUP:
             return
-        collection = Collection(
+        collection = self._collection_of[leader.group.group_id] = Collection(
             LeaderVersions(leader.group, self.replicator, leader.readable_from),
             self._clock,
             self._schedule,
@@ -156,5 +182,5 @@ class NodeData:
 
     async def collect_garbage(self) -> None:
         """Collect everything the watermark allows, now (VACUUM)."""
-        for collection in self.collections:
+        for collection in list(self.collections):
             await collection.collect_now()

@@ -49,6 +49,10 @@ class ClosedTimestamps:
             # The replica is far behind. The first pair is reached soonest, the last says most.
             del waiting[1:-1:2]
 
+    def forget(self, group_id: int) -> None:
+        """Have nothing count that a replica had reached which is removed."""
+        self._usable.pop(group_id, None)
+
     def usable(self, group_id: int, applied_index: int) -> int:
         """Return up to which timestamp a replica that has applied so far serves; 0: none."""
         waiting = self._waiting.get(group_id)

@@ -12,8 +12,8 @@ from typing import Final
 
 import msgspec
 
-from cluster.membership.placement import TargetPlacement  # noqa: TC001  msgspec reads it
-from cluster.raft.message import Configuration, EntryId  # noqa: TC001  and these
+from cluster.membership.placement import TargetPlacement
+from cluster.raft.message import Configuration, EntryId
 
 
 class LedGroup(msgspec.Struct, frozen=True, array_like=True):

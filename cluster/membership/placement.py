@@ -10,6 +10,9 @@ that returns does not take its old place back. Where nodes name their locality, 
 where the fewest are. Statements run where one node leads both the metadata group and the first data
 group, so most voters of that one vote in the other too: any of them may be lost.
 
+Only the first process of a machine is chosen here. Where groups are spread over the processes
+(``spreading``), the target of each data group but the first is given instead.
+
 **Learners.** The metadata group has one on every other node, a data group on those that are to
 vote, on copies beyond the odd number of voters, and on nodes of role replica. A node that leaves is
 in the metadata group to the last: what it leads it hands over only if it hears that it is to go.
@@ -60,6 +63,15 @@ class PlacementNode(NamedTuple):
     has_data: bool = False
     """It has replicas of data groups still; matters only while it leaves."""
     is_metadata_voter: bool = False
+    machine_id: int = 0
+    yields: bool = False
+    """It would rather have others lead."""
+    lacks_room: bool = False
+
+    @property
+    def machine(self) -> int:
+        """The id of the first process of its machine."""
+        return self.machine_id or self.node_id
 
 
 class GroupView(NamedTuple):
@@ -86,17 +98,22 @@ Step = ConfChange | TransferLeadership
 
 
 class TargetPlacement(NamedTuple):
-    """Where a group should be; both in the order in which the nodes joined."""
+    """Where a group should be."""
 
     voters: tuple[int, ...]
     learners: tuple[int, ...]
 
 
-def next_step(view: GroupView, nodes: tuple[PlacementNode, ...]) -> Step | None:
+def next_step(
+    view: GroupView, nodes: tuple[PlacementNode, ...], target: TargetPlacement | None = None
+) -> Step | None:
     """Return the next safe step towards the target, or None when there is none to take now."""
     if view.is_change_in_flight or not view.commit_index:
         return None
-    target = target_of(view, nodes)
+    if target is None:
+        target = target_of(view, nodes)
+    elif not {node.node_id for node in nodes if may_hold(node)}.issuperset(sum(target, ())):
+        return None  # It was made of older news, or of newer ones.
     for step in (
         _add_learner(view, target, nodes),
         _promote(view, target, nodes),
@@ -112,11 +129,11 @@ def next_step(view: GroupView, nodes: tuple[PlacementNode, ...]) -> Step | None:
 def target_of(view: GroupView, nodes: tuple[PlacementNode, ...]) -> TargetPlacement:
     """Return where the group should be, given the nodes and where it is."""
     ordered = sorted(nodes, key=lambda node: (node.join_order, node.node_id))
-    staying = [node for node in ordered if _may_hold(node)]
-    able = [node for node in staying if node.role != "replica"]
+    staying = [node for node in ordered if may_hold(node)]
+    able = [node for node in staying if node.role != "replica" and node.machine == node.node_id]
     copies = METADATA_VOTERS_MAX if view.group_id == METADATA_GROUP else view.replication_factor
     copies = min(copies, len(able))
-    voters = _choose_voters(view, able, _odd(copies))
+    voters = _choose_voters(view, able, odd(copies))
     held = {node.node_id for node in voters}
     others = [node for node in staying if node.node_id not in held]
     if view.group_id != METADATA_GROUP and not view.has_learners_everywhere:
@@ -130,11 +147,13 @@ def target_of(view: GroupView, nodes: tuple[PlacementNode, ...]) -> TargetPlacem
     )
 
 
-def _odd(count: int) -> int:
+def odd(count: int) -> int:
+    """Return the largest odd number up to a count."""
     return count - 1 + count % 2
 
 
-def _may_hold(node: PlacementNode) -> bool:
+def may_hold(node: PlacementNode) -> bool:
+    """Tell whether a node is there to stay."""
     return not node.is_lost and node.state in ("learner", "active")
 
 
@@ -148,7 +167,7 @@ def _choose_voters(view: GroupView, able: list[PlacementNode], count: int) -> li
     # An even number of live voters is kept until there is a node to make it odd again; only
     # voters beyond what the group may have at most go.
     most = METADATA_VOTERS_MAX if view.group_id == METADATA_GROUP else view.replication_factor
-    chosen = present[: max(count, min(len(present), max(_odd(most), 1)))]
+    chosen = present[: max(count, min(len(present), max(odd(most), 1)))]
     candidates = [node for node in able if node not in chosen]
     while len(chosen) < count and candidates:
         # min takes the first of equals, which is the one that joined first.
@@ -251,8 +270,10 @@ def _reduce_voters(
         return None
     live = _live(nodes)
     by_id = {node.node_id: node for node in nodes}
-    # Those that answer nobody first, the leader last.
-    surplus.sort(key=lambda voter: (voter == view.leader_id, voter in live, voter))
+    machines = [by_id[voter].machine for voter in voters if voter in by_id]
+    doubled = {node.node_id for node in nodes if machines.count(node.machine) > 1}
+    # Those that answer nobody first, then who shares its machine with a voter, the leader last.
+    surplus.sort(key=lambda v: (v in live, v not in doubled, v == view.leader_id, v))
     voter = surplus[0]
     node = by_id.get(voter)
     # An operator's word (draining, decommissioned, forgotten) is carried out in any case.
@@ -320,5 +341,5 @@ def check_invariants(view: GroupView, nodes: tuple[PlacementNode, ...], step: St
         assert by_id[added].role != "replica", f"{step}: a replica must not vote"
         assert has_caught_up(view, added), f"{step}: has not caught up"
     for added in {*after.voters, *after.learners} - {*voters, *view.configuration.learners}:
-        is_welcome = _may_hold(by_id[added]) or _leaves_with_data(by_id[added])
+        is_welcome = may_hold(by_id[added]) or _leaves_with_data(by_id[added])
         assert is_welcome, f"{step}: the node is leaving"

@@ -233,7 +233,9 @@ class _Shares:
         return all(self._nodes[holder].machine != node.machine for holder in holders)
 
     def _crowd(self, node: PlacementNode, holders: Iterable[int]) -> int:
-        return sum(bool(node.locality) and self._nodes[h].locality == node.locality for h in holders)
+        return sum(
+            bool(node.locality) and self._nodes[h].locality == node.locality for h in holders
+        )
 
 
 def _cost_of_move(group: GroupFacts, giver: PlacementNode, taker: PlacementNode) -> tuple[int, ...]:

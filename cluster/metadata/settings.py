@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
+from cluster.metadata.machines import MACHINE
 from cluster.raft.config import RaftConfig
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ LACKS_PROCESSOR: Final = "lacks_processor"
 PROMISES_VERSION: Final = 5
 """The cluster version from which on ``election_timeout_min`` may change: leases are then as long
 as the voters say, not as all are supposed to have it."""
-WRITTEN_BY_NODES: Final = (YIELDS_BECAUSE, TIMESTAMPS_AHEAD, LACKS_PROCESSOR)
+WRITTEN_BY_NODES: Final = (YIELDS_BECAUSE, TIMESTAMPS_AHEAD, LACKS_PROCESSOR, MACHINE)
 """Nobody else sets or resets these, and they are not listed."""
 ELECTION_SETTINGS: Final = ("election_timeout_min", "election_timeout_max", "heartbeat_interval")
 
@@ -73,7 +74,15 @@ class BadSetting(ValueError):
 
 _DAY_MS: Final = _UNITS_MS["d"]
 SETTINGS: Final = (
-    ClusterSetting("num_groups", "integer", "1", 1, 1024, "Number of data groups.", is_fixed=True),
+    ClusterSetting(
+        "num_groups",
+        "integer",
+        "1",
+        0,
+        1024,
+        "Number of data groups; 0: one for each process.",
+        is_fixed=True,
+    ),
     ClusterSetting(
         "replication_factor", "integer", "3", 1, 7, "Voters that each data group should have."
     ),

@@ -21,10 +21,11 @@ from typing import Final
 
 import msgspec
 
+from cluster.errors import NotLeader
 from cluster.multiraft.message import Beat, digest_of
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
-from cluster.raft.message import EntryId, Message
+from cluster.raft.message import NOBODY, EntryId, Message
 
 DISAGREEMENTS_MAX: Final = 3
 
@@ -109,8 +110,10 @@ class MultiRaft:
 
     def propose(self, group_id: int, payload: bytes) -> EntryId:
         """Append an entry. Raises NotLeader."""
-        core = self.cores[group_id]
-        self._dirty[group_id] = core
+        try:
+            core = self._dirty[group_id] = self.cores[group_id]
+        except KeyError:
+            raise NotLeader(NOBODY) from None  # The replica was removed.
         return core.propose(payload)
 
     def step(self, message: Message, now: float) -> None:

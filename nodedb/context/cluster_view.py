@@ -95,6 +95,12 @@ class ClusterView(Protocol):
     def leader_of_group(self, group_id: int) -> int:
         """Return the leader of a group as far as known, 0 otherwise."""
 
+    def term_of_group(self, group_id: int) -> int:
+        """Return the newest term of a group that is known."""
+
+    def lack_of_room(self) -> str | None:
+        """Say why some group can take no more rows; None where only this node's room counts."""
+
     def has_quorum(self) -> bool:
         """Tell whether the metadata group and every group with rows here has a reachable leader."""
 
@@ -194,6 +200,14 @@ class SoloClusterView:
         """Return this node."""
         del group_id
         return self.node_id
+
+    def term_of_group(self, group_id: int) -> int:
+        """Return a group's term."""
+        return self._transactions.replicator.term(group_id)
+
+    def lack_of_room(self) -> str | None:
+        """Tell that only this node's room counts."""
+        return None
 
     def has_quorum(self) -> bool:
         """Tell that it has: one of one."""

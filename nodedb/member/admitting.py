@@ -19,6 +19,7 @@ from cluster.membership.admission import (
     refusal_response,
 )
 from cluster.membership.message import JoinResponse
+from cluster.raft.message import Configuration
 from nodedb.supervisor import loop_result
 from sql.errors import SqlError
 
@@ -121,9 +122,13 @@ class Admission:
             self._place()
             await asyncio.sleep(POLL_SECONDS)
         replicas = self._replicator.replicas
+        recorded = {
+            group_id: Configuration(record.voters, record.learners)
+            for group_id, record in self._metadata.cluster.groups.items()
+        }
         return join_response(
             node_id,
             self._metadata.cluster,
-            {group_id: replica.core.configuration for group_id, replica in replicas.items()},
+            recorded | {group_id: each.core.configuration for group_id, each in replicas.items()},
             {group_id: replica.core.leader_id for group_id, replica in replicas.items()},
         )

@@ -19,6 +19,7 @@ from cluster.membership.bulletins import (
     decode_bulletin,
     encode_bulletin,
 )
+from cluster.membership.message import MemberGroup
 from cluster.raft.message import Configuration, EntryId
 from sql.errors import DiskFull
 
@@ -86,6 +87,14 @@ class GroupDirectory:
             return True
         configuration = self.configuration_of(group_id)
         return self._node_id in configuration.voters or self._node_id in configuration.learners
+
+    def member_groups(self) -> tuple[MemberGroup, ...]:
+        """Return all groups, as a node that joins or starts again is told of them."""
+        return tuple(
+            MemberGroup(group_id, self.leader_of(group_id), members.voters, members.learners)
+            for group_id in sorted({*self._replicas, *self._metadata.cluster.groups})
+            for members in (self.configuration_of(group_id),)
+        )
 
     def reason_to_remove(self, group_id: int) -> EntryId | None:
         """Return a committed entry as of which the replica here is no member, if there is one.
@@ -168,7 +177,7 @@ class BulletinExchange:
 
     def _on_answer(self, node_id: int, number: int, answer: Waiter[bytes]) -> None:
         self._calling.remove(node_id)
-        if answer.error is not None:
+        if answer.value is None:
             self._retry_at[node_id] = self._replicator.now() + RETRY_SECONDS
             return
         self._delivered[node_id] = number

@@ -10,6 +10,7 @@ a moment later (``on_turn``). The oracle's node is asked first; the other leader
 timestamp of its answer, which is passed on to them.
 
 A read concerns the metadata group and every data group, so it is at what all of them have closed.
+Of a group without a replica here it is what the leader has closed, which is asked for the rows.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from cluster.metadata.command import Batch, CatalogCommand
 from cluster.transport.methods import CLOSED_TIMESTAMPS
 from nodedb.kv.closing import commit_bounds
 from nodedb.kv.group import DataGroup
+from nodedb.member.directory import GroupDirectory
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -71,7 +73,10 @@ class FollowerReads:
         transport: Transport,
         schedule: Schedule,
         address_of: Callable[[int], str | None],
+        directory: GroupDirectory | None = None,
     ) -> None:
+        self._directory = directory or GroupDirectory(replicator, metadata)
+        self._closed_elsewhere: dict[int, int] = {}
         self.ask_count = 0
         self.answer_count = 0
         self._replicator = replicator
@@ -125,11 +130,20 @@ class FollowerReads:
             await self._transactions.pause(POLL_SECONDS)
 
     def usable(self) -> list[int]:
-        """Return up to which timestamp this node's replica of each group serves; 0: none."""
-        return list(map(self.closed_in, self._groups()))
+        """Return up to which timestamp each group is read without waiting; 0: none (rule 82)."""
+        return [self.closed_in(g) or self._closed_by_leader(g) for g in self._groups()]
+
+    def _closed_by_leader(self, group_id: int) -> int:
+        if self._directory.is_everywhere(group_id):
+            return 0
+        return self._closed_elsewhere.get(group_id, 0)
+
+    def forget(self, group_id: int) -> None:
+        """Take it that a replica is removed: the next one has yet to get that far."""
+        self._closed.forget(group_id)
 
     def closed_in(self, group_id: int) -> int:
-        """Return the same of one group (PROTOCOL rules 46, 51)."""
+        """Return up to where the replica here serves (PROTOCOL rules 46, 51)."""
         replica = self._replicator.replicas.get(group_id)
         if replica is None or replica.is_installing:
             return 0
@@ -162,8 +176,7 @@ class FollowerReads:
             self._send(leader, Ask(self._node_id, self._samples.ask(self._asked_at)))
 
     def _ask_others(self, told: Closed) -> None:
-        replicas = self._replicator.replicas
-        leaders = {replicas[g].core.leader_id for g in self._groups() if g in replicas}
+        leaders = set(map(self._directory.leader_of, self._groups()))
         for leader in sorted(leaders - {0, told.sender}):
             self._send(leader, Ask(self._node_id, told.number, told.oracle_timestamp))
 
@@ -193,6 +206,8 @@ class FollowerReads:
             self._ask_others(message)
         for pair in message.pairs:
             self._closed.add(pair)
+            known = self._closed_elsewhere.get(pair.group_id, 0)
+            self._closed_elsewhere[pair.group_id] = max(known, pair.timestamp)
             self._heard.add(pair.group_id)
 
     # Answering

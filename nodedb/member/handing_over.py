@@ -78,10 +78,10 @@ class HandOvers:
             self._poll(leader, core, heir, now + CLOSED_SECONDS_MAX)
 
     def _poll(self, leader: LockedGroup, core: RaftCore, heir: int, deadline: float) -> None:
-        is_awaited = core.is_leader and leader.is_in_use and self._now() < deadline
-        if core.is_leader and not core.transferring_to and not leader.is_in_use:
-            if self._now() < deadline:
-                self._transfer(core.group_id, heir)
+        is_in_time = core.is_leader and not core.transferring_to and self._now() < deadline
+        is_awaited = is_in_time and leader.is_in_use
+        if is_in_time and not is_awaited:
+            self._transfer(core.group_id, heir)
         if is_awaited or core.transferring_to:
             self._schedule.later(POLL_SECONDS, partial(self._poll, leader, core, heir, deadline))
         else:

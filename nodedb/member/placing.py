@@ -2,11 +2,15 @@
 
 Runs on every member; each step is taken by whoever leads the group concerned, one at a time, from
 what is observed then (``cluster.membership.placement``). A step that is lost is taken again.
+
+Where every process coordinates, data groups but the first are only where the metadata leader's plan
+wants them (``nodedb.member.planning``). Before that every node has all of them.
 """
 
 from __future__ import annotations
 
 import logging
+import math
 from typing import TYPE_CHECKING, Final
 
 from cluster.errors import ClusterError
@@ -17,7 +21,9 @@ from cluster.membership.placement import (
     TransferLeadership,
     next_step,
     nodes_to_activate,
+    odd,
 )
+from cluster.membership.spreading import replication_factor
 from cluster.metadata.command import (
     FinishDecommission,
     GroupReplicas,
@@ -25,15 +31,17 @@ from cluster.metadata.command import (
     SetGroups,
     encode_command,
 )
-from cluster.metadata.settings import value_of
+from cluster.metadata.settings import YIELDS_BECAUSE, value_of
 from nodedb.kv.fault_points import pass_no_step
-from nodedb.member.yielding import yields
+from nodedb.member.directory import GroupDirectory
+from nodedb.member.planning import PlacementPlanner
+from nodedb.member.yielding import TRANSACTIONS_SECONDS_MAX, yields
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from cluster.membership.bulletins import PlacementPlan
     from cluster.metadata.command import Command
-    from cluster.raft.message import Configuration
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.fault_points import OperationStep
     from nodedb.kv.replica import Replica
@@ -44,6 +52,7 @@ _LOGGER: Final = logging.getLogger("nodedb.placing")
 PERIOD_SECONDS: Final = 0.1
 REST_SECONDS: Final = 1.0
 """So long a node whose groups all sleep leaves them alone, unless it hears news of a node."""
+_SAFE_VOTERS: Final = 3
 REPEAT_SECONDS: Final = 2.0
 TRANSFER_SECONDS: Final = 0.5
 """How long a transfer of the lead is given before it is asked for again."""
@@ -58,7 +67,14 @@ class Placing:
         metadata: MetadataState,
         leadership: DataLeadership,
         is_live: Callable[[int], bool],
+        directory: GroupDirectory | None = None,
     ) -> None:
+        self.directory = directory or GroupDirectory(replicator, metadata)
+        self._planner = PlacementPlanner(replicator, metadata, self.directory)
+        self._publish: Callable[[PlacementPlan | None], None] | None = None
+        self._hand_over: Callable[[int, int, float], None] | None = None
+        self._committed: dict[int, int] = {}
+        """The commit index of each group at the last look."""
         self._replicator = replicator
         self._metadata = metadata
         self._leadership = leadership
@@ -69,9 +85,9 @@ class Placing:
         """What was proposed lately, and when."""
         self._silent_since: dict[int, float] = {}
         """Since when this node has not heard of those that are not live."""
-        self._settled: dict[int, tuple[tuple[PlacementNode, ...], Configuration]] = {}
+        self._settled: dict[int, object] = {}
         """What the groups in which nothing was to be done looked like."""
-        self._looked_at: tuple[PlacementNode, ...] = ()
+        self._looked_at: object = None
         self._look_at = 0.0
         """When the groups are looked at next, though they sleep."""
         self.pass_step: Callable[[OperationStep], None] = pass_no_step
@@ -79,21 +95,47 @@ class Placing:
         self.is_handing_over = False
         """This node drains: it leads nothing that others can lead."""
 
+    def spread_by(
+        self,
+        publish: Callable[[PlacementPlan | None], None],
+        hand_over: Callable[[int, int, float], None],
+    ) -> None:
+        """Say how bulletins are published, and groups handed over, where there are lives."""
+        self._publish, self._hand_over = publish, hand_over
+
     def step(self) -> None:
         """Take the next step in each group led here."""
         nodes, now = self._nodes(), self._replicator.now()
+        if self._publish is not None and self._metadata.cluster.has_lives:
+            self._publish(self._planner.plan(nodes))
+        news = nodes, self.directory.board.version
         is_at_rest = not self._replicator.raft.has_awake and not self.is_handing_over
-        if is_at_rest and nodes == self._looked_at and now < self._look_at:
+        if is_at_rest and news == self._looked_at and now < self._look_at:
             return
-        self._looked_at, self._look_at = nodes, now + REST_SECONDS
+        self._looked_at, self._look_at = news, now + REST_SECONDS
         for group_id, replica in self._replicator.replicas.items():
             if replica.core.is_leader and not self.is_handing_over:
                 self._step_group(group_id, replica, nodes)
         self._follow_data()
-        if not self.is_handing_over:
+        if self._metadata.cluster.has_lives:
+            self._follow_plan()
+        elif not self.is_handing_over:
             self._spread_leaders(nodes)
         if self._replicator.replicas[METADATA_GROUP].core.is_leader:
             self._record(nodes)
+
+    def has_its_votes(self) -> bool:
+        """Tell whether this node votes in all groups in which it is meant to."""
+        directory, own = self.directory, self._replicator.node_id
+        for group_id in self._metadata.cluster.groups:
+            voters = directory.configuration_of(group_id).voters
+            # With lives any that has enough voters is as safe as it gets.
+            is_safe = self._metadata.cluster.has_lives and len(voters) >= min(
+                _SAFE_VOTERS, odd(replication_factor(self._metadata.cluster))
+            )
+            if own not in voters and not is_safe:
+                return False
+        return True
 
     def _nodes(self) -> tuple[PlacementNode, ...]:
         cluster, now = self._metadata.cluster, self._replicator.now()
@@ -119,6 +161,9 @@ class Placing:
                 has_data=record.state == "draining"
                 and any(g != METADATA_GROUP for g in cluster.groups_of_node(node_id)),
                 is_metadata_voter=node_id in metadata_voters,
+                machine_id=cluster.machine_of(node_id),
+                yields=yields(cluster, node_id),
+                lacks_room=(node_id, YIELDS_BECAUSE) in cluster.settings,
             )
             for node_id, record in sorted(cluster.nodes.items())
         )
@@ -127,13 +172,21 @@ class Placing:
         core, cluster = replica.core, self._metadata.cluster
         matches = {peer: progress.match_index for peer, progress in core.progress.items()}
         matches[self._replicator.node_id] = replica.log.durable_index()
+        commit_index = core.commit_index
+        if not self.directory.is_everywhere(group_id):
+            # A decommission ends by the record: nobody gets a vote that it knows nothing of.
+            recorded = cluster.groups[group_id].replicas if group_id in cluster.groups else ()
+            matches = {peer: index for peer, index in matches.items() if peer in recorded}
+        if cluster.has_lives:
+            # An only voter commits before it sends: under load nobody is ever near to it.
+            commit_index = self._committed.get(group_id) or commit_index
         return GroupView(
             group_id,
             core.leader_id,
             core.configuration,
             matches,
-            core.commit_index,
-            int(value_of("replication_factor", cluster.setting("replication_factor"))),
+            commit_index,
+            replication_factor(cluster),
             core.conf_change_in_flight,
             has_learners_everywhere=True,
         )
@@ -141,15 +194,24 @@ class Placing:
     def _step_group(
         self, group_id: int, replica: Replica, nodes: tuple[PlacementNode, ...]
     ) -> None:
-        key = nodes, replica.core.configuration
+        target = self.directory.board.plan.targets.get(group_id)
+        if target is None and not self.directory.is_everywhere(group_id):
+            return
+        key = nodes, replica.core.configuration, target
         if replica.core.is_quiescent and self._settled.get(group_id) == key:
             return  # Nothing was to be done, and nothing has happened since.
-        step = next_step(self._view(group_id, replica), nodes)
+        step = next_step(self._view(group_id, replica), nodes, target)
+        self._committed[group_id] = replica.core.commit_index
         if step is None:
-            self._settled[group_id] = key
+            if target is None or target.voters == replica.core.configuration.voters:
+                self._settled[group_id] = key
             return
         if isinstance(step, TransferLeadership):
-            self.transfer(group_id, step.target)
+            own = self._metadata.cluster.nodes.get(self._replicator.node_id)
+            may_wait = target is not None and own is not None and own.state != "draining"
+            self.hand_over(
+                group_id, step.target, math.inf if may_wait else TRANSACTIONS_SECONDS_MAX
+            )
             return
         extra = {"group": group_id, "term": replica.core.term}
         action = step.kind.replace("_", " ")
@@ -159,6 +221,15 @@ class Placing:
             self._replicator.propose_conf_change(group_id, step)
         except ClusterError as error:
             _LOGGER.info("group %d: not now: %s", group_id, error, extra=extra)
+
+    def hand_over(
+        self, group_id: int, heir: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
+    ) -> None:
+        """Transfer a group, with patience for those who have locks; asked until it is done."""
+        if self._hand_over is None or not self._metadata.cluster.has_lives:
+            self.transfer(group_id, heir)
+        else:
+            self._hand_over(group_id, heir, patience_seconds)
 
     def transfer(self, group_id: int, target: int) -> None:
         """Hand a group to another node, at most every ``TRANSFER_SECONDS``."""
@@ -179,6 +250,14 @@ class Placing:
         if target := self._leadership.better_leader():
             self.transfer(FIRST_DATA_GROUP, target)
 
+    def _follow_plan(self) -> None:
+        """Hand over the groups that others are to lead."""
+        for group_id, (term, heir) in self.directory.board.plan.heirs.items():
+            replica = self._replicator.replicas.get(group_id)
+            is_meant = replica is not None and replica.core.is_leader and replica.core.term == term
+            if is_meant and self._is_live(heir):
+                self.hand_over(group_id, heir, math.inf)
+
     def _spread_leaders(self, nodes: tuple[PlacementNode, ...]) -> None:
         """Hand a data group to the live voter that leads the fewest, if this node leads many more.
 
@@ -190,8 +269,8 @@ class Placing:
         own = self._replicator.node_id
         settled = {
             group_id
-            for group_id, (known, configuration) in self._settled.items()
-            if known == nodes and configuration == replicas[group_id].core.configuration
+            for group_id, known in self._settled.items()
+            if known == (nodes, replicas[group_id].core.configuration, None)
         }
         counts = dict.fromkeys(replicas[FIRST_DATA_GROUP].core.configuration.voters, 0.0)
         for group_id in groups:
@@ -221,12 +300,18 @@ class Placing:
             return
         cluster = self._metadata.cluster
         changed = []
+        present = {node.node_id for node in nodes if node.state != "decommissioned"}
+        configurations = {g: led.configuration for g, led in self.directory.board.members.items()}
         for group_id, replica in self._replicator.replicas.items():
-            configuration = replica.core.applied_configuration
+            if self.directory.is_everywhere(group_id):
+                configurations[group_id] = replica.core.applied_configuration
+        for group_id, configuration in sorted(configurations.items()):
             record = cluster.groups.get(group_id)
             known = None if record is None else (record.voters, record.learners)
             # A replica that is new here may not have heard yet who is in its group.
             if configuration.voters and known != (configuration.voters, configuration.learners):
+                if not present.issuperset(configuration.voters + configuration.learners):
+                    continue  # It would be refused, and hold up the other groups' records.
                 changed.append(
                     GroupReplicas(group_id, configuration.voters, configuration.learners)
                 )

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
     from cluster.transport.api import Peer, Stream, Transport
     from nodedb.clock import Clock
+    from nodedb.kv.replica import Replica
     from nodedb.kv.replicator import Replicator
     from nodedb.storage.engine import Engine
     from nodedb.storage.snapshot_receive import SnapshotInbox, SnapshotReceiver
@@ -46,6 +47,8 @@ INSTALLED: Final = b"installed"
 _FAILURES: Final = (TransportError, SnapshotError, StorageFull, MapFull, TooManySnapshots)
 COLLECT_SECONDS: Final = 60.0
 READERS_SECONDS: Final = 5.0
+TRIMMED_BYTES: Final = 64 * 1024
+"""What a step of removing counts as towards the next commit, which frees its pages."""
 
 
 class SnapshotTransfers:
@@ -89,6 +92,13 @@ class SnapshotTransfers:
     def _close_readers(self) -> None:
         """End what was not read from for long: it keeps the engine from reusing pages."""
         self._sources.collect(self._clock.monotonic())
+        if self._engine.trim_dropped():
+            self._supervisor.start("free old rows", self._trim())
+
+    def forget(self, group_id: int) -> None:
+        """Free the room of a replica that was removed."""
+        self._sources.forget(group_id)
+        self._supervisor.start("free old rows", self._trim())
 
     def _collect(self) -> None:
         self._inbox.collect(self._clock.wall_us() / 1_000_000)
@@ -100,15 +110,16 @@ class SnapshotTransfers:
     def start(self, group_id: int, node_id: int) -> None:
         """Send a snapshot in the background; the replicator learns how it ended."""
         self._supervisor.start(
-            f"snapshot of group {group_id} to node {node_id}", self._send(group_id, node_id)
+            f"snapshot of group {group_id} to node {node_id}",
+            self._send(self._replicator.replicas[group_id], node_id),
         )
 
-    async def _send(self, group_id: int, node_id: int) -> None:
-        replica = self._replicator.replicas[group_id]
+    async def _send(self, replica: Replica, node_id: int) -> None:
+        group_id = replica.group_id
         index = 0
         is_installed = False
         try:
-            await self._between_entries(group_id)
+            await self._between_entries(replica)
             reader = self._sources.open(
                 group_id, index_min=replica.log.first_index() - 1, now=self._clock.monotonic()
             )
@@ -133,7 +144,8 @@ class SnapshotTransfers:
                 extra={"group": group_id},
             )
         finally:
-            self._replicator.on_snapshot_result(group_id, node_id, index, ok=is_installed)
+            if self._replicator.replicas.get(group_id) is replica:
+                self._replicator.on_snapshot_result(group_id, node_id, index, ok=is_installed)
 
     async def _transfer(self, reader: SnapshotReader, node_id: int) -> None:
         address = self._address_of(node_id)
@@ -174,7 +186,7 @@ class SnapshotTransfers:
             receiver.accept(
                 decode_chunk(await _received_chunk(stream)), self._clock.wall_us() / 1_000_000
             )
-        await self._install(offer.group_id, receiver)
+        await self._install(replica, receiver)
         _LOGGER.info(
             "group %d: installed the snapshot of %d from node %d",
             offer.group_id,
@@ -184,10 +196,10 @@ class SnapshotTransfers:
         )
         await stream.send(INSTALLED)
 
-    async def _install(self, group_id: int, receiver: SnapshotReceiver) -> None:
-        replicator = self._replicator
-        await self._between_entries(group_id)
-        if replicator.replicas[group_id].is_installing:
+    async def _install(self, replica: Replica, receiver: SnapshotReceiver) -> None:
+        replicator, group_id = self._replicator, replica.group_id
+        await self._between_entries(replica)
+        if replica.is_installing:
             raise SnapshotRefused(f"a snapshot of group {group_id} is being installed")
         replicator.begin_install(group_id)
         try:
@@ -206,13 +218,18 @@ class SnapshotTransfers:
 
     async def _trim(self) -> None:
         """Remove the file and the old state, a step in each turn of the loop."""
-        while self._inbox.trim() or self._engine.trim_dropped():  # noqa: ASYNC110  one turn each
+        while self._inbox.trim() or self._engine.trim_dropped():
+            self._replicator.note_local_change(TRIMMED_BYTES)
             await asyncio.sleep(0)
+        self._replicator.note_local_change(1)
 
-    async def _between_entries(self, group_id: int) -> None:
-        """Wait until no entry of the group is amid its slices."""
+    async def _between_entries(self, replica: Replica) -> None:
+        """Wait until none of its entries is amid its slices; SnapshotRefused if it is gone."""
+        group_id = replica.group_id
         while self._replicator.is_amid_entry(group_id):  # noqa: ASYNC110  one slice in each turn
             await asyncio.sleep(0)
+        if self._replicator.replicas.get(group_id) is not replica:
+            raise SnapshotRefused(f"the replica of group {group_id} is removed")
 
 
 async def _received(stream: Stream) -> bytes:

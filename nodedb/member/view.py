@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.settings import LACKS_PROCESSOR
 from nodedb.context.cluster_view import GroupStatus, NodeStatus, PeerStatus
+from nodedb.member.directory import GroupDirectory
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -45,7 +46,9 @@ class LiveClusterView:
         peers: PeerSource,
         liveness_of: Callable[[int], str],
         subsystem_states: Callable[[], list[tuple[str, bool, str]]],
+        directory: GroupDirectory | None = None,
     ) -> None:
+        self._directory = directory or GroupDirectory(replicator, metadata)
         self.node_id = replicator.node_id
         self.more_refusals: list[tuple[str, str]] = []
         """(address, sentence) of joins refused by this node, newest last."""
@@ -78,7 +81,7 @@ class LiveClusterView:
     def _node(self, record: NodeRecord, health: PeerHealth | None) -> NodeStatus:
         groups = tuple(
             group_id
-            for group_id in sorted(self._replicator.replicas)
+            for group_id in sorted({*self._replicator.replicas, *self._metadata.cluster.groups})
             if record.node_id in self._members(group_id)
         )
         is_reached = record.node_id == self.node_id or health is None or not health.failures
@@ -111,7 +114,7 @@ class LiveClusterView:
         )
 
     def _members(self, group_id: int) -> tuple[int, ...]:
-        configuration = self._replicator.replicas[group_id].core.configuration
+        configuration = self._directory.configuration_of(group_id)
         return configuration.voters + configuration.learners
 
     def groups(self) -> list[GroupStatus]:
@@ -142,16 +145,21 @@ class LiveClusterView:
 
     def replicas_of_group(self, group_id: int) -> tuple[int, ...]:
         """Return the nodes with a voter of the group, by id."""
-        replica = self._replicator.replicas.get(group_id)
-        if replica is not None:
-            return replica.core.configuration.voters
-        record = self._metadata.cluster.groups.get(group_id)
-        return () if record is None else record.voters
+        return self._directory.configuration_of(group_id).voters
 
     def leader_of_group(self, group_id: int) -> int:
         """Return the leader of a group as far as known, 0 otherwise."""
-        replica = self._replicator.replicas.get(group_id)
-        return 0 if replica is None else replica.core.leader_id
+        leader_id = self._directory.leader_of(group_id)
+        is_hearsay = group_id not in self._replicator.replicas
+        return 0 if is_hearsay and self._liveness_of(leader_id) in _GONE else leader_id
+
+    def term_of_group(self, group_id: int) -> int:
+        """Return the newest term of a group that is known."""
+        return self._directory.term_of(group_id)
+
+    def lack_of_room(self) -> str | None:
+        """Say why some group can take no more rows; None where only this node's room counts."""
+        return self._directory.lack_of_room() if self._metadata.cluster.has_lives else None
 
     def has_quorum(self) -> bool:
         """Tell whether every group with a replica here has a leader that is heard by a quorum.
@@ -164,6 +172,7 @@ class LiveClusterView:
         is_led = all(
             replica.core.leader_id or (group_id > FIRST_DATA_GROUP and not replica.applied_index)
             for group_id, replica in replicas.items()
+            if self._directory.is_member(group_id)
         )
         return is_led and METADATA_GROUP in replicas
 

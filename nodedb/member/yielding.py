@@ -94,7 +94,8 @@ class Yielding:
         if self._waits_since is None:
             self._waits_since = now
         is_late = now - self._waits_since >= TRANSACTIONS_SECONDS_MAX
-        if len(self._transactions.locks) and not is_late:
+        # With lives, ``transfer`` knows better who has locks: they are the group's own.
+        if len(self._transactions.locks) and not is_late and not self._metadata.cluster.has_lives:
             return
         for group_id, heir in led:
             self._transfer(group_id, heir)

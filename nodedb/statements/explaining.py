@@ -88,11 +88,11 @@ def _group_lines(
     session: SessionContext, traffic: Mapping[int, Traffic], *, timing: bool
 ) -> list[str]:
     """Tell what the data groups were asked for, and on which nodes."""
-    replicas = session.node.transactions.replicator.replicas
+    leader_of = session.node.cluster.leader_of_group
     lines = []
     for group_id, asked in sorted(traffic.items()):
         line = (
-            f"Data Group {group_id}: node={replicas[group_id].core.leader_id}"
+            f"Data Group {group_id}: node={leader_of(group_id)}"
             f" requests={asked.request_count} rows={asked.row_count} bytes={asked.byte_count}"
         )
         if asked.pushed:

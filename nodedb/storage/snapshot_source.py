@@ -264,6 +264,12 @@ class SnapshotSources:
         reader = self._readers.get(group_id)
         return None if reader is None else reader.header.index
 
+    def forget(self, group_id: int) -> None:
+        """Close the snapshot of a group whose replica is removed."""
+        reader = self._readers.pop(group_id, None)
+        if reader is not None:
+            reader.close()
+
     def collect(self, now: float) -> None:
         """Close what is too old or was left alone; call it every few seconds."""
         for group_id, reader in list(self._readers.items()):
