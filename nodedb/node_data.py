@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
-from cluster.raft.message import NO_ENTRY, Configuration
+from cluster.raft.message import Configuration
 from nodedb.catalog.metadata import MetadataState
 from nodedb.clock import (
     Clock,
@@ -138,7 +138,7 @@ class NodeData:
         assert self._started is not None
         record = self.metadata.cluster.groups.get(group_id)
         configuration = founding_configuration(self._started)
-        if floor_of(self._engine, group_id) != NO_ENTRY:
+        if floor_of(self._engine, group_id).index:
             configuration = Configuration((), ())
         elif record is not None and record.founders:
             # All who are to vote begin alike; others hear from the log who is in the group.

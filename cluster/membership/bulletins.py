@@ -61,6 +61,8 @@ class BulletinBoard:
         """By group: (term, node); node 0 once that one has ceased to lead."""
         self.members: dict[int, LedGroup] = {}
         """By group: the word about its latest entry, which need not be the latest leader's."""
+        self.full: dict[int, str] = {}
+        """The processes that lack room, with what they say of it."""
         self.plan = PlacementPlan()
         self.version = 0
         """Rises with each bulletin that is taken."""
@@ -76,6 +78,9 @@ class BulletinBoard:
                     self.leaders[led.group_id] = led.term, 0
         self.bulletins[sender] = bulletin
         self.version += 1
+        self.full.pop(sender, None)
+        if bulletin.lack_of_room:
+            self.full[sender] = bulletin.lack_of_room
         for led in bulletin.led:
             group_id = led.group_id
             if led.term >= self.leaders.get(group_id, (0, 0))[0]:

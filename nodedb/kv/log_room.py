@@ -37,6 +37,15 @@ VOTE_BYTES: Final = 256
 """Terms and votes are not applied to the engine."""
 
 
+def no_room(detail: str) -> sql_errors.DiskFull:
+    """Return the refusal of a statement that needs space."""
+    return sql_errors.DiskFull(
+        "could not extend the store: no space left",
+        detail=detail,
+        hint="Free disk space; reading, DELETE, TRUNCATE and DROP still work.",
+    )
+
+
 def _check_nothing(_payload: bytes) -> None:
     """Have room for everything."""
 
@@ -70,11 +79,7 @@ class LogRoom:
         try:
             return self._engine.ensure_room(byte_count)
         except (StorageFull, MapFull) as error:
-            raise sql_errors.DiskFull(
-                "could not extend the store: no space left",
-                detail=f"Node {node_id}: {error}.",
-                hint="Free disk space; reading, DELETE, TRUNCATE and DROP still work.",
-            ) from error
+            raise no_room(f"Node {node_id}: {error}.") from error
 
     def can_apply(self) -> bool:
         """Tell whether there is room for a slice of a long entry.

@@ -108,7 +108,7 @@ class GroupDirectory:
 
     def lack_of_room(self) -> str:
         """Say why some group with rows can take no more of them, "" if all can."""
-        full = {n: b.lack_of_room for n, b in self.board.bulletins.items() if b.lack_of_room}
+        full = self.board.full
         for group_id in {each.group_id for each in self._metadata.cluster.vshards} if full else ():
             voters = self.configuration_of(group_id).voters
             lacking = [voter for voter in voters if voter in full]
