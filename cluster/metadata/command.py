@@ -59,6 +59,23 @@ class CatalogChangeWithRows(CatalogCommand, frozen=True, tag=26):
     commit_timestamp: int = 0
 
 
+class CatalogChangeAt(CatalogChangeWithRows, frozen=True, tag=60):
+    """The same, with or without rows, by any process (``cluster.metadata.catalog_order``).
+
+    Its ``fence`` is the process's life.
+    """
+
+    node_id: int = 0
+    base_index: int = 0
+    prepared_index: int = 0
+
+
+class AbortChange(_Strict, frozen=True, tag=61):
+    """A transaction that has not committed with a catalog change by now never will."""
+
+    transaction_id: int
+
+
 class Batch(_Strict, frozen=True, tag=_BATCH_TAG):
     """Commands that take effect together, in order, or not at all."""
 
@@ -342,6 +359,8 @@ Command = Union[
     TimestampWindow,
     CatalogCommand,
     CatalogChangeWithRows,
+    CatalogChangeAt,
+    AbortChange,
     Batch,
     NodeJoin,
     NodeUpdate,

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeVar
 import msgspec
 
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
+from cluster.metadata.catalog_order import CatalogOrder
 from cluster.metadata.command import GroupReplicas, VshardRange
 from cluster.metadata.machines import MACHINE
 
@@ -147,6 +148,7 @@ class _Saved(msgspec.Struct, frozen=True, array_like=True):
     moved: tuple[MovedVshard, ...] = ()
     lives: tuple[LifeRecord, ...] = ()
     lives_version: int = 0
+    catalog_order: CatalogOrder = CatalogOrder()
 
 
 _encoder: Final = msgspec.msgpack.Encoder()
@@ -165,6 +167,7 @@ _MARKED: Final = (
     "vshards",
     "moved",
     "lives_version",
+    "catalog_order",
 )
 _MARKED_TABLES: Final = (
     "nodes",
@@ -226,6 +229,7 @@ class ClusterData:
         self.living: dict[int, LifeRecord] = {}
         """The same, by life."""
         self.lives_version = 0
+        self.catalog_order = CatalogOrder()
 
     def mark(self) -> dict[str, object]:
         """Remember everything for ``rollback``."""
@@ -268,6 +272,7 @@ class ClusterData:
             moved=self.moved,
             lives=_by_key(self.lives),
             lives_version=self.lives_version,
+            catalog_order=self.catalog_order,
         )
         return bytes((DATA_FORMAT,)) + _encoder.encode(saved)
 

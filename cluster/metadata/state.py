@@ -22,8 +22,10 @@ from typing import Final, assert_never
 
 from cluster.metadata import grants, lives, routing, topology, trust
 from cluster.metadata.command import (
+    AbortChange,
     Batch,
     BeginLife,
+    CatalogChangeAt,
     CatalogChangeWithRows,
     CatalogCommand,
     CatalogFence,
@@ -96,6 +98,8 @@ class ClusterState(ClusterData):
                 return _raise_window(self, command)
             case CatalogCommand():
                 return _change_catalog(self, command, index)
+            case AbortChange():
+                return _abort_change(self, command, index)
             case NodeJoin():
                 return topology.join(self, command, index)
             case NodeUpdate():
@@ -176,10 +180,26 @@ def _change_catalog(data: ClusterData, command: CatalogCommand, index: int) -> O
     fenced = _behind_fence(data, command.fence)
     if fenced is not None:
         return fenced
+    if isinstance(command, CatalogChangeAt):
+        refusal = data.catalog_order.refusal(
+            base_index=command.base_index,
+            transaction_id=transaction_id,
+            prepared_index=command.prepared_index,
+        )
+        if refusal is not None:
+            return refusal
+        data.catalog_order = data.catalog_order.with_change(node_id=command.node_id, index=index)
     if transaction_id:
         timestamp = command.commit_timestamp if isinstance(command, CatalogChangeWithRows) else 0
         data.decisions[transaction_id] = timestamp or index
     return Applied((command.payload,))
+
+
+def _abort_change(data: ClusterData, command: AbortChange, index: int) -> Outcome:
+    data.catalog_order = data.catalog_order.with_abort_mark(
+        transaction_id=command.transaction_id, index=index
+    )
+    return APPLIED
 
 
 def _behind_fence(data: ClusterData, fence: int) -> CommandRefused | None:

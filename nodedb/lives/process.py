@@ -79,6 +79,7 @@ class Lives:
         self._fresh_until = self._lease_until = -math.inf
         self._known: dict[int, LifeRecord] = {}
         self._known_version = 0
+        self._given_up = 0
         self._suspected_at: dict[int, float] = {}
         self._applying: list[tuple[int, Waiter[None]]] = []
 
@@ -177,12 +178,14 @@ class Lives:
             self._is_renewing = False
 
     async def _take_lease(self) -> bool:
+        if self._given_up and not self.has_ended(self._given_up):
+            await self._ask_keeper(m.Resign(self._given_up), RESIGN_SECONDS)
         asked_at = self._now()
         request = m.encode(m.RenewLease(self._incarnation))
         answer = await self._call_leader(self.life, LIFE, request, asked_at + LEASE_SECONDS)
         granted = m.replies.decode(answer)
         await self.applied(granted.index)
-        if self._has_resigned or self.has_ended(granted.life):
+        if self._has_resigned or granted.life == self._given_up or self.has_ended(granted.life):
             return False
         if not self._has_begun:
             await self._begin(granted.life)
@@ -211,6 +214,13 @@ class Lives:
         self._fresh_until = self._lease_until = -math.inf
         for callback in self.on_end:
             callback()
+
+    def give_up(self) -> None:
+        """End this process's life, and whatever of it is on its way; a new one follows."""
+        if self.life:
+            self._given_up = self.life
+            self._end()
+            self._renew_soon()
 
     async def resign(self) -> None:
         """End this process's life for good, so that nobody has to wait for its lease."""
