@@ -6,6 +6,7 @@ from typing import Final
 RAFT: Final = 1
 NODE_BEAT: Final = 2
 CLOSED_TIMESTAMPS: Final = 3
+BOOK: Final = 4
 
 # Calls.
 GREET: Final = 1
@@ -20,8 +21,7 @@ DATA_GROUP: Final = 9
 READ_POINT: Final = 10
 STATEMENT_ENTRY: Final = 11
 LIFE: Final = 12
-BOOK: Final = 13
-BOOK_HOLD: Final = 14
+RECORDED_ANSWER: Final = 13
 CATALOG: Final = 15
 WAITS: Final = 16
 TIMESTAMP_BATCH: Final = 17
@@ -47,8 +47,7 @@ METHOD_NAMES: Final = {
     READ_POINT: "read point",
     STATEMENT_ENTRY: "statement entry",
     LIFE: "life",
-    BOOK: "book",
-    BOOK_HOLD: "book hold",
+    RECORDED_ANSWER: "recorded answer",
     CATALOG: "catalog",
     WAITS: "waits",
     TIMESTAMP_BATCH: "timestamp batch",
