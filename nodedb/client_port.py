@@ -65,11 +65,16 @@ def read_client_tls(
     )
 
 
-async def listen_to_clients(sql: PgWireServer, config: NodeConfig, clock: Clock) -> None:
-    """Open the port. Raises OSError, which names the address, and CertificateError."""
+def offer_tls(sql: PgWireServer, config: NodeConfig, clock: Clock) -> None:
+    """Show clients the node's certificate, if it has one. Raises CertificateError."""
     if config.certs_dir is not None:
         tls = read_client_tls(config.certs_dir, config, clock, is_running=False)
         sql.tls = TlsOffer.of(*tls)
+
+
+async def listen_to_clients(sql: PgWireServer, config: NodeConfig, clock: Clock) -> None:
+    """Open the port. Raises OSError, which names the address, and CertificateError."""
+    offer_tls(sql, config, clock)
     host, port = config.sql_addr
     try:
         await sql.start(host, port)

@@ -30,8 +30,9 @@ def printable(text: str) -> str:
 class TextFormatter(logging.Formatter):
     """One line per event, and one for each function that an unexpected error came through."""
 
-    def __init__(self) -> None:
-        super().__init__(_TEXT)
+    def __init__(self, process: int | None = None) -> None:
+        """``process`` is the number of one of several that write to the same place."""
+        super().__init__(_TEXT if process is None else _TEXT.replace(":", f"[{process}]:"))
 
     def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802  the base class's name
         """Return the line without the error's functions."""
@@ -69,10 +70,10 @@ class JsonFormatter(logging.Formatter):
 _json_formatter: Final = JsonFormatter()
 
 
-def set_up(form: str, *, is_verbose: bool) -> None:
+def set_up(form: str, *, is_verbose: bool, process: int | None = None) -> None:
     """Begin to log, as ``text`` or ``json``; once per process."""
     handler = logging.StreamHandler(sys.stderr)
-    handler.setFormatter(_json_formatter if form == "json" else TextFormatter())
+    handler.setFormatter(_json_formatter if form == "json" else TextFormatter(process))
     logging.basicConfig(level=logging.DEBUG if is_verbose else logging.INFO, handlers=[handler])
 
 

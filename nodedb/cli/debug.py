@@ -8,6 +8,7 @@ applies as far as it is committed.
 from __future__ import annotations
 
 import json
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -63,6 +64,9 @@ def add_parser(commands: Any) -> None:
         (raft, raft_report, _raft_lines),
     ):
         parser.add_argument("store", metavar="STORE", help="the node's store directory")
+        parser.add_argument(
+            "--process", type=int, default=0, metavar="N", help="of a node of several (0)"
+        )
         parser.add_argument("--format", choices=("text", "json"), default="text")
         parser.set_defaults(act=_show, report=report, render=render)
     debug_zip.add_parser(actions)
@@ -78,6 +82,7 @@ def _show(arguments: argparse.Namespace) -> int:
     """Print the report. Raises CommandFailed."""
     from cluster.metadata.data import DamagedState  # noqa: PLC0415  not paid for by ``start``
     from nodedb.errors import StorageError  # noqa: PLC0415
+    from nodedb.machine.layout import store_of  # noqa: PLC0415
     from nodedb.storage.stopped_store import StoppedStore  # noqa: PLC0415
 
     if getattr(arguments, "limit", 1) < 1:
@@ -85,7 +90,7 @@ def _show(arguments: argparse.Namespace) -> int:
     make: Callable[[StoppedStore, argparse.Namespace], Report] = arguments.report
     render: Callable[[Report], Iterable[str]] = arguments.render
     try:
-        store = StoppedStore(arguments.store)
+        store = StoppedStore(str(store_of(Path(arguments.store), arguments.process)))
         try:
             report = _store_report(store) | make(store, arguments)
         finally:

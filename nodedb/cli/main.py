@@ -14,7 +14,7 @@ import importlib
 import logging
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Final
 
 from nodedb import log
@@ -24,6 +24,10 @@ from nodedb.config import ConfigFaults, NodeConfig, load_config
 from nodedb.config.cluster_checks import idle_flags
 from nodedb.config.node_config import field_names
 from nodedb.config.node_facts import idle_variables
+from nodedb.errors import StorageError
+from nodedb.machine import layout
+from nodedb.machine.seat import Seat, take_seat
+from nodedb.memory import process_limits
 
 _MODULES: Final = (
     "node",
@@ -93,7 +97,8 @@ def _announce(line: str) -> None:
     print(line, flush=True)
 
 
-def _start(arguments: argparse.Namespace) -> int:
+def _start(arguments: argparse.Namespace, given: Sequence[str]) -> int:
+    seat = take_seat()
     flags: dict[str, Any] = {
         name: getattr(arguments, name) for name, _ in field_names() if hasattr(arguments, name)
     }
@@ -101,13 +106,7 @@ def _start(arguments: argparse.Namespace) -> int:
     def read_config() -> NodeConfig:
         config = load_config(flags, os.environ, arguments.config)
         _check_variables(config)
-        return config
-
-    def read_config_again() -> NodeConfig:
-        try:
-            return read_config()
-        except ConfigFaults as faults:
-            raise ReloadFailed("; ".join(faults.faults)) from faults
+        return config if seat is None else seat.settings(config)
 
     try:
         config = read_config()
@@ -115,19 +114,42 @@ def _start(arguments: argparse.Namespace) -> int:
         for fault in faults.faults:
             print(f"nodedb: {fault}", file=sys.stderr)
         return 2
-    log.set_up(config.log_format, is_verbose=config.debug)
-    for sentence in (*idle_flags(config), *idle_variables(config.set)):
+    number = None if seat is None else seat.number
+    log.set_up(config.log_format, is_verbose=config.debug, process=number)
+    if seat is not None:
+        return _run_process(config, read_config, seat)
+    count = config.processes or layout.automatic_count(
+        layout.usable_cores(), process_limits(config.memory_bytes).resident
+    )
+    is_supervised = layout.needs_supervisor(config, count)
+    for sentence in (*(() if is_supervised else idle_flags(config)), *idle_variables(config.set)):
         logging.getLogger("nodedb").warning(sentence)
     if config.insecure:
         logging.getLogger("nodedb").warning(
             "INSECURE: clients from loopback%s are trusted without a password or encryption",
             "".join(f", {network}" for network in config.insecure_network),
         )
+    if is_supervised:
+        return _run_supervisor(config, count, given)
+    return _run_process(config, read_config, None)
+
+
+def _run_supervisor(config: NodeConfig, count: int, given: Sequence[str]) -> int:
+    from nodedb.machine.driver import MachineSupervisor  # noqa: PLC0415  one process needs none
+
+    async def serve() -> int:
+        return await MachineSupervisor(config, count, given, _announce).run()
+
+    return _run_loop(serve(), (StorageError, ValueError))
+
+
+def _run_process(
+    config: NodeConfig, read_config: Callable[[], NodeConfig], seat: Seat | None
+) -> int:
     # What the modules define lives as long as the process: looking for garbage among it while they
     # are imported takes a fifth of the start.
     gc.disable()
-    import uvloop  # noqa: PLC0415  not needed to print a usage message
-
+    from nodedb.machine.process import MachineProcess  # noqa: PLC0415
     from nodedb.node import START_FAILURES, NodeServer  # noqa: PLC0415
     from nodedb.reload import ReloadFailed  # noqa: PLC0415
 
@@ -137,20 +159,35 @@ def _start(arguments: argparse.Namespace) -> int:
     gc.enable()
     gc.set_threshold(*GC_THRESHOLDS)
 
+    def read_config_again() -> NodeConfig:
+        try:
+            return read_config()
+        except ConfigFaults as faults:
+            raise ReloadFailed("; ".join(faults.faults)) from faults
+
     async def serve() -> int:
         # The loop would keep a set of all asynchronous generators. Operators are such, several for
         # each statement, and closed by who opens them (``sql.executor.node``).
         sys.set_asyncgen_hooks(firstiter=None, finalizer=None)
+        if seat is not None:
+            return await MachineProcess(seat, config, read_config_again).serve()
         return await NodeServer(config, read_config=read_config_again).run(_announce)
+
+    return _run_loop(serve(), START_FAILURES)
+
+
+def _run_loop(serving: Coroutine[Any, Any, int], failures: tuple[type[Exception], ...]) -> int:
+    """Run a node to its end; one of the failures becomes a sentence for the operator."""
+    import uvloop  # noqa: PLC0415  not needed to print a usage message
 
     try:
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
-            return runner.run(serve())
+            return runner.run(serving)
     except OSError as error:
         where = f"{error.filename}: " if error.filename else ""
         print(f"nodedb: {where}{error.strerror or error}", file=sys.stderr)
         return 1
-    except START_FAILURES as error:
+    except failures as error:
         print(f"nodedb: {error}", file=sys.stderr)
         return 1
 
@@ -170,7 +207,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     only = given[0] if given and given[0] in known else ""
     parsed = _parser(only).parse_args(given)
     if parsed.command == "start":
-        return _start(parsed)
+        return _start(parsed, given)
     return _run_command(parsed)
 
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from cluster.membership.address import MalformedAddress, parse_advertised
 from nodedb.config.cluster_checks import cluster_faults
 from nodedb.config.hba import rule_faults
-from nodedb.config.node_config import Address, NodeConfig, field_names
+from nodedb.config.node_config import PROCESSES_MAX, Address, NodeConfig, field_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -83,6 +83,7 @@ _PARSERS: Final[dict[str, Callable[[Any], Any]]] = {
     "str": _parse_text,
 }
 _EVERYWHERE: Final = ("0.0.0.0", "::")  # noqa: S104  what is refused without an address to advertise
+_AUTOMATIC: Final = ("processes", "num_groups")
 _CHOICES: Final = {"role": ("voter", "replica"), "log_format": ("text", "json")}
 
 
@@ -115,6 +116,8 @@ def load_config(
 
 
 def _parse(name: str, type_name: str, value: Any) -> Any:
+    if name in _AUTOMATIC and value == "auto":
+        return 0
     parsed = _PARSERS[type_name](value)
     if name in _CHOICES and parsed not in _CHOICES[name]:
         raise ValueError(f"expected one of {', '.join(_CHOICES[name])}")
@@ -175,6 +178,8 @@ def _check(config: NodeConfig) -> list[str]:
     faults += rule_faults(
         config.hba, has_certificates=has_certificates, is_insecure=config.insecure
     )
+    if config.processes > PROCESSES_MAX:
+        faults.append(f"--processes {config.processes}: expected 1 to {PROCESSES_MAX}, or auto")
     if config.wal_segment_bytes < 1 << 20:
         faults.append("wal_segment_bytes must be at least 1 MiB")
     faults.extend(f"--set {item}: expected name=value" for item in config.set if "=" not in item)

@@ -29,6 +29,10 @@ _DEFAULT_HTTP: Final = Address("127.0.0.1", 6480)
 _DEFAULT_RPC: Final = Address("127.0.0.1", 9400)
 
 
+PROCESSES_DEFAULT: Final = 1
+"""0 is ``auto``: by the machine's cores."""
+PROCESSES_MAX: Final = 64
+
 _NO_SETTING: Final = {"is_setting": False}
 
 
@@ -37,6 +41,7 @@ class NodeConfig:
     """Settings of one node; ``docs/operations.md`` describes each."""
 
     store: Path
+    processes: int = PROCESSES_DEFAULT
     sql_addr: Address = _DEFAULT_SQL
     http_addr: Address = _DEFAULT_HTTP
     rpc_addr: Address = _DEFAULT_RPC
@@ -82,6 +87,8 @@ class NodeConfig:
     otlp_endpoint: str | None = None
     config_file: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
     """The TOML file that was read."""
+    machine_store: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
+    """Under a supervisor: the node's directory, in which this process has ``store``."""
     machine_id: int = dataclasses.field(default=0, metadata=_NO_SETTING)
     """For a further process that has yet to join: the id of its machine's first one."""
     join_token: str = dataclasses.field(default="", metadata=_NO_SETTING, repr=False)

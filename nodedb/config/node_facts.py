@@ -48,13 +48,14 @@ def node_facts(config: NodeConfig, sql_port: int) -> dict[str, str]:
 
     The numbers of connections are the session manager's: fewer may fit than were asked for.
     """
+    directory = str((config.machine_store or config.store).absolute())
     certificates = config.certs_dir
     asks_clients = any("clientcert=" in rule or rule.endswith(" cert") for rule in config.hba)
     return {
         "port": str(sql_port),
         "listen_addresses": config.sql_addr.host,
-        "data_directory": str(config.store.absolute()),
-        "unix_socket_directories": str(config.store.absolute()),
+        "data_directory": directory,
+        "unix_socket_directories": directory,
         "config_file": _shown(config.config_file),
         "hba_file": "",
         "ssl": "off" if certificates is None else "on",

@@ -30,3 +30,18 @@ class ClientIdentity(NamedTuple):
         """The peer's port, -1 where it has none."""
         port = self.peer.rpartition(":")[2]
         return int(port) if port.isdigit() else -1
+
+
+class SessionCensus:
+    """The sessions of the node's other processes, for limits on connections: here, of none."""
+
+    def sessions_elsewhere(self, *, role_id: int = 0, database_id: int = 0) -> int:
+        """Count them: all, those of a role, or those in a database."""
+        del role_id, database_id
+        return 0
+
+    def note(self, process_id: int, *, role_id: int, database_id: int) -> None:
+        """Have the others count a session of this process."""
+
+    def forget(self, process_id: int) -> None:
+        """Have them count it no more."""

@@ -7,7 +7,10 @@ before it are over. Firing twice is harmless.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 PHASES: Final = (
     "boot",
@@ -38,6 +41,7 @@ class StartPhases:
         self.current: str = PHASES[0]
         self.is_over = False
         self.error = ""
+        self.on_enter: Callable[[str], object] = str
         self.add_gate(PHASES[0], PHASES[0])
 
     def add_gate(self, phase: str, gate: str) -> None:
@@ -60,6 +64,7 @@ class StartPhases:
         self.add_gate(phase, phase)
         for earlier in PHASES[: PHASES.index(phase)]:
             self.fire(earlier, earlier)
+        self.on_enter(self.current)
 
     def finish(self) -> None:
         """Say that the node serves."""

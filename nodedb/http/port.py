@@ -89,17 +89,23 @@ class HttpPort:
         )
         self.port = 0
 
-    async def start(self, listener: socket.socket) -> None:
-        """Serve a listening socket, and the admin socket if the node has a store."""
+    async def start(self, listener: socket.socket | None) -> None:
+        """Serve a listening socket, or what ``take`` is given; and the store's admin socket."""
         loop = asyncio.get_running_loop()
         self._administrators = Administrators(self._services, loop.time)
         await self._runner.setup()
-        listener.setblocking(False)  # noqa: FBT003  the socket's own interface
-        connections = self._connections(self._connections_max)
-        self._keep(await loop.create_server(connections, sock=listener))
-        self.port = listener.getsockname()[1]
+        self._clients = self._connections(self._connections_max)
+        self._keeps_alive = listener is not None
+        if listener is not None:
+            listener.setblocking(False)  # noqa: FBT003  the socket's own interface
+            self._keep(await loop.create_server(self._clients, sock=listener))
+            self.port = listener.getsockname()[1]
         if self._services.store:
             await self._serve_admin_socket(self._services.store)
+
+    async def take(self, connection: socket.socket) -> None:
+        """Answer one request of a supervisor's connection: the next may be for another process."""
+        await asyncio.get_running_loop().connect_accepted_socket(self._clients, connection)
 
     async def _serve_admin_socket(self, store: str) -> None:
         loop = asyncio.get_running_loop()
@@ -141,11 +147,13 @@ class HttpPort:
         with answering(request):
             try:
                 await read_whole(request, self._limits.body_seconds)
-                return await self._let_in(request, handler)
+                response = await self._let_in(request, handler)
             except BadRequest as error:
                 response = _failed(str(error), status=error.status)
                 response.force_close()
-                return response
+            if not self._keeps_alive:
+                response.force_close()
+            return response
 
     async def _let_in(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         services = self._services

@@ -119,7 +119,7 @@ class StartingResponder:
                 return
             if part:
                 is_live = client.request.startswith((b"GET /health/live ", b"HEAD /health/live "))
-                client.channel.sendall(_response(live() if is_live else starting(self._phases)))
+                client.channel.sendall(json_response(live() if is_live else starting(self._phases)))
         self._drop(selector, client)
 
     def _drop(self, selector: selectors.BaseSelector, client: _Client) -> None:
@@ -128,10 +128,15 @@ class StartingResponder:
         client.channel.close()
 
 
-def _response(answer: HealthAnswer) -> bytes:
-    body = json.dumps(answer.body).encode()
+def json_response(answer: HealthAnswer) -> bytes:
+    """Return the bytes of an answer that ends its connection."""
+    return whole_response(answer.status, b"application/json", json.dumps(answer.body).encode())
+
+
+def whole_response(status: int, content_type: bytes, body: bytes) -> bytes:
+    """Return the same for any text."""
     return (
-        b"HTTP/1.1 %d %s\r\nContent-Type: application/json; charset=utf-8\r\n"
+        b"HTTP/1.1 %d %s\r\nContent-Type: %s; charset=utf-8\r\n"
         b"Content-Length: %d\r\nConnection: close\r\n\r\n%s"
-        % (answer.status, _REASONS[answer.status], len(body), body)
+        % (status, _REASONS[status], content_type, len(body), body)
     )

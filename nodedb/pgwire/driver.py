@@ -81,9 +81,18 @@ class PgWireServer:
         assert not self._port, "started twice"
         if ssl_context is not None:
             self.tls = TlsOffer.of(ssl_context, certificate_der)
-        self._port = await self._acceptor.listen(host, port)
+        self.start_behind(await self._acceptor.listen(host, port))
+
+    def start_behind(self, port: int) -> None:
+        """Serve the clients of a port that is listened on already."""
+        self._port = port
         if self.settings.idle_timeout_seconds > 0:
             self._sweep_idle(asyncio.get_running_loop())
+
+    async def take(self, connection: socket.socket) -> None:
+        """Serve a connection that another process has accepted. Raises OSError."""
+        loop = asyncio.get_running_loop()
+        await loop.connect_accepted_socket(lambda: _ClientProtocol(self, loop), connection)
 
     def listen_locally(self, listener: socket.socket) -> None:
         """Let in whoever can open this Unix socket, as any role (``storage.local_socket``)."""

@@ -1,0 +1,1 @@
+"""Several processes as one node: their supervisor, and what each does differently under it."""
