@@ -47,10 +47,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.raft.following import Following
 from cluster.raft.message import (
+    NO_ENTRY,
     NOBODY,
     AppendRequest,
     AppendResponse,
     Configuration,
+    EntryId,
     Heartbeat,
     HeartbeatResponse,
     Message,
@@ -78,6 +80,7 @@ class RaftCore(Following):
     ``configuration`` is that of ``applied_index``; changes in the log above it are found there. A
     replica that is the only voter is the leader when the constructor returns, its empty entry
     appended; all others follow, and neither vote nor campaign for one longest election timeout.
+    ``floor`` is a committed entry at or beyond all that a removed replica of this node once had.
     """
 
     def __init__(
@@ -91,6 +94,7 @@ class RaftCore(Following):
         applied_index: int,
         random: Random,
         now: float,
+        floor: EntryId = NO_ENTRY,
     ) -> None:
         faults = config.faults()
         assert not faults, faults
@@ -104,6 +108,7 @@ class RaftCore(Following):
             applied_index=applied_index,
             random=random,
             now=now,
+            floor=floor,
         )
         self._idle = Ready([], -1, [], [])
         if self._is_alone():

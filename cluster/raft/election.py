@@ -107,12 +107,6 @@ class Election(Replication):
         members = self._quorum_members()
         return len(members) - len(self._refused.intersection(members)) < self._quorum
 
-    def _last_entry(self) -> EntryId:
-        index = self.log.last_index()
-        term = self.log.term_at(index)
-        assert term is not None
-        return EntryId(term, index)
-
     # Voting
 
     def _may_help_elect(self, now: float, *, is_forced: bool) -> bool:
@@ -140,7 +134,7 @@ class Election(Replication):
             return
         is_granted = (
             request.term > self.term
-            and EntryId(request.last_term, request.last_index) >= self._last_entry()
+            and EntryId(request.last_term, request.last_index) >= self.last_promised()
         )
         self._outbox.append(
             PreVoteResponse(
@@ -161,7 +155,7 @@ class Election(Replication):
             self.voted_for in (NOBODY, request.sender)
             # The leader of this term is known: nobody else may win it.
             and self.leader_id in (NOBODY, request.sender)
-            and EntryId(request.last_term, request.last_index) >= self._last_entry()
+            and EntryId(request.last_term, request.last_index) >= self.last_promised()
         )
         if is_granted:
             if self.voted_for == NOBODY:
@@ -207,7 +201,7 @@ class Election(Replication):
         Also soon after a start, see ``_may_help_elect``: a rolling restart hands the lead to nodes
         that have just come back.
         """
-        if self.role is LEADER or not self._is_voter:
+        if self.role is LEADER or not self._is_voter or not self._may_campaign():
             return
         assert message.term == self.term
         self._become_candidate(now, is_forced=True)

@@ -37,6 +37,10 @@ class EntryId(NamedTuple):
     index: int  # type: ignore[assignment]  # hides tuple.index, which nobody wants here
 
 
+NO_ENTRY: Final = EntryId(0, 0)
+"""Before the first one."""
+
+
 class HardState(NamedTuple):
     """What must be durable before an answer leaves; ``voted_for`` is 0 for nobody.
 

@@ -14,7 +14,7 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from cluster.raft.configuration import ConfigurationHistory, quorum_size
-from cluster.raft.message import NOBODY, Configuration, HardState, Message
+from cluster.raft.message import NOBODY, Configuration, EntryId, HardState, Message
 
 if TYPE_CHECKING:
     from random import Random
@@ -55,8 +55,10 @@ class ReplicaState:
         applied_index: int,
         random: Random,
         now: float,
+        floor: EntryId,
     ) -> None:
         self.config = config
+        self._floor = floor
         self.group_id = group_id
         self.node_id = node_id
         self.log = log
@@ -135,6 +137,8 @@ class ReplicaState:
         log nobody refuses: it must be able to be elected once more, though its own vote does not
         count (thesis §4.2.2).
         """
+        if self._last_entry() < self._floor:
+            return False  # The configurations that it reads are those of the past.
         return self._is_voter or (
             self.conf_change_in_flight and self.node_id in self._history.before_last_change.voters
         )
@@ -156,6 +160,16 @@ class ReplicaState:
         self._is_only_voter = members == (self.node_id,)
 
     # Term and vote
+
+    def _last_entry(self) -> EntryId:
+        index = self.log.last_index()
+        term = self.log.term_at(index)
+        assert term is not None
+        return EntryId(term, index)
+
+    def last_promised(self) -> EntryId:
+        """Return what a candidate must have: the last entry, of this log or of a removed one."""
+        return max(self._last_entry(), self._floor)
 
     def _enter_term(self, term: int, voted_for: int) -> None:
         """Begin a newer term; durable before anything of it leaves (§5.1).

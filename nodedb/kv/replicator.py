@@ -33,6 +33,7 @@ from nodedb.kv.fates import leave_unknown, refuse, surely_not_applied, too_long
 from nodedb.kv.fault_points import PassPlace, pass_none
 from nodedb.kv.log_room import LONG_ENTRY_BYTES, LogRoom
 from nodedb.kv.outside import Nobody, Outside
+from nodedb.kv.removal import remove_replica, settle_removal
 from nodedb.kv.replay import replay
 from nodedb.kv.replica import (
     CONFIGURATION_KEY,
@@ -51,7 +52,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from cluster.multiraft.message import Beat
-    from cluster.raft.message import ConfChange, Message
+    from cluster.raft.message import ConfChange, EntryId, Message
     from nodedb.schedule import Schedule
     from nodedb.storage.engine import Engine
     from nodedb.storage.wal import Wal
@@ -152,6 +153,7 @@ class Replicator:
         ``configuration`` is that of a replica that is new here; the default is this node alone. A
         group's only voter applies its whole log at once, another what it knows to be committed.
         """
+        floor = settle_removal(self._wal, self._engine, group_id)
         settle_log(self._wal, self._engine, group_id)
         stored = stored_configuration(self._engine, group_id)
         if stored is None:
@@ -179,11 +181,32 @@ class Replicator:
             applied_index=applied_index,
             random=Random(self._seed),
             now=self.now(),
+            floor=floor,
         )
         meta = meta_space(self._engine, group_id)
         self.replicas[group_id] = Replica(group_id, machine, core, log, meta)
         self.raft.add(core)
         self._applier.note_unsaved()
+
+    def remove_group(self, group_id: int, floor: EntryId) -> bool:
+        """Remove a replica that is no member as of a committed entry; False: not just now."""
+        replica = self.replicas[group_id]
+        assert replica.core.last_promised() <= floor, (group_id, floor)
+        is_busy = replica.core.is_leader or replica.is_installing or self.is_amid_entry(group_id)
+        if is_busy or self._stopped or self._bundles or replica.core.has_output:
+            return False
+        del self.replicas[group_id]
+        self.raft.remove(group_id)
+        self._applier.forget(replica)
+        try:
+            remove_replica(self._wal, self._engine, group_id, floor)
+        except StorageError as error:
+            self._fail(error)
+        self._take_turn()
+        leave_unknown(replica.take_proposed(), "this node has left its group meanwhile")
+        for _, waiter in replica.reads:
+            waiter.set_result(False)
+        return True
 
     def reconfigure(self, config: RaftConfig) -> None:
         """Go on with other timeouts: each replica's next deadline is made of them."""
@@ -297,8 +320,8 @@ class Replicator:
         Done once everything that was acknowledged before is applied here.
         """
         waiter: Waiter[bool] = Waiter()
-        core = self.raft.touch(group_id)
-        if not core.is_leader or self._stopped:
+        core = self.raft.touch(group_id) if group_id in self.replicas else None
+        if core is None or not core.is_leader or self._stopped:
             waiter.set_result(False)
             return waiter
         self._read_number += 1
