@@ -36,6 +36,8 @@ from nodedb.kv.effects import (
     CollectGarbage,
     Completed,
     Completing,
+    CopiedRows,
+    CopyBegun,
     Effects,
     Fenced,
     FinishPrepared,
@@ -47,6 +49,7 @@ from nodedb.kv.effects import (
     PreparedRows,
     RowsPiece,
     RowWrites,
+    SweptRows,
     VshardFence,
     Write,
     decode_effects,
@@ -54,9 +57,11 @@ from nodedb.kv.effects import (
 )
 from nodedb.kv.kept_rows import KeptRows
 from nodedb.kv.keys import (
+    FIRST_TABLE_STORAGE_ID,
     HEADER,
     HEADER_BYTES,
     PREFIX,
+    TIMESTAMP_MAX,
     history_key,
     history_timestamp,
     prefix_range,
@@ -160,6 +165,7 @@ class DataGroup:
             self._meta, self._apply_timestamped, self.pieces, self._run_slices
         )
         """Of transactions that concern several groups."""
+        self._hidden = self.records.vshard_fences.hidden
         self.vshard_keys = array("q", bytes(8 * VSHARD_COUNT))
         self.vshard_bytes = array("q", bytes(8 * VSHARD_COUNT))
         self.kept = KeptRows()
@@ -254,6 +260,7 @@ class DataGroup:
                 self._dropped_in.update(dict.fromkeys(value.prefixes, self.collection_round))
             case CollectGarbage():
                 self.watermark = max(self.watermark, value.watermark)
+                self._hidden.forget_below(self.watermark)
             case PreparedRows():
                 self._meta.put(_prepared_key(value.transaction_id), encode_effects(value))
                 self.prepared.add(value.transaction_id)
@@ -277,7 +284,20 @@ class DataGroup:
                 return self._complete(
                     value.completion, None if inner is None else self.apply(inner, 0)
                 )
+            case CopyBegun() | CopiedRows() | SweptRows():
+                self._apply_hidden(value)
         return None
+
+    def _apply_hidden(self, value: CopyBegun | CopiedRows | SweptRows) -> None:
+        """Apply an entry about rows that are another group's (``nodedb.kv.hidden_vshards``)."""
+        if isinstance(value, CopiedRows):
+            self._apply_writes(value.timestamp, self._hidden.take(value))
+            self.last_timestamp = max(self.last_timestamp, value.timestamp)
+        elif isinstance(value, SweptRows):
+            for timestamp, writes in self._hidden.sweep(value).items():
+                self._apply_writes(timestamp, writes)
+        elif not self.records.vshard_fences.standing:  # A cut relies on its copy.
+            self._hidden.begin(value)
 
     def _complete(
         self, completion: CompletionRecord, slices: Iterator[int] | None
@@ -473,8 +493,11 @@ class DataGroup:
         """Tell whether a key of [start, end) was written, or deleted, after a timestamp."""
         bound: bytes | None = start
         limit = _TIMESTAMP.pack(timestamp + 1)
+        hidden = self._hidden_at(start, TIMESTAMP_MAX) if self._hidden.has_any else None
         while bound is not None:
             values, bound = self.rows.scan_values(bound, end, NEWER_BATCH_ROWS, NEWER_BATCH_BYTES)
+            if hidden:
+                values = [value for value in values if value[_VSHARD_BYTES] not in hidden]
             if values and max(values) >= limit:
                 return True
         return False
@@ -522,11 +545,19 @@ class DataGroup:
         found: Iterable[Item] = items
         if items and not _are_visible([value for _, value in items], timestamp):
             found = self._visible(items, timestamp)
+        if self._hidden.has_any and (hidden := self._hidden_at(start, timestamp)):
+            found = [item for item in found if item[1][_VSHARD_BYTES] not in hidden]
         visible = [(key, value[HEADER_BYTES:]) for key, value in found]
         if len(items) < limit:
             return visible, None
         last = items[-1][0]
         return visible, last if reverse else last + b"\0"
+
+    def _hidden_at(self, start: bytes, timestamp: int) -> set[bytes]:
+        """Return the vshards, as headers have them, whose rows in a range are another group's."""
+        if start < FIRST_TABLE_STORAGE_ID:
+            return set()
+        return {_VSHARDS[vshard] for vshard in self._hidden.at(timestamp)}
 
     def scan_vshards(
         self,

@@ -60,6 +60,14 @@ class VshardSizes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=75
     """How much a group holds; the answer is ``VshardBytes``."""
 
 
+class PinVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=76):
+    """Of who writes without locks: keep vshards here, as locks would; the answer is ``Locked``."""
+
+    transaction_id: int
+    lock_lease: int
+    vshards: tuple[int, ...]
+
+
 class NotedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
     """The newest state of the keys up to the note ``last``; ``has_more``: there are later ones."""
 
@@ -81,5 +89,5 @@ class VshardBytes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72
     byte_counts: list[int]
 
 
-MoveRequest = Union[BeginCopy, ReadCopy, ReadNotes, WriteCopy, FenceCut, VshardSizes]
+MoveRequest = Union[BeginCopy, ReadCopy, ReadNotes, WriteCopy, FenceCut, VshardSizes, PinVshards]
 MoveAnswer = Union[NotedRows, CutFenced, VshardBytes]

@@ -4,26 +4,31 @@ Who moves them (``nodedb.txn.relocation``) need not know their writers. A write 
 the copy began, and is in it; or it was validated before the fence, is waited for and noted; or it
 is refused.
 
-Notes are in memory: with another leader the copy begins again. A fence is in the log
-(``nodedb.kv.vshard_fences``). Until its transaction is prepared it lasts as long as that one's
-lock lease does, and from then on until its outcome; so a lost coordinator leaves none behind.
+A process may route by what is no longer true. It is then refused locks and writes by their vshards,
+and reads because it does not know of the group's last cut.
+
+A fence is in the log (``nodedb.kv.vshard_fences``). Until its transaction is prepared it lasts as
+long as that one's lock lease does, then until its outcome; so a lost mover leaves none behind.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
-from nodedb.kv.coordinated_group import CoordinatedGroup
-from nodedb.kv.effects import TOMBSTONE, VshardFence, encode_effects
+from nodedb.kv.copying_group import CopyingGroup
+from nodedb.kv.effects import TOMBSTONE, CutFence, VshardFence, encode_effects
 from nodedb.kv.leaseholder import ENTRY_SECONDS
-from nodedb.kv.served_group import Refusal
-from nodedb.kv.vshard_fences import CopyNotes, written_vshards
+from nodedb.kv.recent_writes import Range, ReadSet
+from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal
+from nodedb.kv.vshard_fences import TABLE_KEYS, written_vshards
+from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection
 
-    from nodedb.kv.effects import Write
+    from nodedb.kv.effects import Intent, Write
     from nodedb.kv.group import DataGroup
     from nodedb.kv.holders import Holder
     from nodedb.kv.pending import Pending
@@ -31,12 +36,15 @@ if TYPE_CHECKING:
     from nodedb.kv.served_group import NewestTimestamp
     from nodedb.schedule import Schedule
 
-NOTES_SECONDS: Final = 60.0
-"""Notes are dropped when nothing was heard of their copy for so long."""
-_READING: Final = r.Read, r.Look, r.Scan, r.Aggregate
+CLOSE_SECONDS: Final = 0.3
+"""For so long those are waited for who have locks in vshards that are to leave."""
+POLL_SECONDS: Final = 0.005
+CUT_SECONDS: Final = 4.0
+"""A cut that is not prepared so long after its fence is given up."""
+_READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate
 
 
-class MovingGroup(CoordinatedGroup):
+class MovingGroup(CopyingGroup):
     """A group whose leader keeps writers from vshards that move, or have left."""
 
     def __init__(
@@ -49,33 +57,73 @@ class MovingGroup(CoordinatedGroup):
         ask: Callable[[int, r.Request], Awaitable[r.Answer]],
     ) -> None:
         super().__init__(group, replicator, schedule, newest, allocate, ask)
-        self._handlers |= {r.NoteWrites: self._note_writes, r.FenceVshards: self._fence_vshards}
-        self.fences = group.records.vshard_fences
+        self._handlers |= {
+            r.FenceVshards: self._fence_vshards,
+            m.FenceCut: self._fence_cut,
+            m.PinVshards: self._pin,
+            r.Get: self._get,
+        }
+        self.at_once[r.Get] = self._get_at_once
+        self._is_fencing = False
+        self._fenced_at = 0.0
         self._closing: frozenset[int] = frozenset()
-        """Vshards whose locks are waited for, to put up a fence."""
-        self._copy_id = 0
-        self._copied_at = 0.0
+        """Vshards whose locks are waited for, until their fence stands."""
 
     # For who moves
 
-    async def _note_writes(self, request: r.NoteWrites) -> r.Locked:
+    async def _fence_cut(self, request: m.FenceCut) -> m.CutFenced:
         term = await self._enter()
-        if request.copy_id >= self._copy_id and not request.vshards:
-            self.group.notes = None
-        elif request.copy_id > self._copy_id:
-            self.group.notes = CopyNotes(request.copy_id, term, request.vshards)
-        self._copy_id = max(self._copy_id, request.copy_id)
-        self._copied_at = self._now()
-        return r.Locked(term, [])
+        name, is_leaving = request.transaction_id, request.term > 0
+        self._check_copy(request)
+        if self._is_fencing:
+            raise Refusal(r.NOT_SERVED, detail="a fence is being put up")
+        lock_lease = self._holder(name, 0).lock_lease
+        self._is_fencing, self._fenced_at = True, self._now()
+        try:
+            fence = self.fences.standing.get(name)
+            if fence is None:
+                vshards = await self._close(request.vshards) if is_leaving else request.vshards
+                self._holder(name, lock_lease)
+                fence = CutFence(name, vshards, is_leaving)
+                if vshards and not await self._propose(fence, term):
+                    raise Refusal(r.LOCK_LEASE_OVER)
+            if fence.vshards:
+                await self._end_of_writers(fence)
+            self._check_copy(request)  # From here on the fence keeps it from being given up.
+            self._holder(name, lock_lease).seen_at = self._now()
+        except Refusal:
+            self._free(name)
+            raise
+        finally:
+            self._is_fencing, self._closing = False, frozenset()
+        return m.CutFenced(lock_lease, fence.vshards)
 
-    async def _extract(self, request: r.Extract) -> r.Extracted:
-        self._copied_at = self._now()
-        return await super()._extract(request)
+    def _check_copy(self, request: m.FenceCut) -> None:
+        hidden = self._hidden
+        if request.term:
+            self._notes_of(request.copy_id, request.term)
+        elif hidden.copy_id != request.copy_id or not hidden.arriving.issuperset(request.vshards):
+            raise Refusal(r.LOCK_LEASE_OVER)
+
+    async def _close(self, vshards: tuple[int, ...]) -> tuple[int, ...]:
+        """Wait briefly for who has locks in vshards; returns those in which nobody has, or will."""
+        self._closing = closing = frozenset(vshards)
+        deadline = self._now() + CLOSE_SECONDS
+        while (locked := closing & self._locked_vshards()) and self._now() < deadline:
+            await self._pause(POLL_SECONDS)
+            await self._enter()
+        self._closing = closing - locked
+        return tuple(sorted(self._closing))
+
+    def _locked_vshards(self) -> set[int]:
+        locked: set[int] = set()
+        for holder in self._holders:
+            locked.update(holder.vshards, holder.staged_vshards)
+        return locked
 
     async def _fence_vshards(self, request: r.FenceVshards) -> r.CaughtUp:
         term = await self._enter()
         transaction_id = request.transaction_id
-        self._copied_at = self._now()
         lock_lease = self._holder(transaction_id, 0).lock_lease
         fence = VshardFence(transaction_id, request.vshards, request.copy_id > 0)
         if not await self._propose(fence, term):
@@ -101,19 +149,30 @@ class MovingGroup(CoordinatedGroup):
         if not fence.is_leaving:
             return False
         intent = self._records.intents.get(pending.transaction_id)
-        if intent is None or pending.spans is not None:
+        if intent is None or pending.spans is not None or isinstance(fence, CutFence):
             return True
         return not written_vshards(intent.writes).isdisjoint(fence.vshards)
 
     def _noted(self, request: r.FenceVshards) -> list[Write]:
-        notes, newest = self.group.notes, self.group.newest
-        if notes is None or (notes.copy_id, notes.term) != (request.copy_id, request.term):
-            raise Refusal(r.LOCK_LEASE_OVER)
-        return [
+        notes, newest = self._notes_of(request.copy_id, request.term), self.group.newest
+        vshards = set(request.vshards)
+        return sorted(
             (vshard, key, newest(key) or TOMBSTONE)
-            for vshard in request.vshards
-            for key in sorted(notes.keys[vshard])
-        ]
+            for key, (_, vshard) in notes.keys.items()
+            if vshard in vshards
+        )
+
+    def _restored(self, intent: Intent) -> Pending:
+        pending = super()._restored(intent)
+        if isinstance(self.fences.standing.get(intent.transaction_id), CutFence):
+            pending.spans = ReadSet.of((), [TABLE_KEYS])
+        return pending
+
+    def _mark_cut(self, pending: Pending) -> None:
+        """Have everybody wait for a cut's outcome: an absent key does not tell its vshard."""
+        self.pending.remove(pending.transaction_id)
+        pending.spans = ReadSet.of((), [TABLE_KEYS])
+        self.pending.add(pending)
 
     # For who reads
 
@@ -125,6 +184,34 @@ class MovingGroup(CoordinatedGroup):
         if last_cut < self.fences.last_cut and isinstance(request, _READING):
             return r.Refused(r.NOT_SERVED, detail="vshards have moved, which is not known here yet")
         return answer
+
+    def _get_at_once(self, request: r.Get, life: int) -> r.Answer | None:
+        del life
+        try:
+            self._serve()
+            return self._get_unmarked(request)
+        except (Refusal, SnapshotTooOld):
+            return None
+
+    async def _get(self, request: r.Get) -> r.Payloads:
+        await self._enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (answer := self._get_unmarked(request)) is None:
+            writer = self.pending.writer_of((request.key,), request.timestamp)
+            assert writer is not None
+            await self._wait_for(writer, deadline)
+        return answer
+
+    def _get_unmarked(self, request: r.Get) -> r.Payloads | None:
+        key, timestamp = request.key, request.timestamp
+        if self.pending.writer_of((key,), timestamp) is not None:
+            return None
+        if timestamp >= 0:
+            self._newest.observe(timestamp)
+            return r.Payloads([self.group.read(key, timestamp)])
+        if request.vshard in self.fences.gone:
+            raise Refusal(r.MOVED)
+        return r.Payloads([self.group.newest(key)])
 
     # For who writes
 
@@ -143,6 +230,13 @@ class MovingGroup(CoordinatedGroup):
         ):
             raise Refusal(r.MOVED)
 
+    async def _pin(self, request: m.PinVshards) -> r.Locked:
+        await self._enter()
+        self.check_vshards(request.vshards, self._holders.get(request.transaction_id))
+        holder = self._holder(request.transaction_id, request.lock_lease)
+        holder.vshards.update(request.vshards)
+        return r.Locked(holder.lock_lease, [])
+
     async def _stage(self, request: r.Stage) -> r.Locked:
         answer = await super()._stage(request)
         holder = self._holder(request.transaction_id, answer.lock_lease)
@@ -150,9 +244,28 @@ class MovingGroup(CoordinatedGroup):
         return answer
 
     def _validate(self, request: r.Commit | r.Prepare) -> Pending:
-        if self.fences.closed and request.transaction_id not in self.fences.standing:
+        if not self.fences.closed:
+            return super()._validate(request)
+        fence = self.fences.standing.get(request.transaction_id)
+        if fence is None:
             self._check_fences(request)
-        return super()._validate(request)
+        pending = super()._validate(request)
+        if isinstance(fence, CutFence):
+            self._mark_cut(pending)
+        return pending
+
+    def _check_reads(
+        self, keys: Collection[bytes], ranges: Collection[Range], snapshot: int
+    ) -> None:
+        """Also refuse what was read before a cut: nobody here hears of writes behind it."""
+        if not keys and not ranges:
+            return
+        if snapshot < self.fences.last_cut or any(
+            isinstance(fence, CutFence) and fence.is_leaving
+            for fence in self.fences.standing.values()
+        ):
+            raise Refusal(r.CONFLICT)
+        super()._check_reads(keys, ranges, snapshot)
 
     def _check_fences(self, request: r.Commit | r.Prepare) -> None:
         """Refuse writes to vshards that have left; while that is open, have them come again."""
@@ -166,18 +279,14 @@ class MovingGroup(CoordinatedGroup):
 
     # What happens when nobody asks
 
-    def tick(self) -> None:
-        """Also drop the notes of a copy that was given up, whoever leads by now."""
-        if self.group.notes is not None and self._now() - self._copied_at > NOTES_SECONDS:
-            self.group.notes = None
-        super().tick()
-
     def _has_leftovers(self) -> bool:
         return bool(self.fences.standing) or super()._has_leftovers()
 
     def _drop_leftovers(self) -> None:
         super()._drop_leftovers()
-        for transaction_id in list(self.fences.standing):
+        for transaction_id, fence in list(self.fences.standing.items()):
+            if isinstance(fence, CutFence) and self._now() - self._fenced_at > CUT_SECONDS:
+                self._free(transaction_id)
             if self._holders.get(transaction_id) is None:
                 self._records.note_refused(transaction_id)
                 lifted = VshardFence(transaction_id)

@@ -9,11 +9,13 @@ The system's own keys stay in the first group, whatever their vshards are.
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.kv.effects import VshardFence
+from nodedb.kv.effects import CutFence, VshardFence
+from nodedb.kv.hidden_vshards import HiddenVshards
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 
 if TYPE_CHECKING:
@@ -22,8 +24,10 @@ if TYPE_CHECKING:
     from nodedb.kv.effects import Write
     from nodedb.storage.engine import Space
 
+TABLE_KEYS: Final = FIRST_TABLE_STORAGE_ID, b"\xff" * 8
+"""The range of the keys that go where their vshards do."""
 _KEY: Final = b"vshard-fences"
-_DECODER: Final = msgspec.msgpack.Decoder(tuple[list[VshardFence], set[int]])
+_DECODER: Final = msgspec.msgpack.Decoder(tuple[list[VshardFence | CutFence], set[int]])
 
 
 def written_vshards(writes: Iterable[Write]) -> set[int]:
@@ -41,11 +45,14 @@ class VshardFences:
         self.gone: set[int] = set()
         self.closed: set[int] = set()
         """The vshards of both."""
+        self.hidden = HiddenVshards(meta)
         self.last_cut = 0
         """When vshards left last. Who routes by less than that is shown no rows."""
 
     def load(self) -> None:
         """Read what is durable."""
+        self.hidden.load()
+        self.last_cut = self.hidden.last_cut
         saved = self._meta.get(_KEY)
         fences, self.gone = ([], set()) if saved is None else _DECODER.decode(saved)
         self.standing = {fence.transaction_id: fence for fence in fences}
@@ -56,16 +63,18 @@ class VshardFences:
         self.standing[fence.transaction_id] = fence
         self._save()
 
-    def end(self, transaction_id: int, timestamp: int = 0, *, is_moved: bool = False) -> None:
-        """Take down a transaction's fence, if it has one."""
+    def end(self, transaction_id: int, cut: int) -> None:
+        """Take down a transaction's fence, if it has one; ``cut``: when it committed, else 0."""
         fence = self.standing.pop(transaction_id, None)
         if fence is None:
             return
-        is_moved = is_moved or timestamp > 0
-        if is_moved and fence.is_leaving:
+        if cut and fence.is_leaving:
             self.gone.update(fence.vshards)
-        elif is_moved:
+        elif cut:
             self.gone.difference_update(fence.vshards)
+        if cut and isinstance(fence, CutFence):
+            (self.hidden.leave if fence.is_leaving else self.hidden.arrive)(fence.vshards, cut)
+            self.last_cut = self.hidden.last_cut
         self._save()
 
     def _save(self) -> None:
@@ -80,11 +89,22 @@ class CopyNotes:
     def __init__(self, copy_id: int, term: int, vshards: Iterable[int]) -> None:
         self.copy_id = copy_id
         self.term = term
-        self.keys: dict[int, set[bytes]] = {vshard: set() for vshard in vshards}
+        self.vshards = frozenset(vshards)
+        self.keys: OrderedDict[bytes, tuple[int, int]] = OrderedDict()
+        """(number, vshard) of each key's last write, in the order of the numbers."""
+        self._count = 0
 
     def add(self, writes: Iterable[Write]) -> None:
         """Take note of writes."""
         keys = self.keys
         for vshard, key, _ in writes:
-            if vshard in keys and key >= FIRST_TABLE_STORAGE_ID:
-                keys[vshard].add(key)
+            if vshard in self.vshards and key >= FIRST_TABLE_STORAGE_ID:
+                self._count += 1
+                keys[key] = self._count, vshard
+                keys.move_to_end(key)
+
+    def forget(self, last: int) -> None:
+        """Forget the notes up to a number: their rows are copied."""
+        keys = self.keys
+        while keys and next(iter(keys.values()))[0] <= last:
+            keys.popitem(last=False)

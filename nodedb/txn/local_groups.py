@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.local_leader import LocalLeader
     from nodedb.kv.served_group import NewestTimestamp
+    from nodedb.txn.routing import Routing
 
 
 class NotAtHand(Exception):
@@ -37,13 +38,25 @@ class LocalGroups:
         """Of every group that has a replica here, led or not."""
         self._newest = newest
         self._closed = closed
+        self._routing: Routing | None = None
+        self._known_cut = 0
+
+    def route_by(self, routing: Routing) -> None:
+        """Say by what groups are chosen: a replica that is ahead of it shows nothing."""
+        self._routing = routing
+
+    def _is_ahead(self, leader: LocalLeader) -> bool:
+        """Tell whether vshards have left a group, and the routing here does not say so yet."""
+        if self._routing is not None:
+            self._known_cut = self._routing.last_cut
+        return leader.fences.last_cut > self._known_cut
 
     def showing(
         self, group_id: int, keys: Collection[bytes], timestamp: int = -1
     ) -> DataGroup | None:
         """Return a group in which keys may be read in this step; -1: their newest versions."""
         leader = self.leaders.get(group_id)
-        if leader is None:
+        if leader is None or (leader.fences.last_cut > self._known_cut and self._is_ahead(leader)):
             return None
         if leader.is_serving() and leader.pending.writer_of(keys, timestamp) is None:
             if timestamp > 0:
@@ -56,14 +69,17 @@ class LocalGroups:
 
     def answer(self, group_id: int, request: r.Request) -> r.Answer | None:
         """Answer a request to read, if that takes no waiting. Raises SnapshotTooOld (72000)."""
+        leader = self.leaders.get(group_id)
+        if leader is None or self._is_ahead(leader):
+            return None
         match request:
             case r.Read(keys, timestamp):
                 group = self.showing(group_id, keys, timestamp)
                 if group is not None:
                     return r.Payloads([group.read(key, timestamp) for key in keys])
             case r.Scan(start, end, timestamp, limit, reverse):
-                if self._is_closed(group_id, timestamp) or self._may_scan(group_id, request):
-                    scan = self.leaders[group_id].group.scan
+                if self._is_closed(group_id, timestamp) or self._may_scan(leader, request):
+                    scan = leader.group.scan
                     return r.Items(*scan(start, end, timestamp, limit, reverse=reverse))
             case r.Aggregate() if self._is_closed(group_id, request.timestamp):
                 # Its leader may be gone, and the rows are here.
@@ -72,10 +88,9 @@ class LocalGroups:
                 pass
         return None
 
-    def _may_scan(self, group_id: int, request: r.Scan) -> bool:
-        leader = self.leaders.get(group_id)
+    def _may_scan(self, leader: LocalLeader, request: r.Scan) -> bool:
         # What a pushdown passes over may be much: others get their turn meanwhile.
-        if leader is None or request.pushdown or not leader.is_serving():
+        if request.pushdown or not leader.is_serving():
             return False
         self._newest.observe(request.timestamp)
         return leader.pending.writer_in(request.start, request.end, request.timestamp) is None

@@ -1,8 +1,9 @@
 """Moving vshards to another data group, rows and all, while clients go on.
 
 What is wanted stands in the metadata group (``cluster.metadata.command.WantVshards``), and nothing
-else is remembered: whoever coordinates the transactions looks at it and takes the next step. One
-step moves a few vshards from one group to one other:
+else is remembered: the metadata leader looks at it and takes the next step, which moves vshards from
+one group to one other. Where every process coordinates, ``nodedb.txn.copying_move`` takes it. Below
+cluster version 9 it goes like this:
 
 * *copy*: their rows are read as of a timestamp; what is written meanwhile is noted;
 * *fence*: who wants to lock one of their keys waits, who holds some is waited for. When that takes
@@ -26,6 +27,7 @@ those that read before the cut and write after it fail (40001).
 from __future__ import annotations
 
 import logging
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.ids import METADATA_GROUP, VSHARD_COUNT
@@ -33,6 +35,8 @@ from cluster.metadata.command import Batch, MoveVshards, WantVshards
 from nodedb.kv import request as r
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
+from nodedb.kv.move_requests import PinVshards
+from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
 from nodedb.txn.part import Part, interruptible
 from nodedb.txn.timestamps import leader_has_changed
@@ -40,7 +44,7 @@ from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Mapping
+    from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
     from nodedb.kv.effects import Write
     from nodedb.kv.fault_points import OperationStep
@@ -65,8 +69,9 @@ FENCE_SECONDS: Final = 0.3
 FOLLOW_SECONDS: Final = 0.02
 POLL_SECONDS: Final = 0.002
 COMMITS_SECONDS: Final = 30.0
-SCAN_ROWS: Final = 1024
-_ALL_KEYS: Final = FIRST_TABLE_STORAGE_ID, b"\xff" * 8
+PINNED_KEYS: Final = 4096
+"""A commit of more may last from before a move is wanted until its cut."""
+IN_USE: Final = "transactions hold locks there"
 _NEVER: Final = -1
 """No leader's term."""
 Rows = dict[bytes, tuple[int, bytes]]
@@ -106,6 +111,7 @@ class Relocation:
         self._coordinator = coordinator
         self._routing = routing
         self._local = local
+        local.route_by(routing)
         self._gateway_transactions = gateway_transactions
         self._decisions = decisions
         self._tracked: frozenset[int] = frozenset()
@@ -158,11 +164,41 @@ class Relocation:
     async def hold_writes(self, transaction: Transaction, part: Part) -> None:
         """Keep the vshards that a transaction is about to commit in where they are."""
         # Rows that nobody else can know of were written without a lock.
+        if self._running.has_lives:
+            await self._pin_unlocked(transaction, part)
+            return
         vshards = {vshard for _, _, vshard, _ in transaction.writes.values()}
         await self.enter(transaction, part, vshards)
         if transaction.is_validated:
             await self.begin_commit(transaction, part)
         self.note_writes(transaction)
+
+    async def _pin_unlocked(self, transaction: Transaction, part: Part) -> None:
+        """Pin them at their leaders: a commit that is refused cannot be routed again."""
+        routing, writes, now = self._routing, transaction.writes, self._coordinator.now
+        if not routing.is_moving and len(writes) <= PINNED_KEYS:
+            return
+        left = {
+            vshard
+            for key, (_, _, vshard, _) in writes.items()
+            if key >= FIRST_TABLE_STORAGE_ID and key not in part.modes
+        }
+        if len(writes) <= PINNED_KEYS:
+            left &= routing.wanted.keys()
+        deadline = now() + REQUEST_SECONDS
+        while left:
+            group_id = routing.group_at(min(left))
+            vshards = tuple(sorted(v for v in left if routing.group_at(v) == group_id))
+            request = PinVshards(part.id, part.lock_leases.get(group_id, 0), vshards)
+            answer, _ = await self._coordinator.until_served(group_id, request, REQUEST_SECONDS)
+            if isinstance(answer, r.Locked):
+                part.lock_leases[group_id] = answer.lock_lease
+                left.difference_update(vshards)
+                continue
+            assert isinstance(answer, r.Refused)
+            if answer.reason != r.MOVED or now() > deadline:
+                raise refusal_error(answer)
+            await self._coordinator.pause(FOLLOW_SECONDS)
 
     async def begin_commit(self, transaction: Transaction, part: Part) -> None:
         """Let a serializable transaction with writes commit; 40001 when its reads have moved."""
@@ -222,11 +258,23 @@ class Relocation:
         ``sizes`` are their bytes. Raises SqlError when a group, or the lead, was lost on the way:
         then nothing was moved by the last cut, or all of it.
         """
-        self.step, self.refusal = step, ""
-        self._leader_term = self._running.leader_term
+        with self.taking(step):
+            await self._move(step, sizes)
+
+    @contextmanager
+    def taking(self, step: VshardMove) -> Iterator[None]:
+        """Show a step as being taken; it belongs to the present term."""
+        self.step, self.phase, self.refusal = step, "copy", ""
+        self._leader_term = self._running.leader_term or _NEVER
         self._began = self._coordinator.now()
+        self._dropped = ()
         try:
-            self.phase = "copy"
+            yield
+        finally:
+            self.step, self.phase = None, ""
+
+    async def _move(self, step: VshardMove, sizes: Mapping[int, int]) -> None:
+        try:
             # Their locks would not be seen, and they would look for rows where those were.
             await self._gateway_transactions.bar(self)
             self._changed, self._dropped = {}, ()
@@ -244,22 +292,22 @@ class Relocation:
         finally:
             self._tracked = frozenset()
             self._changed = {}
-            self.step, self.phase = None, ""
             self._gateway_transactions.readmit(self)
             self._notes = None
 
     async def _begin_notes(self, step: VshardMove) -> None:
-        self._check_leader_term()
+        self.check_leader_term()
         copy_id = self._decisions.fresh_timestamp()
-        answer = await self._ask(step.source, r.NoteWrites(copy_id, step.vshards))
+        answer = await self.ask(step.source, r.NoteWrites(copy_id, step.vshards))
         assert isinstance(answer, r.Locked)
         self._notes = copy_id, answer.lock_lease
 
     async def _end_notes(self, source: int) -> None:
         if self._notes is not None:
-            await self._ask(source, r.NoteWrites(self._notes[0]))
+            await self.ask(source, r.NoteWrites(self._notes[0]))
 
-    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+    async def ask(self, group_id: int, request: r.Request) -> r.Answer:
+        """Ask a group's leader; a refusal raises SqlError."""
         answer, _ = await self._coordinator.until_served(group_id, request, REQUEST_SECONDS)
         if isinstance(answer, r.Refused):
             raise refusal_error(answer)
@@ -276,11 +324,11 @@ class Relocation:
 
     async def _copy(self, step: VshardMove) -> Rows:
         """Read all rows of some vshards as of now."""
-        timestamp, (start, end) = self._decisions.fresh_timestamp(), _ALL_KEYS
+        timestamp, (start, end) = self._decisions.fresh_timestamp(), TABLE_KEYS
         copy: Rows = {}
         bound: bytes | None = start
         while bound is not None:
-            answer = await self._ask(step.source, r.Extract(step.vshards, bound, end, timestamp))
+            answer = await self.ask(step.source, r.Extract(step.vshards, bound, end, timestamp))
             assert isinstance(answer, r.Extracted)
             for vshard, key, payload in answer.rows:
                 copy[key] = vshard, payload
@@ -293,11 +341,11 @@ class Relocation:
         try:
             self.phase = "fence"
             if not await self._is_quiet():
-                self.refusal = "transactions hold locks there"
+                self.refusal = IN_USE
                 return False
             self.pass_step("relocation/fenced")
             self.phase = "cut"
-            self._check_leader_term()  # Its name is unique only where timestamps are given.
+            self.check_leader_term()  # Its name is unique only where timestamps are given.
             part = self.part = Part(
                 self._coordinator,
                 self._decisions.fresh_timestamp(),
@@ -309,7 +357,7 @@ class Relocation:
             rows = {key: row for key, row in rows.items() if not key.startswith(dropped)}
             await part.take_writes(_both_sides(step, rows), self._routing.cluster_version)
             await self._decisions.decide_with(
-                part if rows or part.lock_leases else None, self._decision(step, part, dropped)
+                part if rows or part.lock_leases else None, self.decision(step, part, dropped)
             )
             is_moved = True
             self.pass_step("relocation/decided")
@@ -320,19 +368,23 @@ class Relocation:
         finally:
             self.part = None
             self._open(is_moved=is_moved)
+        self.note_moved(step, len(rows))
+        return True
+
+    def note_moved(self, step: VshardMove, row_count: int) -> None:
+        """Count and log a cut."""
         self.moved_count += len(step.vshards)
         _LOGGER.info(
             "%d vshards with %d rows have moved from group %d to group %d",
             len(step.vshards),
-            len(rows),
+            row_count,
             step.source,
             step.target,
             extra={"group": step.source},
         )
-        return True
 
-    def _decision(
-        self, step: VshardMove, part: Part, dropped: tuple[bytes, ...]
+    def decision(
+        self, step: VshardMove, part: Part, dropped: tuple[bytes, ...] = ()
     ) -> Callable[[int], MoveVshards]:
         """Return what makes the decision, when all have prepared and a timestamp is there.
 
@@ -341,7 +393,7 @@ class Relocation:
 
         def make(timestamp: int) -> MoveVshards:
             self.pass_step("relocation/prepared")
-            self._check_leader_term()
+            self.check_leader_term()
             if self._dropped != dropped:
                 raise SerializationFailure("tables were dropped or emptied meanwhile")
             orders = self._running.replicator.in_flight(METADATA_GROUP)
@@ -355,7 +407,8 @@ class Relocation:
 
         return make
 
-    def _check_leader_term(self) -> None:
+    def check_leader_term(self) -> None:
+        """Raise LeaderChanged (40001) once the term is over in which the step began."""
         if self._running.leader_term != self._leader_term:
             raise leader_has_changed()
 

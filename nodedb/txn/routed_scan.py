@@ -169,8 +169,8 @@ class RoutedScan(BufferedScan):
                 pushdown=self.pushdown,
                 interrupts=self._transaction.interrupts,
             )
-            if not self.vshards:
-                break  # All were asked, so it does not matter what moves meanwhile.
+            if groups == routing.groups_of(start, self.vshards, self._timestamp):
+                break  # Whatever has moved meanwhile, these had the rows.
         bounds = [answer.bound for answer in answers if answer.bound is not None]
         items = [item for answer in answers for item in answer.items]
         if not bounds:

@@ -54,7 +54,7 @@ class Hurried(Relocation):
 class Deposed(Relocation):
     """Goes on when another node coordinates: its transaction has the name of one of that node's."""
 
-    def _check_leader_term(self) -> None:
+    def check_leader_term(self) -> None:
         """Believe to lead."""
 
 

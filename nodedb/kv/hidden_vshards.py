@@ -1,0 +1,131 @@
+"""Rows that lie in a data group and are another one's, as its log says (PROTOCOL rule 76).
+
+A vshard's rows are copied to their new group before the cut, and removed from the old one after it.
+Meanwhile both have them. Who reads a key asks the right group, by the routing; scans ask all, so
+each leaves out what is not its own at their timestamp.
+
+    new group:  copy begun --- arriving --- cut: its own
+                                   given up --- stray --- swept
+    old group:  its own --- cut --- stray --- swept
+
+Stray rows are swept by tombstones, so that their versions go as all others do.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from nodedb.kv.effects import CopiedRows, CopyBegun, SweptRows, Write
+    from nodedb.storage.engine import Space
+
+_KEY: Final = b"hidden-vshards"
+Period = tuple[int, int]
+"""Timestamps, half-open."""
+_DECODER: Final = msgspec.msgpack.Decoder(
+    tuple[int, int, int, set[int], list[tuple[int, Period]], list[tuple[Period, list[int]]]]
+)
+
+
+class HiddenVshards:
+    """One group's."""
+
+    def __init__(self, meta: Space) -> None:
+        self._meta = meta
+        self.load()
+
+    def load(self) -> None:
+        """Read what is durable."""
+        saved = self._meta.get(_KEY)
+        state = (0, 0, 0, set(), [], []) if saved is None else _DECODER.decode(saved)
+        self.last_cut = state[0]
+        """When vshards left last."""
+        self.copy_id = state[1]
+        """Of the newest copy to this group."""
+        self.copied_at = state[2]
+        """The timestamp of its newest rows."""
+        self.arriving = state[3]
+        self.stray = dict(state[4])
+        """Since when each is hidden, and the timestamp of its tombstones."""
+        self._past = state[5]
+        """When vshards were hidden that no longer are, while that can be read."""
+        self.has_any = bool(self.arriving or self.stray or self._past)
+
+    def at(self, timestamp: int) -> set[int]:
+        """Return the vshards that a scan at a timestamp leaves out."""
+        found = {vshard for vshard, (since, _) in self.stray.items() if since <= timestamp}
+        if self.copy_id <= timestamp:
+            found |= self.arriving
+        for (since, until), vshards in self._past:
+            if since <= timestamp < until:
+                found.update(vshards)
+        return found
+
+    def is_outdated(self, copy_id: int) -> bool:
+        """Tell whether a copy comes too late to begin: its vshards may be the group's by now."""
+        return copy_id <= max(self.copied_at, self.last_cut)
+
+    # Applying
+
+    def begin(self, begun: CopyBegun) -> None:
+        """Give up the copy before; begin this one, unless rows of its vshards are to be swept."""
+        if self.is_outdated(begun.copy_id) if begun.vshards else begun.copy_id != self.copy_id:
+            return
+        self.stray |= dict.fromkeys(self.arriving, (self.copy_id, self.copied_at + 1))
+        self.arriving = set()
+        if begun.vshards and self.stray.keys().isdisjoint(begun.vshards):
+            self.copy_id = self.copied_at = begun.copy_id
+            self.arriving = set(begun.vshards)
+        self._save()
+
+    def take(self, rows: CopiedRows) -> list[Write]:
+        """Return what is to be written of an entry: nothing of one that comes late, or again."""
+        if rows.copy_id != self.copy_id or rows.timestamp <= self.copied_at or not self.arriving:
+            return []
+        self.copied_at = rows.timestamp
+        self._save()
+        return [write for write in rows.writes if write[0] in self.arriving]
+
+    def arrive(self, vshards: Collection[int], cut: int) -> None:
+        """Show vshards from a timestamp on."""
+        assert self.arriving.issuperset(vshards), "a cut without its copy"
+        self.arriving.difference_update(vshards)
+        self._past.append(((self.copy_id, cut), sorted(vshards)))
+        self._save()
+
+    def leave(self, vshards: Collection[int], cut: int) -> None:
+        """Hide vshards from a timestamp on."""
+        self.last_cut = max(self.last_cut, cut)
+        self.stray |= dict.fromkeys(vshards, (cut, cut))
+        self._save()
+
+    def sweep(self, swept: SweptRows) -> dict[int, list[Write]]:
+        """Return an entry's tombstones by their timestamps."""
+        found: dict[int, list[Write]] = {}
+        for write in swept.writes:
+            if write[0] in self.stray:
+                found.setdefault(self.stray[write[0]][1], []).append(write)
+        periods: dict[Period, list[int]] = {}
+        for vshard in swept.finished:
+            if vshard in self.stray:
+                periods.setdefault(self.stray.pop(vshard), []).append(vshard)
+        if periods:
+            self._past += [(when, each) for when, each in periods.items() if when[0] < when[1]]
+            self._save()
+        return found
+
+    def forget_below(self, watermark: int) -> None:
+        """Forget what nobody can read any more."""
+        if self._past:
+            self._past = [each for each in self._past if each[0][1] > watermark]
+            self._save()
+
+    def _save(self) -> None:
+        arriving, stray = sorted(self.arriving), sorted(self.stray.items())
+        state = self.last_cut, self.copy_id, self.copied_at, arriving, stray, self._past
+        self._meta.put(_KEY, msgspec.msgpack.encode(state))
+        self.has_any = bool(arriving or stray or self._past)

@@ -1,0 +1,173 @@
+"""One step of moving vshards while every process coordinates (PROTOCOL rule 76).
+
+The mover knows no writer and needs no replica; it holds one batch of rows at a time.
+
+* *copy*: the rows go to the new group, where they are hidden; then those that were written since;
+* *fence*: the old group lets nobody else lock there, and waits briefly for those who have. The
+  vshards that are free by then are fenced in both logs, the others are tried again;
+* *cut*: the last written rows follow. A transaction without writes is prepared in both groups; its
+  decision is the entry that changes the routing, and its outcome shows the rows in the one group
+  and hides them in the other. So clients wait no longer for a large vshard than for a small one.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv import move_requests as m
+from nodedb.kv import request as r
+from nodedb.kv.vshard_fences import TABLE_KEYS
+from nodedb.txn.distributed import REQUEST_SECONDS, Level
+from nodedb.txn.part import Part
+from nodedb.txn.relocation import IN_USE
+from sql.errors import SerializationFailure, SqlError
+
+if TYPE_CHECKING:
+    from nodedb.kv.effects import Write
+    from nodedb.txn.relocation import VshardMove
+    from nodedb.txn.router import Router
+
+RETRY_SECONDS: Final = 0.5
+"""Between two tries to fence, in which clients are left alone."""
+PATIENCE: Final = 4
+"""A copy is kept for vshards in use until the step has taken so many times as long as it."""
+CATCH_UP_SECONDS: Final = 1.0
+"""The fence is lifted if the last rows take longer."""
+
+
+class CopyingMove:
+    """Is run once, by the metadata leader."""
+
+    def __init__(self, router: Router, step: VshardMove) -> None:
+        self._router = router
+        self._relocation = router.relocation
+        self._coordinator = router.coordinator
+        self._ask = router.relocation.ask
+        self._step = step
+        self._copy_id = 0
+        self._term = 0
+        """In which the old group's leader began its notes."""
+        self._noted = 0
+        """The last of them whose row is copied."""
+        self._timestamp = 0
+        self._row_count = 0
+
+    async def run(self) -> None:
+        """Move the vshards, or some of them. Raises SqlError as ``Relocation.move`` does."""
+        with self._relocation.taking(self._step):
+            self._copy_id = await self._next_timestamp()
+            try:
+                await self._copy_and_cut()
+            except SqlError:
+                self._end()
+                raise
+            self._end()
+
+    async def _copy_and_cut(self) -> None:
+        now = self._coordinator.now
+        began = now()
+        await self._copy()
+        self._relocation.pass_step("relocation/copied")
+        deadline = began + PATIENCE * (now() - began)
+        while True:
+            while await self._copy_noted():
+                pass
+            await self._cut()
+            self._relocation.refusal = IN_USE if self._wanted() else ""
+            if not self._wanted() or now() > deadline:
+                return
+            await self._coordinator.pause(RETRY_SECONDS)
+
+    def _wanted(self) -> tuple[int, ...]:
+        """Return those that have not moved, and are not called off."""
+        wanted, step = self._router.routing.wanted, self._step
+        return tuple(vshard for vshard in step.vshards if wanted.get(vshard) == step.target)
+
+    async def _next_timestamp(self) -> int:
+        timestamp = await self._coordinator.timestamp(REQUEST_SECONDS)
+        self._relocation.check_leader_term()
+        if not self._wanted():
+            raise SerializationFailure("something else is wanted by now")
+        assert timestamp > self._timestamp
+        self._timestamp = timestamp
+        return timestamp
+
+    async def _copy(self) -> None:
+        vshards, source, target = self._step
+        # First: it also proves that they are the old group's, so the new one hides none of its own.
+        noting = await self._ask(source, r.NoteWrites(self._copy_id, vshards))
+        assert isinstance(noting, r.Locked)
+        self._term = noting.lock_lease
+        await self._ask(target, m.BeginCopy(self._copy_id, vshards))
+        bound: bytes | None = TABLE_KEYS[0]
+        while bound is not None:
+            answer = await self._ask(source, m.ReadCopy(self._copy_id, self._term, bound))
+            assert isinstance(answer, r.Extracted)
+            await self._write(answer.rows)
+            bound = answer.bound
+
+    async def _copy_noted(self) -> bool:
+        """Copy a batch of what was written meanwhile; tells whether there is more."""
+        request = m.ReadNotes(self._copy_id, self._term, self._noted)
+        answer = await self._ask(self._step.source, request)
+        assert isinstance(answer, m.NotedRows)
+        await self._write(answer.rows)
+        self._noted = answer.last
+        return answer.has_more
+
+    async def _write(self, rows: list[Write]) -> None:
+        if rows:
+            # No older than the versions they stand for: who locks a row tells by that whether it
+            # has changed since he read it.
+            timestamp = await self._next_timestamp()
+            await self._ask(self._step.target, m.WriteCopy(self._copy_id, timestamp, rows))
+            self._row_count += len(rows)
+
+    async def _cut(self) -> None:
+        router, relocation = self._router, self._relocation
+        name = await self._next_timestamp()
+        part = relocation.part = Part(self._coordinator, name, Level.REPEATABLE_READ, router.local)
+        try:
+            step = await self._fence(part)
+            if not step.vshards or not await self._catch_up():
+                await part.rollback()
+                return
+            await router.decisions.decide_with(part, relocation.decision(step, part))
+        except SqlError:
+            await part.rollback()  # Frees nothing that is prepared.
+            raise
+        finally:
+            relocation.part = None
+        relocation.pass_step("relocation/decided")
+        relocation.note_moved(step, self._row_count)
+        self._row_count = 0
+
+    async def _fence(self, part: Part) -> VshardMove:
+        """Return what is behind the fences."""
+        step, vshards = self._step, self._wanted()
+        self._relocation.phase = "fence"
+        for group_id, term in (step.source, self._term), (step.target, 0):
+            if vshards:
+                request = m.FenceCut(part.id, vshards, self._copy_id, term)
+                answer = await self._ask(group_id, request)
+                assert isinstance(answer, m.CutFenced)
+                part.lock_leases[group_id], vshards = answer.lock_lease, answer.vshards
+        return step._replace(vshards=vshards)
+
+    async def _catch_up(self) -> bool:
+        self._relocation.pass_step("relocation/fenced")
+        self._relocation.phase = "cut"
+        deadline = self._coordinator.now() + CATCH_UP_SECONDS
+        while await self._copy_noted():
+            if self._coordinator.now() > deadline:
+                return False
+        return True
+
+    def _end(self) -> None:
+        """Tell both groups; one that does not hear of it finds out by itself."""
+
+        async def tell(group_id: int, request: r.Request) -> None:
+            await self._ask(group_id, request)
+
+        self._coordinator.later(tell(self._step.source, r.NoteWrites(self._copy_id)))
+        self._coordinator.later(tell(self._step.target, m.BeginCopy(self._copy_id)))
