@@ -7,7 +7,7 @@ half of the difference is gone; then the next two. Each group takes part in one 
 a round copies at most ``bytes_max``: what is left is seen again in the next, from new measurements.
 
 A group is split when its rows take more than ``Limits.split_bytes``. While there are more than the
-cluster began with (``groups_min``), the two with the fewest requests become one if together they
+cluster is to have (``groups_min``), the two with the fewest requests become one if together they
 take less than a quarter of that, and have no more than ``Limits.cold_rate`` requests a second: a
 group that was split because it is hot stays so. What is left without vshards then takes no part: it
 is kept for a split.
@@ -52,6 +52,8 @@ class Limits(NamedTuple):
     """0: groups are neither split nor merged."""
     groups_min: int = 1
     cold_rate: float = 100.0
+    first_group: int = 1
+    """Groups below it get no vshards (``cluster.rebalance.spread``)."""
 
 
 DEFAULT_LIMITS: Final = Limits()
@@ -129,7 +131,7 @@ def plan(
 def _in_use(vshards: Sequence[VshardLoad], leaders: Mapping[int, int], limits: Limits) -> list[int]:
     """Return the groups that have vshards, and the first others up to the least number."""
     used = {each.group_id for each in vshards}
-    spare = sorted(leaders.keys() - used)
+    spare = sorted(each for each in leaders.keys() - used if each >= limits.first_group)
     return sorted(used) + spare[: max(limits.groups_min - len(used), 0)]
 
 
@@ -198,7 +200,8 @@ def _choose(vshards: Sequence[VshardLoad], gap: float, room: int) -> list[Vshard
     chosen: list[VshardLoad] = []
     wanted = gap / 2
     for each in ordered:
-        if each.score <= wanted and each.byte_count <= room:
+        # One that is larger than a round's bytes goes alone.
+        if each.score <= wanted and (each.byte_count <= room or (not chosen and room > 0)):
             chosen.append(each)
             wanted -= each.score
             room -= each.byte_count

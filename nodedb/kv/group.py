@@ -34,6 +34,7 @@ from nodedb.kv.completions import CompletionRecord, CompletionTable
 from nodedb.kv.effects import (
     ClearStorage,
     CollectGarbage,
+    CommitSteps,
     Completed,
     Completing,
     CopiedRows,
@@ -252,6 +253,8 @@ class DataGroup:
                     return self._apply_sliced(timestamp, _cut(writes))
                 self._apply_writes(timestamp, writes)
                 self.last_timestamp = max(timestamp, self.last_timestamp)
+            case CommitSteps():
+                return self.records.apply(value, self.last_timestamp)
             case LongWrites():
                 assert value.commit_timestamp > self.last_timestamp, "as above"
                 return self._apply_sliced(value.commit_timestamp, value.slices())
@@ -291,7 +294,8 @@ class DataGroup:
     def _apply_hidden(self, value: CopyBegun | CopiedRows | SweptRows) -> None:
         """Apply an entry about rows that are another group's (``nodedb.kv.hidden_vshards``)."""
         if isinstance(value, CopiedRows):
-            self._apply_writes(value.timestamp, self._hidden.take(value))
+            # The timestamp itself is that of their tombstones, should the copy be given up.
+            self._apply_writes(value.timestamp - 1, self._hidden.take(value))
             self.last_timestamp = max(self.last_timestamp, value.timestamp)
         elif isinstance(value, SweptRows):
             for timestamp, writes in self._hidden.sweep(value).items():

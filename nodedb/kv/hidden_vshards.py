@@ -47,7 +47,7 @@ class HiddenVshards:
         self.copy_id = state[1]
         """Of the newest copy to this group."""
         self.copied_at = state[2]
-        """The timestamp of its newest rows."""
+        """Its rows are older than that."""
         self.arriving = state[3]
         self.stray = dict(state[4])
         """Since when each is hidden, and the timestamp of its tombstones."""
@@ -75,7 +75,7 @@ class HiddenVshards:
         """Give up the copy before; begin this one, unless rows of its vshards are to be swept."""
         if self.is_outdated(begun.copy_id) if begun.vshards else begun.copy_id != self.copy_id:
             return
-        self.stray |= dict.fromkeys(self.arriving, (self.copy_id, self.copied_at + 1))
+        self.stray |= dict.fromkeys(self.arriving, (self.copy_id, self.copied_at))
         self.arriving = set()
         if begun.vshards and self.stray.keys().isdisjoint(begun.vshards):
             self.copy_id = self.copied_at = begun.copy_id

@@ -37,7 +37,7 @@ class ReadNotes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72):
 
 
 class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
-    """To the new group: keep rows, as versions of a timestamp from after they were read."""
+    """To the new group: keep rows, as versions just below a timestamp from after their reading."""
 
     copy_id: int
     timestamp: int

@@ -1,8 +1,8 @@
 """Moving vshards to another data group, rows and all, while clients go on.
 
 What is wanted stands in the metadata group (``cluster.metadata.command.WantVshards``), and nothing
-else is remembered: the metadata leader looks at it and takes the next step, which moves vshards from
-one group to one other. Where every process coordinates, ``nodedb.txn.copying_move`` takes it. Below
+else is remembered: the metadata leader looks at it and takes the next step, which moves vshards
+to one other group. Where every process coordinates, ``nodedb.txn.copying_move`` takes it. Below
 cluster version 9 it goes like this:
 
 * *copy*: their rows are read as of a timestamp; what is written meanwhile is noted;

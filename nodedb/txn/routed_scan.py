@@ -59,43 +59,42 @@ class RoutedAggregate:
     ) -> None:
         self._keys = keys
         self._form = form
-        self._vshards = vshards if len(vshards) == 1 else frozenset()
-        """The only one that the rows are in: its group alone is asked."""
-        self._work = [
-            ([(group_id, start) for group_id in keys.router.routing.groups_of(start)], end)
-            for start, end in in_order(ranges)
-        ]
-        """Ranges to come: from where on in which data group, and up to where."""
+        self._vshards = vshards
+        """Those that the rows can be in, if it is known: other groups are not asked."""
+        self._ranges = list(in_order(ranges))
+        self._left: list[tuple[int, bytes]] = []
+        self._end = b""
+        """Of the range that is begun: from where on in which data group, and up to where."""
 
-    async def _ask(self, asked: list[tuple[int, bytes]], end: bytes) -> list[r.Groups]:
-        """Have groups aggregate a range; the vshard may move while its group is being asked."""
-        keys, routing = self._keys, self._keys.router.routing
+    async def _ask(self) -> list[r.Groups]:
+        keys = self._keys
+        answers = await keys.part.aggregate_at(
+            self._left, self._end, keys.timestamp, self._form, keys.transaction.interrupts
+        )
+        if answers is None:
+            raise NotPushedDown
+        return answers
+
+    async def _begin_range(self) -> list[r.Groups]:
+        """Ask for the next range; its groups are certain once they have answered."""
+        start, self._end = self._ranges.pop()
+        groups_of, timestamp = self._keys.router.routing.groups_of, self._keys.timestamp
         while True:
-            version = routing.version
-            if self._vshards:
-                start = asked[0][1]
-                (group_id,) = routing.groups_of(start, self._vshards, keys.timestamp)
-                asked[:] = [(group_id, start)]
-            answers = await self._keys.part.aggregate_at(
-                asked, end, keys.timestamp, self._form, keys.transaction.interrupts
-            )
-            if answers is None:
-                raise NotPushedDown
-            if not self._vshards or version == routing.version:
+            groups = groups_of(start, self._vshards, timestamp)
+            self._left = [(group_id, start) for group_id in groups]
+            answers = await self._ask()
+            if groups == groups_of(start, self._vshards, timestamp):
                 return answers
 
     async def next_batch(self) -> list[list[Any]]:
         """Return more groups, [] at the end. Raises NotPushedDown."""
-        while self._work:
-            asked, end = self._work.pop()
-            answers = await self._ask(asked, end)
-            left = [
+        while self._left or self._ranges:
+            answers = await (self._ask() if self._left else self._begin_range())
+            self._left = [
                 (group_id, answer.bound)
-                for (group_id, _), answer in zip(asked, answers, strict=True)
+                for (group_id, _), answer in zip(self._left, answers, strict=True)
                 if answer.bound is not None
             ]
-            if left:
-                self._work.append((left, end))
             found = [group for answer in answers for group in unpack_groups(answer.groups)]
             if found:
                 return found

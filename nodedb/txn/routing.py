@@ -29,6 +29,8 @@ class Routing:
         self._moved: dict[int, list[tuple[int, int]]] = {}
         """By vshard: (timestamp, group that had it below), the oldest first."""
         self._in_use: tuple[int, ...] = ()
+        self._owners: tuple[int, ...] = ()
+        """The groups that have vshards."""
         self._last_cut = 0
 
     @property
@@ -60,7 +62,7 @@ class Routing:
 
     @property
     def groups(self) -> tuple[int, ...]:
-        """The groups that have rows, had some, or are about to get some.
+        """The first group, and those that have vshards, had some, or are about to get some.
 
         None is taken back: a cut may be on its way to a group that is no longer wanted to have it.
         """
@@ -95,12 +97,14 @@ class Routing:
     ) -> Sequence[int]:
         """Return the groups that may have, or had then, keys of a range that begins there.
 
-        ``vshards`` are those that its keys can be in, if it is known.
+        ``vshards`` are those that its keys can be in, if it is known. With them, or with a
+        timestamp, the answer holds only if it is still the same when the groups have answered.
         """
         if start[:4] < FIRST_TABLE_STORAGE_ID:
             return (FIRST_DATA_GROUP,)
         if not vshards:
-            return self.groups
+            is_known = self.last_cut <= timestamp < TIMESTAMP_MAX
+            return self._owners if is_known and self._metadata.cluster.has_lives else self.groups
         return sorted({self.group_at(vshard, timestamp) for vshard in vshards})
 
     def _read(self) -> None:
@@ -110,7 +114,8 @@ class Routing:
         for moved in cluster.moved:
             self._moved.setdefault(moved.vshard, []).append((moved.until, moved.group_id))
         self._last_cut = max((moved.until for moved in cluster.moved), default=0)
+        self._owners = tuple(sorted(set(self._groups)))
         had = {moved.group_id for moved in cluster.moved}
-        now = {*self._groups, *cluster.wanted.values()}
+        now = {FIRST_DATA_GROUP, *self._groups, *cluster.wanted.values()}
         self._in_use = tuple(sorted(now.union(had, self._in_use)))
         self._version = cluster.routing_version
