@@ -111,7 +111,8 @@ from sql.ast.utility import MoveNode
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    import socket
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
     from cluster.membership.catalog import Identity
@@ -220,12 +221,7 @@ class NodeServer:
 
     async def _start(self, schedule: LoopSchedule) -> None:
         config = self._config
-        listener = listen(config.http_addr.host, config.http_addr.port)
-        self._closers.append(listener.close)
-        responder = StartingResponder(listener, self._phases)
-        responder.start()
-        is_alone = True
-        try:
+        with self._answering_http() as listener:
             self._phases.enter("wal_recovery")
             pass_place = fault_points(os.environ) if config.fault_injection else None
             self._open_storage(pass_place)
@@ -237,8 +233,6 @@ class NodeServer:
             )
             if is_alone:
                 self._open_groups(schedule, pass_place)
-        finally:
-            responder.stop()
         await self._http.start(listener)
         if not is_alone:
             await self._enter_cluster()
@@ -272,6 +266,18 @@ class NodeServer:
             MemoryReturn(schedule, private_bytes, self.data.group.kept.idle_first(release)).run()
         self._register_reloads()
         self._phases.finish()
+
+    @contextlib.contextmanager
+    def _answering_http(self) -> Iterator[socket.socket | None]:
+        """Listen, and answer from a thread while the log is read."""
+        listener = listen(*self._config.http_addr)
+        self._closers.append(listener.close)
+        responder = StartingResponder(listener, self._phases)
+        responder.start()
+        try:
+            yield listener
+        finally:
+            responder.stop()
 
     def _is_member(self) -> bool:
         """Tell whether the store belongs to a node of a cluster, whatever the settings say."""
@@ -398,12 +404,11 @@ class NodeServer:
         join_sessions(sessions, self._scheduler, member)
         DataGroups(
             member,
-            self.data.groups,
+            self.data,
             self.transactions,
             self.metadata,
             schedule,
-            self.data.open_group,
-            self.data.collect_in,
+            lambda: sessions.latency.count,
             sessions.stale_reads.reach_newest_by,
             member.follower_reads.closed_in,
             pass_no_step if self._faults is None else self._faults.pass_step,
@@ -507,12 +512,15 @@ class NodeServer:
         secret = (self._entrance and self._entrance.secret) or self.store.manifest.store_id.encode()
         return port_settings(self._config, self._descriptors, self._client_buffers, secret)
 
-    async def _start_sql(self) -> None:
+    async def _open_sql(self) -> None:
         config = self._config
         self.sql = PgWireServer(self.sessions, self._sql_settings())
         await listen_to_clients(self.sql, config, self._clock)
-        self._renew_defaults()
         self._closers.append(lambda: remove_local_socket(config.store))
+
+    async def _start_sql(self) -> None:
+        await self._open_sql()
+        self._renew_defaults()
         self.sessions.front_end = self.sql
         self.sessions.tls_facts = self.sql.tls_facts
         self.metrics.add("logins", lambda: collect_logins(self.sql.login_failures.counts))

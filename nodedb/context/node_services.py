@@ -26,6 +26,7 @@ from nodedb.gateway.plan_cache import PlanCache
 from nodedb.gateway.process_ids import ProcessIds, node_of
 from nodedb.gateway.signals import Signal
 from nodedb.gateway.stale_reads import StaleReads
+from nodedb.kv.log_room import no_room
 from nodedb.latency import Latency
 from nodedb.schema_change.build import BuildServices
 from nodedb.schema_change.manager import SchemaChanges
@@ -282,6 +283,11 @@ class NodeServices(Generic[SessionT]):
         """
         now = self.clock.monotonic()
         if now >= self._room_until:
+            lack = self.cluster.lack_of_room()
+            if lack:
+                raise no_room(lack)
+            if lack is not None:
+                return
             left = self.transactions.replicator.ensure_room(0)
             if left > WRITTEN_BYTES_MAX:
                 self._room_until = now + ROOM_CHECK_SECONDS

@@ -19,7 +19,7 @@ from nodedb.member.fencing import Fencing
 from nodedb.member.gateway_statements import GatewayStatements
 from nodedb.member.group_calls import GroupCalls
 from nodedb.member.group_timestamps import GroupTimestamps
-from nodedb.member.local_replicas import LocalReplicas
+from nodedb.member.local_replicas import LocalReplicas, StoredGroups
 from nodedb.member.moving import VshardMover
 from nodedb.member.touching import Touching
 from nodedb.txn.distributed import Coordinator
@@ -45,21 +45,18 @@ FORGET_TICKS: Final = 40
 class DataGroups:
     """All data groups, from this node.
 
-    ``open_group`` starts this node's replica of one that was founded since; ``on_open`` is told of
-    each leaseholder, those of the beginning included, ``on_gateway_statements`` of the way in for
-    statements once there are several groups. ``closed(group)`` is up to where a replica here
-    serves.
+    ``on_gateway_statements`` is told of the way in for statements once there are several groups.
+    ``closed(group)`` is up to where a replica here serves.
     """
 
     def __init__(
         self,
         member: ClusterMember,
-        groups: dict[int, DataGroup],
+        stored: StoredGroups,
         transactions: TransactionManager,
         metadata: MetadataState,
         schedule: Schedule,
-        open_group: Callable[[int], DataGroup],
-        on_open: Callable[[LocalLeader], None],
+        statement_count: Callable[[], int],
         on_gateway_statements: Callable[[GatewayStatements], None],
         closed: Callable[[int], int],
         pass_step: Callable[[OperationStep], None] = pass_no_step,
@@ -93,12 +90,10 @@ class DataGroups:
         self.gateway_statements = GatewayStatements(
             self.router, member.leadership, member.transport
         )
-        self.replicas = LocalReplicas(
-            *own, self.router, groups, open_group, on_open, self._make_leader
-        )
-        self.mover = VshardMover(*own, self.router, groups)
+        self.replicas = LocalReplicas(*own, self.router, stored, self._make_leader, statement_count)
+        self.mover = VshardMover(*own, self.router, stored.groups)
         self._touching = Touching(*own, self.router)
-        self._groups = groups
+        self._groups = stored.groups
 
     def start(self) -> None:
         """Begin to look after the groups."""

@@ -22,7 +22,6 @@ from cluster.membership.driver import HealthDriver
 from cluster.membership.health import HealthMonitor
 from cluster.membership.message import (
     STATE_CODES,
-    MemberGroup,
     Ping,
     encode_message,
 )
@@ -39,6 +38,7 @@ from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.config import WIRE_VERSION
 from cluster.transport.methods import METADATA_PROPOSE, PING
 from nodedb.member.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
+from nodedb.member.directory import GroupDirectory
 from nodedb.member.follower_reads import FollowerReads
 from nodedb.member.leadership import DataLeadership
 from nodedb.member.newest_reads import NewestReads
@@ -80,6 +80,8 @@ LONELY_SECONDS: Final = 3.0
 """How often a node without a leader asks whether it is a member at all."""
 LIVES_SECONDS: Final = 0.2
 LEAVING_SECONDS: Final = 0.25
+DRAIN_PATIENCE_SECONDS: Final = 2.0
+"""So long a drain waits for other processes' transactions that have locks here."""
 PROBE_SECONDS_MAX: Final = 5.0
 DATA_VOTERS: Final = 3
 """The first so many nodes of a cluster vote in its data group."""
@@ -118,6 +120,7 @@ class ClusterMember:
         """``trouble`` says what this process lacks, "" for nothing."""
         self._trouble = trouble
         self._config = config
+        self._neighbours = dict(config.neighbours)
         self._entrance = entrance
         self._started = started
         self._links = links
@@ -134,6 +137,8 @@ class ClusterMember:
         self.addresses: Addresses = entrance.addresses()
         self.transport = entrance.transport
         self.node_id = started.identity.node_id
+        self.incarnation = entrance.incarnation
+        self.directory = GroupDirectory(replicator, metadata)
         self.supervisor = Supervisor("member")
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
         self.lives = lives_of(
@@ -153,6 +158,7 @@ class ClusterMember:
             self.transport,
             schedule,
             self.address_of,
+            self.directory,
         )
         self.newest_reads = NewestReads(
             replicator, transactions, self.leadership, self.transport, schedule, self.supervisor
@@ -183,12 +189,12 @@ class ClusterMember:
                 address, PING, encode_message(Ping(self.node_id, 0)), PROBE_SECONDS_MAX
             ),
         )
-        self.placing = Placing(replicator, metadata, self.leadership, self._is_live)
+        self.placing = Placing(replicator, metadata, self.leadership, self._is_live, self.directory)
         self.yielding = Yielding(
-            replicator, metadata, transactions, self._is_live, self.placing.transfer
+            replicator, metadata, transactions, self._is_live, self.placing.hand_over
         )
         self.view = LiveClusterView(
-            replicator, metadata, self.transport, self.liveness_of, self.subsystems
+            replicator, metadata, self.transport, self.liveness_of, self.subsystems, self.directory
         )
         self._admission = Admission(
             replicator=replicator,
@@ -214,6 +220,8 @@ class ClusterMember:
 
     def address_of(self, node_id: int) -> str | None:
         """Return a member's rpc address: as the metadata group says, or was last known."""
+        if node_id in self._neighbours:
+            return self._neighbours[node_id]
         record = self._metadata.cluster.nodes.get(node_id)
         if record is not None:
             pushed = self._topology.node(node_id)
@@ -247,7 +255,9 @@ class ClusterMember:
         if cluster.topology_version <= self._topology_written:
             return
         self._topology_written = cluster.topology_version
-        topology = Topology(cluster.topology_version, member_nodes(cluster, self._member_groups()))
+        topology = Topology(
+            cluster.topology_version, member_nodes(cluster, self.directory.member_groups())
+        )
         self._topology = topology
         pins = {
             node_id: record.spki_pin.hex()
@@ -259,19 +269,10 @@ class ClusterMember:
         self._entrance.file.save_topology(topology)
         self._entrance.file.save_routing(
             RoutingSnapshot(
-                cluster.routing_version, tuple(cluster.vshard_groups()), self._member_groups()
+                cluster.routing_version,
+                tuple(cluster.vshard_groups()),
+                self.directory.member_groups(),
             )
-        )
-
-    def _member_groups(self) -> tuple[MemberGroup, ...]:
-        return tuple(
-            MemberGroup(
-                group_id,
-                replica.core.leader_id,
-                replica.core.configuration.voters,
-                replica.core.configuration.learners,
-            )
-            for group_id, replica in sorted(self._replicator.replicas.items())
         )
 
     # Start
@@ -292,7 +293,9 @@ class ClusterMember:
         await self.swim.start(host, self._entrance.rpc_port)
         self.swim.subscribe(self._on_liveness)
         self.swim.join_addresses(
-            node.address for node in self._started.topology.nodes if node.node_id != self.node_id
+            self._neighbours.get(node.node_id, node.address)
+            for node in self._started.topology.nodes
+            if node.node_id != self.node_id
         )
         self.reachability.start()
         self.supervisor.start("ticks", self._tick())
@@ -348,15 +351,14 @@ class ClusterMember:
         A joiner of a cluster of three or more seeds waits a moment for its promotion: whoever sees
         all of them ready may lose one.
         """
-        if self._started.kind != "join" or self._config.role != "voter":
+        if self._started.kind != "join" or self._config.role != "voter" or self._config.machine_id:
             return True
-        order = self._metadata.cluster.nodes[self.node_id].join_order
+        cluster = self._metadata.cluster
+        machines = [node for n, node in cluster.nodes.items() if cluster.machine_of(n) == n]
+        order = sum(node.join_order <= cluster.nodes[self.node_id].join_order for node in machines)
         if len(self._config.seeds.addresses) < order or order > DATA_VOTERS:
             return True
-        return all(
-            self.node_id in replica.core.configuration.voters
-            for replica in self._replicator.replicas.values()
-        )
+        return self.placing.has_its_votes()
 
     def serve(self, addresses: Addresses) -> None:
         """Answer joins, and tell the cluster where this node is."""
@@ -560,7 +562,10 @@ class ClusterMember:
                 # second transfer.
                 data_heir = data.transferring_to or data.leader_id
                 heir = data_heir if any(peer == data_heir for _, peer in heirs) else heir
-            self._replicator.transfer_leadership(group_id, heir)
+            if group_id != METADATA_GROUP and self._metadata.cluster.has_lives:
+                self.placing.hand_over(group_id, heir, DRAIN_PATIENCE_SECONDS)
+            else:
+                self._replicator.transfer_leadership(group_id, heir)
 
     def lease_count(self) -> int:
         """Return how many groups led here have another live voter."""

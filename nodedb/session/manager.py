@@ -11,7 +11,7 @@ from nodedb.catalog import acl
 from nodedb.clock import sql_timestamp
 from nodedb.context import assignment, roles
 from nodedb.context.api import Credential
-from nodedb.context.client import ClientIdentity
+from nodedb.context.client import ClientIdentity, SessionCensus
 from nodedb.context.context import SessionContext
 from nodedb.context.node_services import FrontEnd, NodeServices, StoreRoom
 from nodedb.programs.background import BackgroundCaller
@@ -61,6 +61,7 @@ class SessionManager(NodeServices[SessionContext]):
         "_connections_reserved",
         "_defaults",
         "auto_analyze",
+        "census",
         "read_only",
     )
 
@@ -102,6 +103,7 @@ class SessionManager(NodeServices[SessionContext]):
         transactions.needed_snapshots = self._needed_snapshots
         self.read_only = ReadOnlySetting(self)
         self.set_defaults(defaults)
+        self.census = SessionCensus()
         self._connections_max = connections_max
         # Somebody else has to get in too, however few may.
         self._connections_reserved = min(connections_reserved, connections_max - 1)
@@ -178,8 +180,15 @@ class SessionManager(NodeServices[SessionContext]):
                 # Later: the front end does not know the session yet.
                 self.schedule.soon(socket.follow)
         self.sessions[client.process_id] = session
+        self.census.note(client.process_id, role_id=role.id, database_id=found.id)
         session.block.outcomes.sessions += 1
         return opened
+
+    def forget(self, session: SessionContext) -> None:
+        """Forget a session that is over."""
+        super().forget(session)
+        if session.process_id not in self.sessions:
+            self.census.forget(session.process_id)
 
     def _open(
         self,
@@ -203,15 +212,17 @@ class SessionManager(NodeServices[SessionContext]):
         return Session(context)
 
     def _check_role_limits(self, role: Role) -> None:
+        total = len(self.sessions) + self.census.sessions_elsewhere()
         if role.superuser:
-            if len(self.sessions) >= self._connections_max + SUPERUSER_SESSIONS:
+            if total >= self._connections_max + SUPERUSER_SESSIONS:
                 raise TooManyConnections("sorry, too many clients already")
             return
         if role.connection_limit >= 0:
             count = sum(s.session_user_id == role.id for s in self.sessions.values())
+            count += self.census.sessions_elsewhere(role_id=role.id)
             if count >= role.connection_limit:
                 raise TooManyConnections(f'too many connections for role "{role.name}"')
-        if len(self.sessions) >= self._connections_max - self._connections_reserved:
+        if total >= self._connections_max - self._connections_reserved:
             raise TooManyConnections(
                 "remaining connection slots are reserved for non-replication superuser connections"
             )
@@ -219,6 +230,7 @@ class SessionManager(NodeServices[SessionContext]):
     def _check_database_limit(self, role: Role, database: Database) -> None:
         if database.connection_limit >= 0 and not role.superuser:
             count = sum(s.database_id == database.id for s in self.sessions.values())
+            count += self.census.sessions_elsewhere(database_id=database.id)
             if count >= database.connection_limit:
                 raise TooManyConnections(f'too many connections for database "{database.name}"')
 
