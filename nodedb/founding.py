@@ -34,6 +34,7 @@ from cluster.metadata.settings import BY_NAME, canonical
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.metadata import stored_cluster
 from nodedb.kv.replica import CONF_CHANGE, stored_configuration
+from nodedb.member.first_groups import first_groups
 from nodedb.member.tuning import agreed_config, raft_config
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.storage.membership_file import MembershipFile
@@ -132,16 +133,15 @@ def first_command(
             PromoteToActive(node_id),
             ClusterVersionBump(metadata.cluster.cluster_version, node.wire_version),
             SetGroups(groups),
-            *_first_routing(entrance.group_ids),
+            *_first_routing(first_groups(config, has_rows=len(groups) == 2)),
             *_first_settings(config, metadata.cluster, len(groups) - 1),
             *catalog,
         )
     )
 
 
-def _first_routing(group_ids: tuple[int, ...]) -> list[Command]:
+def _first_routing(data_groups: range) -> list[Command]:
     """Spread the vshards evenly over the data groups, a range for each."""
-    data_groups = [group_id for group_id in group_ids if group_id != METADATA_GROUP]
     count = len(data_groups)
     if count == 1:
         return []  # It has all of them by itself.
@@ -157,7 +157,7 @@ def _first_settings(config: NodeConfig, cluster: ClusterState, group_count: int)
     before there were members stays.
     """
     raft = agreed_config(cluster, raft_config(config))
-    if config.num_groups not in (None, group_count):
+    if config.num_groups not in (None, 0, group_count):
         _LOGGER.warning(
             "the rows of this store are in one data group: --num-groups %d is ignored. When other "
             "nodes have joined, ALTER GROUP 1 SPLIT spreads the rows",

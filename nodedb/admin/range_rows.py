@@ -91,5 +91,11 @@ async def report_load(node: NodeContext) -> LoadReport:
         if isinstance(group := replica.machine, DataGroup)
     ]
     return LoadReport(
-        node.load.totals(), seconds, recent, stored, node.node_id, node.load.cpu_share()
+        node.load.totals(),
+        seconds,
+        recent,
+        stored,
+        node.node_id,
+        node.load.cpu_share(),
+        node.transactions.relocation_status(),
     )

@@ -1,7 +1,7 @@
 """REBALANCE, ALTER CLUSTER MOVE VSHARDS, ALTER GROUP, CANCEL MIGRATION, and the same by itself.
 
-All of them only say where vshards are wanted, in the metadata group; the node that coordinates the
-transactions moves them there (``nodedb.txn.relocation``), and goes on after any crash.
+All of them only say where vshards are wanted, in the metadata group; its leader moves them there
+(``nodedb.txn.relocation``), and goes on after any crash.
 
 A data group that is split gives half of its load to one without vshards; if there is none, one is
 founded first. A group that is merged into another one stays, empty and asleep, for the next split.
@@ -10,15 +10,17 @@ founded first. A group that is merged into another one stays, empty and asleep, 
 from __future__ import annotations
 
 import logging
-import math
+from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from cluster.ids import METADATA_GROUP
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.spreading import copies_wanted, founders_for
 from cluster.metadata.command import Batch, FoundGroup, WantVshards
 from cluster.metadata.settings import value_of
 from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
+from cluster.rebalance.spread import GroupGoal, goal_for, spread
 from nodedb.admin.gathering import reports
 from nodedb.admin.range_rows import report_load, rows_of
 from nodedb.context.api import Result, ResultColumn
@@ -35,19 +37,22 @@ from sql.errors import (
 from sql.types.catalog import INT8, TEXT
 
 if TYPE_CHECKING:
-    from nodedb.context.cluster_view import ClusterView
+    from collections.abc import Coroutine
+
     from nodedb.context.context import NodeContext, SessionContext
     from sql.ast import utility as u
     from sql.types.base import Row
 
 _LOGGER: Final = logging.getLogger("nodedb.rebalancer")
-STEP_SECONDS: Final = 2.0
+STEP_SECONDS: Final = 1.0
 LEADER_SECONDS: Final = 10.0
 PAUSE_SECONDS: Final = 0.05
 GROUPS_CHANGE_VERSION: Final = 2
 """Since then nodes know the metadata commands that this takes."""
 SECOND_GROUP_VERSION: Final = 3
 """Since then nodes with one data group can go on with several (``nodedb.member.data_groups``)."""
+SPREADING_VERSION: Final = 9
+"""Since then a group has replicas on some nodes only."""
 COLUMNS: Final = (
     ResultColumn("vshards", INT8),
     ResultColumn("source_group", INT8),
@@ -90,7 +95,7 @@ async def resize_group(
     _check(session, tag, in_multi_statement=in_multi_statement)
     node = session.node
     group_id, target = statement.group_id, statement.target
-    groups = _leaders(node.cluster)
+    groups = _leaders(node)
     for named in (group_id, target or group_id):
         if named not in groups:
             raise UndefinedObject(f"data group {named} does not exist")
@@ -113,17 +118,41 @@ async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> No
     if not chosen or len(_vshards_of(node, group_id)) < 2:
         raise ObjectNotInPrerequisiteState(f"group {group_id} has no two vshards to part")
     taken = {METADATA_GROUP, *cluster.vshard_groups(), *cluster.wanted.values()}
-    spare = sorted(cluster.groups.keys() - taken)
-    target = spare[0] if spare else max(cluster.groups) + 1
-    if not spare:
-        await _order(node, FoundGroup(target, cluster.groups[group_id].voters))
+    target = next(each for each in count(_goal(node).first_group) if each not in taken)
+    await _give(node, {target: chosen}, like=group_id)
+
+
+async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: int) -> None:
+    """Want vshards in groups, founding those that there are not. Raises 55000.
+
+    While every node has every group, new ones get the voters of the group ``like``.
+    """
+    for target in sorted(shares.keys() - node.metadata.cluster.groups.keys()):
+        cluster = node.metadata.cluster
+        voters = cluster.groups[like].voters
+        if cluster.cluster_version >= SPREADING_VERSION:
+            absent = {each.node_id for each in node.cluster.nodes() if each.liveness != "alive"}
+            voters = founders_for(cluster, absent)
+        await _order(node, FoundGroup(target, voters))
     # Statements ask every group that may have rows: not one that has no leader yet.
     deadline = node.clock.monotonic() + LEADER_SECONDS
-    while not node.cluster.leader_of_group(target):
-        if node.clock.monotonic() > deadline:
-            raise ObjectNotInPrerequisiteState(f"group {target} has no leader yet")
-        await node.transactions.pause(PAUSE_SECONDS)
-    await _order(node, WantVshards(target, chosen))
+    for target in shares:
+        while not node.cluster.leader_of_group(target):
+            if node.clock.monotonic() > deadline:
+                raise ObjectNotInPrerequisiteState(f"group {target} has no leader yet")
+            await node.transactions.pause(PAUSE_SECONDS)
+    await _order(node, Batch(tuple(WantVshards(*share) for share in shares.items())))
+
+
+def _goal(node: NodeContext) -> GroupGoal:
+    cluster = node.metadata.cluster
+    num_groups = int(value_of("num_groups", cluster.setting("num_groups")))
+    if cluster.cluster_version < SPREADING_VERSION:
+        return GroupGoal(max(num_groups, 1))
+    process_count = sum(
+        each.state == "active" and each.role != "replica" for each in cluster.nodes.values()
+    )
+    return goal_for(num_groups, process_count=process_count, copy_count=copies_wanted(cluster))
 
 
 def _check_second_group(node: NodeContext) -> None:
@@ -169,40 +198,63 @@ async def rebalance(
 
 
 class Rebalancer:
-    """Plans a round from time to time, where and while this node coordinates the transactions."""
+    """At the metadata leader: makes groups as processes come, and plans a round now and then."""
 
     def __init__(self, node: NodeContext) -> None:
         self._node = node
-        self._due_at = -math.inf
+        self._planned_at = node.clock.monotonic()
+        self._goal = self._reached = GroupGoal(1)
+        """What was wanted at the last step, and what has been seen to."""
         self._noted = ""
         self._seen_count = 0
         self._is_planning = False
 
     def step(self) -> None:
-        """Begin a round if it is time; called every few seconds."""
+        """Begin what is due; called every ``STEP_SECONDS``."""
         node = self._node
         cluster, now = node.metadata.cluster, node.clock.monotonic()
         seconds = value_of("rebalance_interval", cluster.setting("rebalance_interval"))
-        if not seconds or not cluster.has_several_groups:
+        if not seconds or self._is_planning or not node.transactions.leader_term:
             return
-        if now < self._due_at or self._is_planning:
-            return
-        self._due_at = now + seconds
-        # Whoever asks for the lead wakes the groups: nobody does where nothing has happened.
-        count, self._seen_count = self._seen_count, node.latency.count
-        if count == node.latency.count or not node.leadership.may_serve:
-            return
+        before, self._goal = self._goal, _goal(node)
+        if self._goal != self._reached and cluster.cluster_version >= SPREADING_VERSION:
+            if self._goal == before:  # Processes that come together are planned for together.
+                self._begin(self._spread(self._goal))
+        elif cluster.has_several_groups and now >= self._planned_at + seconds:
+            self._planned_at = now
+            seen, self._seen_count = self._seen_count, node.latency.count
+            # Where this node runs all statements it knows whether anything has happened.
+            if cluster.has_lives or seen != self._seen_count:
+                self._begin(self._plan())
+
+    def _begin(self, work: Coroutine[Any, None, None]) -> None:
         self._is_planning = True
 
         def ended(error: BaseException | None) -> None:
             self._is_planning = False
             if error is not None:
-                _LOGGER.info("no plan in this round: %s", error)
+                self._note(f"no plan in this round: {error}")
 
-        Runner(self._plan(), ended).step()
+        Runner(work, ended).step()
+
+    def _note(self, sentence: str) -> None:
+        if sentence != self._noted:
+            self._noted = sentence
+            _LOGGER.info("%s", sentence)
+
+    async def _spread(self, goal: GroupGoal) -> None:
+        cluster = self._node.metadata.cluster
+        owners = [cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())]
+        if shares := spread(owners, goal):
+            names = ", ".join(map(str, shares))
+            self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
+            await _give(self._node, shares, like=FIRST_DATA_GROUP)
+        self._reached = goal
 
     async def _plan(self) -> None:
         node = self._node
+        if node.metadata.cluster.has_lives:
+            await self._spread(self._goal)
         found = [await report_load(node)]
         if node.colleagues is not None:
             for answer in await node.colleagues.ask("load", Interrupts()):
@@ -211,9 +263,7 @@ class Rebalancer:
                 found.append(msgspec.msgpack.decode(answer.payload, type=LoadReport))
         planned = _make_plan(node, found)
         for sentence in (*(move.reason for move in planned.moves), *planned.notes):
-            if sentence != self._noted:
-                self._noted = sentence
-                _LOGGER.info("%s", sentence)
+            self._note(sentence)
         if planned.moves:
             await _order(node, _order_of(planned))
         if planned.split:
@@ -225,9 +275,11 @@ def _make_plan(node: NodeContext, found: list[LoadReport]) -> Plan:
     cluster = node.metadata.cluster
     cpu = {report.node_id: report.cpu_share for report in found}
     split_mib = value_of("group_size_max", cluster.setting("group_size_max"))
-    founded_count = int(value_of("num_groups", cluster.setting("num_groups")))
-    limits = Limits(split_bytes=int(split_mib) << 20, groups_min=founded_count)
-    leaders = _leaders(node.cluster)
+    goal = _goal(node)
+    limits = Limits(
+        split_bytes=int(split_mib) << 20, groups_min=goal.group_count, first_group=goal.first_group
+    )
+    leaders = _leaders(node)
     return plan(_loads(node, found), leaders, cpu, len(cluster.wanted), limits)
 
 
@@ -241,9 +293,9 @@ def _order_of(found: Plan) -> Batch:
     return Batch(tuple(WantVshards(move.target, move.vshards) for move in found.moves))
 
 
-def _leaders(view: ClusterView) -> dict[int, int]:
-    groups = [group.group_id for group in view.groups() if group.group_id != METADATA_GROUP]
-    return {group_id: view.leader_of_group(group_id) for group_id in groups}
+def _leaders(node: NodeContext) -> dict[int, int]:
+    groups = {FIRST_DATA_GROUP, *node.metadata.cluster.groups} - {METADATA_GROUP}
+    return {group_id: node.cluster.leader_of_group(group_id) for group_id in sorted(groups)}
 
 
 def _check(session: SessionContext, tag: str, *, in_multi_statement: bool) -> None:
@@ -271,6 +323,28 @@ def migration_rows(session: SessionContext) -> list[Row]:
         replica = node.transactions.replicator.replicas.get(source)
         machine: Any = None if replica is None else replica.machine
         size = machine.vshard_bytes[vshard] if isinstance(machine, DataGroup) else None
+        phase = elapsed = active = error = None
+        if relocation is not None:
+            is_active = vshard in relocation.vshards
+            phase = relocation.phase if is_active else "waiting"
+            elapsed = int(relocation.seconds * 1000) if is_active else None
+            active = "yes" if is_active else "no"
+            error = relocation.refusal or None
+        rows.append((vshard, phase, elapsed, active, source, target, size, error))
+    return rows
+
+
+async def moving_rows(session: SessionContext) -> list[Row]:
+    """List the vshards that are to move. How far that is, the node that moves them knows."""
+    node = session.node
+    if not node.metadata.cluster.wanted:
+        return []
+    found = await reports(session, "load", report_load)
+    relocation = next((each.relocation for each in found if each.relocation is not None), None)
+    loads = _loads(node, found)
+    rows: list[Row] = []
+    for vshard, target in sorted(node.metadata.cluster.wanted.items()):
+        source, size = loads[vshard].group_id, loads[vshard].byte_count
         phase = elapsed = active = error = None
         if relocation is not None:
             is_active = vshard in relocation.vshards

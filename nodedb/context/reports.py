@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
+from nodedb.txn.relocation import RelocationStatus
 from nodedb.txn.written_rows import Written
 
 if TYPE_CHECKING:
@@ -92,6 +93,8 @@ class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     node_id: int = 0
     cpu_share: float = 0.0
     """Of one core, lately."""
+    relocation: RelocationStatus | None = None
+    """Of the node that moves vshards."""
 
 
 class PeerAnswer(NamedTuple):

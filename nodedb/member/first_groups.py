@@ -1,0 +1,34 @@
+"""The data groups that a cluster is founded with."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from cluster.ids import FIRST_DATA_GROUP
+from cluster.metadata.settings import value_of
+from cluster.rebalance.spread import GroupGoal, goal_for
+
+if TYPE_CHECKING:
+    from nodedb.config import NodeConfig
+
+
+def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
+    """Return those that get vshards; ``has_rows``: the founder has run by itself before.
+
+    Where the number is left open, each seed is expected to be a machine like this one. Then nothing
+    has to move while the first clients work; if others come, ``nodedb.admin.rebalancing`` follows.
+    """
+    count = int(value_of("num_groups", None)) if config.num_groups is None else config.num_groups
+    if has_rows:
+        goal = GroupGoal(1, FIRST_DATA_GROUP)
+    elif count:
+        goal = GroupGoal(count, FIRST_DATA_GROUP)
+    else:
+        machine_count = max(len(config.seeds), 1)
+        factor = config.replication_factor or int(value_of("replication_factor", None))
+        goal = goal_for(
+            0,
+            process_count=machine_count * max(config.processes, len(config.neighbours), 1),
+            copy_count=min(factor, machine_count),
+        )
+    return range(goal.first_group, goal.first_group + goal.group_count)
