@@ -50,6 +50,9 @@ async def new_context(
             if session.settings.is_read_only and not plan.writes_only_temporary(session.catalog()):
                 session.check_writable(plan.written_name)
         await lock_relations(session, plan)
+    if session.node.transactions.has_lives and _needs_timestamp(session, transaction, plan):
+        await session.node.transactions.catch_up(session.interrupts)
+    if plan is not None:
         # Asked after every wait, in the turn that takes the snapshot (PROTOCOL rule 37).
         if plan.placement is not Placement.HERE and not session.leadership.may_serve:
             await wait_until_served(session)
@@ -64,6 +67,19 @@ async def new_context(
     if plan is not None:
         context.relations = plan.lock_relations
     return context
+
+
+def _needs_timestamp(
+    session: SessionContext, transaction: Transaction, plan: PreparedPlan | None
+) -> bool:
+    """Tell whether a statement takes a snapshot; without a plan it may want the newest rows."""
+    if session.block.read_timestamp:
+        return False
+    if plan is None or session.reads_newest:
+        return True
+    if transaction.is_snapshot:
+        return not transaction.snapshot
+    return plan.placement is not Placement.HERE
 
 
 def check_not_in_use(session: SessionContext, table: Table, command: str) -> None:

@@ -65,7 +65,7 @@ def wanted(session: SessionContext, statement: Statement | None) -> AsOf | Bound
     cluster = session.node.metadata.cluster
     line = time_line_of(cluster)
     ahead_ms = physical_ms(cluster.timestamp_window) - line.at(now_us // 1000)
-    if ahead_ms > CLOCKS_AGREE_MS and not session.leadership.leader_term:
+    if ahead_ms > CLOCKS_AGREE_MS and not (cluster.has_lives or session.leadership.leader_term):
         return AsOf(FOR_THE_LEADER)  # By its clock, not by this node's, which differs.
     return AsOf(line.timestamp(as_of.timestamp))
 
@@ -107,11 +107,12 @@ def forbid_writes(session: SessionContext) -> None:
 
 
 async def _settle(session: SessionContext, timestamp: int) -> None:
-    """Wait at the leader until nothing can be committed at or below a timestamp any more."""
+    """Wait until nothing can be committed at or below a timestamp any more."""
     manager = session.node.transactions
     if manager.timestamps.is_ahead:
         await manager.timestamps.ready(session.interrupts)
-    newest = manager.allocate_timestamp()
+    await manager.catch_up(session.interrupts)
+    newest = manager.recent_timestamp()
     if timestamp > newest:
         asked, now = (_shown(session, each) for each in (timestamp, newest))
         raise InvalidParameterValue(

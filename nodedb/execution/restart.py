@@ -58,6 +58,8 @@ async def run_alone(
                 raise
             reset()
             session.portals.close_those_of_programs()
+            if isinstance(error, LeaderChanged):
+                session.node.transactions.let_go(transaction)
             session.block.restart()
             session.forget_program_notices()
             # The commit it lost to may still be on its way, and not in a snapshot taken now.

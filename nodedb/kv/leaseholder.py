@@ -31,24 +31,21 @@ from nodedb.kv.effects import (
     ClearStorage,
     FinishPrepared,
     ForgetOutcomes,
-    Intent,
-    LongIntent,
     OneGroupCommit,
     Outcome,
     RowsPiece,
     encode_effects,
     encode_slice,
 )
-from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.kv.locks import ROW_SHARE_LOCK
 from nodedb.kv.pending import Pending
-from nodedb.kv.recent_writes import Range, ReadSet
+from nodedb.kv.served_commits import ServedCommits
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, NewestTimestamp, Refusal, wake
-from nodedb.kv.served_locking import ServedLocks
 from nodedb.waiter import Runner, Waiter
 from sql.errors import SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replicator import Replicator
@@ -66,7 +63,7 @@ BEHIND_SECONDS: Final = 0.01
 _COUNTER_BITS: Final = 18
 
 
-class Leaseholder(ServedLocks):
+class Leaseholder(ServedCommits):
     """One group on this node: answers while the node leads it, and says who does otherwise.
 
     ``allocate`` gives a fresh timestamp of the oracle; ``ask(group, request)`` reaches the leader
@@ -109,9 +106,8 @@ class Leaseholder(ServedLocks):
         try:
             return await self._handlers[type(request)](request)
         except Refusal as refusal:
-            if refusal.answer.reason != r.NOT_SERVED and isinstance(request, _FINAL):
-                # Final: the same request may still be on its way a second time (rule 18).
-                self._records.note_refused(request.transaction_id)
+            if isinstance(request, r.Commit | r.Prepare):
+                return self._refuse(request.transaction_id, refusal)
             return refusal.answer
         except SnapshotTooOld:
             return r.Refused(r.TOO_OLD)
@@ -119,70 +115,6 @@ class Leaseholder(ServedLocks):
     def _begin(self, term: int) -> None:
         self._told_at = {}
         super()._begin(term)
-
-    # Validation
-
-    def _validate(self, request: r.Commit | r.Prepare) -> Pending:
-        """Check what the transaction relies on, mark and hold it, all in this step (rule 13)."""
-        transaction_id = request.transaction_id
-        if request.issued <= self._records.floor:
-            raise Refusal(r.ABORTED, detail="the request is too old")
-        keys = [key for _, key, _ in request.writes]
-        self._check_lock_lease(request, keys)
-        self._check_reads(request.reads, request.ranges, request.snapshot)
-        if self._relying_on(request, keys) is not None:
-            raise Refusal(r.CONFLICT)
-        holds = ReadSet.of(request.reads, request.ranges)
-        spans = (
-            ReadSet.of((), request.spans)
-            if isinstance(request, r.Prepare) and request.spans
-            else None
-        )
-        marked = Pending(transaction_id, self._newest.value, keys, holds, self._now(), spans)
-        self.pending.add(marked)
-        return marked
-
-    def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
-        """Refuse unless all it has locked is locked still, written or not (rules 27, 28).
-
-        Without locks here its commit must have begun under this leader: another one may have
-        refused it for good, and nobody would know.
-        """
-        if request.lock_lease:
-            if not self._holders.has_lock_lease(request.transaction_id, request.lock_lease):
-                raise Refusal(r.LOCK_LEASE_OVER)
-        elif not self._began:
-            raise Refusal(r.NOT_SERVED, detail="its leader has just begun")
-        elif request.issued < self._began:  # Who knows that very timestamp has asked later.
-            raise Refusal(r.LOCK_LEASE_OVER)
-        holder = self._holders.get(request.transaction_id)
-        # Entries of indexes that are not unique have no lock, but that of their row.
-        if self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
-            raise Refusal(r.LOCK_LEASE_OVER)
-
-    def _relying_on(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> Pending | None:
-        """Return who relies on what it is to write, whatever its own level (rule 9)."""
-        if isinstance(request, r.Prepare) and request.spans:
-            return self.pending.holder_in(request.spans)
-        return self.pending.holder_of(keys, request.transaction_id)
-
-    def _check_reads(
-        self, keys: Collection[bytes], ranges: Collection[Range], snapshot: int
-    ) -> None:
-        """Nothing it has read was written since its snapshot, or is about to be."""
-        group, pending = self.group, self.pending
-        if not keys and not ranges:
-            return
-        if snapshot < group.watermark:
-            raise Refusal(r.TOO_OLD)
-        if pending.writer_of(keys) is not None or any(
-            group.newest_version(key)[0] > snapshot for key in keys
-        ):
-            raise Refusal(r.CONFLICT)
-        for start, end in ranges:
-            is_written = pending.writer_in(start, end) is not None
-            if is_written or group.has_newer(start, end, snapshot):
-                raise Refusal(r.CONFLICT)
 
     async def _outcome_of(self, transaction_id: int) -> int | None:
         """Return what has become of a transaction; waits while a commit of it is under way."""
@@ -195,29 +127,32 @@ class Leaseholder(ServedLocks):
 
     # One group
 
-    async def _commit(self, request: r.Commit) -> r.Ended:
+    async def _commit(self, request: r.Commit) -> r.Answer:
         transaction_id = request.transaction_id
-        self._newest.observe(request.issued)
+        self._newest.observe(max(request.issued, request.renewed))
         await self._enter()
         keys = [key for _, key, _ in request.writes]
-        deadline = self._now() + WAIT_SECONDS_MAX
+        deadline = self._now() + (ENTRY_SECONDS if request.groups else WAIT_SECONDS_MAX)
         while True:
             # After every wait all is looked at again: the same request may have come twice.
             outcome = await self._outcome_of(transaction_id)
             if outcome is not None:
-                return r.Ended(outcome)
-            other = self._relying_on(request, keys) or self.pending.writer_of(keys)
+                is_sure = outcome or not request.groups or self._would_know(request)
+                return r.Ended(outcome if is_sure else r.FORGOTTEN)
+            # Who has marks in other groups waits no more than a prepare does (rule 13).
+            relying = None if request.groups else self._relying_on(request, keys)
+            other = relying or self.pending.writer_of(keys)
             if other is None:
                 break
+            if request.groups and not other.spans and self._now() > deadline:
+                raise Refusal(r.CONFLICT)
             await self._wait_for(other, deadline)
         term = self._serve()
-        if not (
-            self._holders.has_lock_lease(transaction_id, request.lock_lease)
-            or request.issued >= self._began > 0
-            or self._records.covers(transaction_id)
-        ):
+        if not self._would_know(request):
             return r.Ended(r.FORGOTTEN)  # An earlier leader may have committed it.
         pending = self._validate(request)
+        if request.life:
+            return await self._number(request, pending)
         try:
             timestamp = await self._commit_timestamp(pending, deadline)
         except r.Unanswered as error:
@@ -292,7 +227,7 @@ class Leaseholder(ServedLocks):
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
         transaction_id = request.transaction_id
-        self._newest.observe(request.issued)
+        self._newest.observe(max(request.issued, request.renewed))
         await self._enter()
         keys = [key for _, key, _ in request.writes]
         deadline = self._now() + ENTRY_SECONDS
@@ -316,38 +251,7 @@ class Leaseholder(ServedLocks):
         intent = self._intent(request, pending)
         if not await self._propose(intent, term, transaction_id):
             return r.Refused(r.NOT_SERVED, detail="the leader has changed")
-        if transaction_id not in self._records.intents:
-            self._end(transaction_id, term)  # An abort mark was there first (rule 19).
-            raise Refusal(r.ABORTED)
-        pending.primary = request.primary
-        pending.since = self._now()
-        pending.settle()  # Whoever waits for the prepare; readers look, and wait again.
-        return r.Prepared(intent.bound)
-
-    def _intent(self, request: r.Prepare, pending: Pending) -> Intent:
-        """Return what outlives this leader: also the locks, but those that follow from writes."""
-        if request.spans:
-            return LongIntent(
-                request.transaction_id,
-                pending.bound,
-                request.primary,
-                [],
-                request.reads,
-                request.ranges,
-                spans=request.spans,
-            )
-        holder = self._holders.get(request.transaction_id)
-        modes = {} if holder is None else holder.modes
-        written = set(pending.keys)
-        return Intent(
-            request.transaction_id,
-            pending.bound,
-            request.primary,
-            request.writes,
-            request.reads,
-            request.ranges,
-            tuple((k, mode) for k, mode in modes.items() if mode != ROW_UPDATE or k not in written),
-        )
+        return self._prepared(pending, request.primary, term)
 
     async def _decide(self, request: r.Decide) -> r.Ended:
         transaction_id, timestamp = request.transaction_id, request.commit_timestamp
@@ -399,7 +303,8 @@ class Leaseholder(ServedLocks):
         self._newest.observe(request.known)
         term = await self._enter()
         outcome = self._records.outcome(transaction_id)
-        if outcome is not None:
+        # A refusal that is only in memory does not bind the next leader.
+        if outcome is not None and (outcome or transaction_id in self._records.decisions):
             return r.Ended(outcome)
         pending = self.pending.get(transaction_id)
         if pending is not None and self._now() - pending.since <= self.overdue_seconds:
@@ -482,6 +387,7 @@ class Leaseholder(ServedLocks):
         for pending in self.pending:
             if pending.is_prepared and now - pending.since > self.overdue_seconds:
                 self._repair(pending.transaction_id)
+        self._told_at = {t: at for t, at in self._told_at.items() if t in records.decisions}
         for transaction_id, decision in list(records.decisions.items()):
             if decision.commit_timestamp and decision.groups:
                 told_at = self._told_at.setdefault(transaction_id, now)
@@ -550,6 +456,3 @@ class Leaseholder(ServedLocks):
             payload = encode_effects(effects)
             waiter = self._replicator.propose(self.group.group_id, payload, effects)
             waiter.on_done(lambda: self._repairing.discard(0))
-
-
-_FINAL: Final = (r.Commit, r.Prepare)

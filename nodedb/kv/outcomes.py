@@ -16,11 +16,14 @@ again is answered from them before anything is validated (rule 17).
 
 from __future__ import annotations
 
+from collections import deque
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
 from nodedb.kv.effects import (
+    CommitSteps,
+    DecidingCommit,
     Fenced,
     ForgetOutcomes,
     Intent,
@@ -34,9 +37,9 @@ from nodedb.kv.effects import (
 from nodedb.kv.vshard_fences import VshardFences
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
-    from nodedb.kv.effects import TransactionEffects, Write
+    from nodedb.kv.effects import CommitStep, TransactionEffects, Write
     from nodedb.kv.pieces import RowPieces
     from nodedb.storage.engine import Space
 
@@ -91,6 +94,8 @@ class TransactionRecords:
         self.used_since = 0
         """What committed up to this timestamp did so by the rules of a single group."""
         self._recent: dict[int, int] = {}
+        self._remembered: deque[int] = deque()
+        """Their order: a dictionary finds its first key by passing over all deleted ones."""
         self._known_since = 0
 
     def load(self, last_timestamp: int) -> None:
@@ -117,18 +122,20 @@ class TransactionRecords:
         self.used_since = int.from_bytes(saved or b"", "big")
         self.vshard_fences.load()
         self._recent = {}
+        self._remembered = deque()
         self._known_since = last_timestamp
 
     def outcome(self, transaction_id: int) -> int | None:
         """Return a transaction's commit timestamp, 0 if it was aborted, None if unknown."""
         decision = self.decisions.get(transaction_id)
         if decision is not None:
-            return decision.commit_timestamp
+            # A mark may be of a late question about a commit whose decision was dropped.
+            return decision.commit_timestamp or self._recent.get(transaction_id, 0)
         return self._recent.get(transaction_id)
 
-    def covers(self, transaction_id: int) -> bool:
-        """Tell whether an outcome here would be known: what begins later commits later."""
-        return transaction_id >= self._known_since
+    def covers(self, timestamp: int) -> bool:
+        """Tell whether a commit here above a timestamp would be known."""
+        return timestamp >= self._known_since
 
     def was_prepared(self, transaction_id: int) -> bool:
         """Tell whether a decision that is still known ended an intent of this group."""
@@ -153,22 +160,12 @@ class TransactionRecords:
             self.is_used, self.used_since = True, last_timestamp
             self._meta.put(_USED, last_timestamp.to_bytes(8, "big"))
         match value:
+            case CommitSteps():
+                return self._apply_steps(value.steps)
             case LongIntent() if not self._pieces.are_whole(value.transaction_id):
                 pass  # An entry that drops them has come between; its leader refuses the prepare.
-            case Intent():
-                if value.transaction_id not in self.decisions:
-                    payload = encode_effects(value)
-                    self._meta.put(_key(_INTENT, value.transaction_id), payload)
-                    self.intents[value.transaction_id] = value
-            case OneGroupCommit():
-                if value.transaction_id in self.decisions:
-                    return None  # Somebody has asked for it, and was told that it never happens.
-                slices = self._apply_writes(value.commit_timestamp, value.writes)
-                if slices is not None:
-                    return self._remember_after(slices, value)
-                self._remember(value.transaction_id, value.commit_timestamp)
-            case Outcome():
-                return self._end(value)
+            case Intent() | OneGroupCommit() | Outcome():
+                return self._apply_steps((value,))
             case ForgetOutcomes():
                 self._forget(value)
             case VshardFence():
@@ -184,16 +181,46 @@ class TransactionRecords:
         elif fence.transaction_id not in self.intents:
             self.vshard_fences.end(fence.transaction_id, 0)
 
-    def _remember_after(self, slices: Iterator[int], value: OneGroupCommit) -> Iterator[int]:
+    def _apply_steps(self, steps: Iterable[CommitStep]) -> Iterator[int] | None:
+        """Apply steps in order. One with slices is alone: a crash has its entry applied again."""
+        slices = None
+        for step in steps:
+            assert slices is None, "a long step shares its entry"
+            if step.transaction_id in self.decisions:
+                continue  # The first outcome counts, be it an abort mark (rules 18, 22).
+            if isinstance(step, OneGroupCommit):
+                slices = self._apply_writes(step.commit_timestamp, step.writes)
+                if slices is None:
+                    self._note_commit(step)
+                else:
+                    slices = self._note_after(slices, step)
+            elif isinstance(step, Intent):
+                self._meta.put(_key(_INTENT, step.transaction_id), encode_effects(step))
+                self.intents[step.transaction_id] = step
+            else:
+                slices = self._end(step)
+        return slices
+
+    def _note_after(self, slices: Iterator[int], commit: OneGroupCommit) -> Iterator[int]:
         yield from slices
-        self._remember(value.transaction_id, value.commit_timestamp)
+        self._note_commit(commit)
+
+    def _note_commit(self, commit: OneGroupCommit) -> None:
+        if isinstance(commit, DecidingCommit):
+            self._keep(commit.transaction_id, Decision(commit.commit_timestamp, commit.groups, 0))
+        else:
+            self._remember(commit.transaction_id, commit.commit_timestamp)
+
+    def _keep(self, transaction_id: int, decision: Decision) -> None:
+        self.decisions[transaction_id] = decision
+        self._meta.put(_key(_DECISION, transaction_id), msgspec.msgpack.encode(decision))
 
     def _end(self, outcome: Outcome) -> Iterator[int] | None:
         """Apply the first outcome of a transaction; any other one changes nothing (rule 22)."""
         transaction_id, timestamp = outcome.transaction_id, outcome.commit_timestamp
         intent = self.intents.get(transaction_id)
-        if transaction_id in self.decisions or (timestamp and intent is None):
-            return None  # Decided already, and maybe forgotten since.
+        if timestamp and intent is None:
+            return None  # Decided already, and forgotten since.
         # One below the bound was in effect before this intent came, which did so too late.
         if intent is not None and timestamp > intent.bound:
             slices = (
@@ -223,8 +250,7 @@ class TransactionRecords:
             decision = Decision(
                 outcome.commit_timestamp, outcome.groups, outcome.marked, was_prepared
             )
-            self.decisions[transaction_id] = decision
-            self._meta.put(_key(_DECISION, transaction_id), msgspec.msgpack.encode(decision))
+            self._keep(transaction_id, decision)
         else:
             self._remember(transaction_id, outcome.commit_timestamp)
 
@@ -240,8 +266,11 @@ class TransactionRecords:
 
     def _remember(self, transaction_id: int, timestamp: int) -> None:
         recent = self._recent
+        if transaction_id in recent:
+            recent[transaction_id] = timestamp or recent[transaction_id]
+            return
         recent[transaction_id] = timestamp
+        self._remembered.append(transaction_id)
         if len(recent) > RECENT_MAX:
-            oldest = next(iter(recent))
-            del recent[oldest]
-            self._known_since = max(self._known_since, oldest + 1)
+            oldest = self._remembered.popleft()
+            self._known_since = max(self._known_since, oldest + 1, recent.pop(oldest))

@@ -24,6 +24,7 @@ from nodedb.waiter import Waiter
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
+    from nodedb.kv.effects import Write
     from nodedb.kv.recent_writes import Range, ReadSet
 
 
@@ -147,6 +148,14 @@ class PendingTable:
             self.add(pending)
         for pending in everybody:
             pending.settle()
+
+    def meets(self, transaction_id: int, writes: Sequence[Write]) -> bool:
+        """Tell whether a transaction is here already, or another one may write what it writes."""
+        marks = self._marks
+        for _, key, _ in writes:
+            if key in marks:
+                return True
+        return transaction_id in self._all or bool(self._long)
 
     def writer_of(self, keys: Collection[bytes], above: int = -1) -> Pending | None:
         """Return who may write one of the keys and commit at ``above`` or below; -1: at all."""

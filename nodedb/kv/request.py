@@ -4,7 +4,7 @@ Every request but ``Read``, ``Scan`` and ``Status`` is made so that it may be se
 one is answered as the first was, and does nothing more (PROTOCOL rule 17). ``lock_lease`` names
 what the transaction holds there, 0 before its first lock: locks that were lost, with their leader
 or by silence, are not those that a late request took again (rules 3, 27, 33). ``transaction_id`` is
-the timestamp at which it began, which nobody else was given. ``issued`` is the newest timestamp its
+a timestamp from before it began, which nobody else was given. ``issued`` is the newest timestamp its
 coordinator knew when the commit began, and a fresh one.
 
 Form between nodes: MessagePack of the tagged struct.
@@ -89,7 +89,7 @@ class Extract(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=17):
 
 
 class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
-    """Validate and commit a transaction that concerns this group alone; answer ``Ended``.
+    """Validate and commit a transaction in its only group, or its last; answer ``Ended``.
 
     ``timestamp`` is sent by nodes of wire versions up to 6, and never used (rule 72).
     """
@@ -104,6 +104,12 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     ranges: tuple[Range, ...] = ()
     timestamp: int = 0
     is_gateway: bool = False
+    life: int = 0
+    """In which the transaction began, where every process coordinates."""
+    renewed: int = 0
+    """The newest timestamp known when this left; 0: the sender does not know ``BEFORE_TERM``."""
+    groups: tuple[int, ...] = ()
+    """The other groups: it is prepared there, with the same ``issued``, and this decides."""
 
 
 class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
@@ -119,6 +125,8 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     ranges: tuple[Range, ...] = ()
     spans: tuple[Range, ...] = ()
     """Where its writes were staged: they, and its locks, lie within these."""
+    renewed: int = 0
+    """As of ``Commit``."""
 
 
 class Stage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=19):
@@ -219,7 +227,14 @@ class FenceVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2
     term: int = 0
 
 
+class TakeTimestamps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=23):
+    """To the metadata group: so many timestamps in a row. The answer is ``GivenTimestamps``."""
+
+    count: int
+
+
 Request = Union[
+    TakeTimestamps,
     Read,
     Get,
     Look,
@@ -289,6 +304,13 @@ class Ended(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=5):
     outcome: int
 
 
+class GivenTimestamps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=11):
+    """They may be used once ``index`` of the metadata group is applied."""
+
+    first: int
+    index: int
+
+
 class Done(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """There is nothing to tell."""
 
@@ -322,6 +344,9 @@ FENCED: Final = "fenced"
 the same request has done is as it was. Who wants to commit is told that in place of this."""
 MOVED: Final = "moved"
 """Its vshards have left the group, or are being moved: it is to be routed again."""
+BEFORE_TERM: Final = "before the term"
+"""It has no locks here, and may be a late copy of what an earlier leader has refused. It is taken
+when it comes again with a newer timestamp."""
 CONFLICT: Final = "conflict"
 """Something it has read was changed, or is about to be."""
 TOO_OLD: Final = "too old"
@@ -337,6 +362,7 @@ TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 
 Answer = Union[
+    GivenTimestamps,
     MoveAnswer,
     Payloads,
     Items,

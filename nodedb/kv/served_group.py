@@ -19,7 +19,7 @@ from nodedb.kv.locks import ROW_UPDATE
 from nodedb.kv.pending import Pending, PendingTable
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.waiter import Runner
-from sql.errors import ConfigurationLimitExceeded, DiskFull, StatementCompletionUnknown
+from sql.errors import ConfigurationLimitExceeded, DiskFull, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -134,7 +134,7 @@ class ServedGroup:
         self._date_later()
 
     def _date_later(self) -> None:
-        Runner(self._date(self._term), _ignore_silence).step()
+        Runner(self._date(self._term), ignore_silence).step()
 
     async def _date(self, term: int) -> None:
         """Learn when this term began.
@@ -199,13 +199,16 @@ class ServedGroup:
         except StatementCompletionUnknown:
             return False
         except (LeaderChanged, DiskFull, ConfigurationLimitExceeded) as error:
-            if transaction_id:
-                # First of all: the same request may have come twice, and its twin goes on in here.
-                self._records.note_refused(transaction_id)
-                self._end(transaction_id, term)
-            reason = _REASONS[type(error)]
-            raise Refusal(reason, detail=error.detail or error.message) from error
+            raise self._not_proposed(error, term, transaction_id) from error
         return True
+
+    def _not_proposed(self, error: SqlError, term: int, transaction_id: int) -> Refusal:
+        """Return the refusal for an entry that is surely not in the log."""
+        if transaction_id:
+            # First of all: the same request may have come twice, and its twin goes on in here.
+            self._records.note_refused(transaction_id)
+            self._end(transaction_id, term)
+        return Refusal(_REASONS[type(error)], detail=error.detail or error.message)
 
     async def _propose_settled(self, effects: TransactionEffects | ClearStorage, term: int) -> bool:
         """Do as ``_propose`` with what is decided: if that is refused, one has to ask again.
@@ -236,7 +239,8 @@ _REASONS: Final[dict[type, str]] = {
 }
 
 
-def _ignore_silence(error: BaseException | None) -> None:
+def ignore_silence(error: BaseException | None) -> None:
+    """End a coroutine that nobody awaits: whoever has got no answer asks again."""
     if error is not None and not isinstance(error, r.Unanswered):
         raise error
 

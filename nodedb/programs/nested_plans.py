@@ -82,7 +82,7 @@ class NestedPlan:
         block.has_snapshot = True
         codec = codec_of(plan.table)
         try:
-            store = manager.statement_store(transaction)
+            store = manager.point_store(transaction)
             payload = store.read_now(codec, codec.rows.key(key), key)
         except NotAtHand:
             return None

@@ -10,6 +10,7 @@ are counted: all that were written, locked, or, under SERIALIZABLE, read (PROTOC
   prepare; the log of the primary group has the decision, and the client is answered. The others are
   told afterwards, and the decision is forgotten when all have confirmed it.
 
+Where every process coordinates, ``nodedb.txn.short_commit`` does the last two in fewer steps.
 A long transaction is always prepared, after its writes were staged piece by piece (rule 78).
 
 The coordinator may be lost at any point: the groups find out among themselves
@@ -22,46 +23,48 @@ from __future__ import annotations
 
 from contextlib import suppress
 from enum import Enum
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from nodedb.errors import LeaderChanged, SurelyNotCommitted
+from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import widen_spans
 from nodedb.kv.locks import ROW_UPDATE
 from nodedb.kv.recent_writes import Range, ReadSet
+from nodedb.txn.leader_requests import (
+    COMMIT_SECONDS,
+    PAUSE_SECONDS_MAX,
+    PAUSE_SECONDS_MIN,
+    REQUEST_SECONDS,
+    LeaderRequests,
+)
+from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
+from nodedb.txn.short_commit import ShortCommit
 from nodedb.waiter import Runner, Waiter
 from sql.errors import (
     CannotConnectNow,
-    ConfigurationLimitExceeded,
-    DeadlockDetected,
-    DiskFull,
-    LockNotAvailable,
     SerializationFailure,
-    SnapshotTooOld,
     SqlError,
     StatementCompletionUnknown,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 
     from nodedb.kv.effects import Write
-    from nodedb.kv.leaseholder import NewestTimestamp
-    from nodedb.schedule import Schedule
     from nodedb.tracing import TraceSpan
 
-REQUEST_SECONDS: Final = 10.0
-"""How long a statement looks for the leader of a group."""
-COMMIT_SECONDS: Final = 10.0
-PAUSE_SECONDS_MIN: Final = 0.01
-PAUSE_SECONDS_MAX: Final = 0.3
+__all__ = [
+    "COMMIT_SECONDS",
+    "PAUSE_SECONDS_MAX",
+    "PAUSE_SECONDS_MIN",
+    "REQUEST_SECONDS",
+    "outcome_unknown",
+    "refusal_error",
+]
 LOCK_SECONDS: Final = 1.0
 """How long a statement waits for a lock, unless it says otherwise."""
 LOCK_REQUEST_MS: Final = 500
 """Of that in one request: its answer must come before it is taken for lost."""
-FRESH_SECONDS: Final = 10.0
-"""A commit begins with a timestamp no older than that: abort marks are kept for a while only."""
 PIECE_BYTES: Final = 2 << 20
 PIECE_SECONDS: Final = 1.0
 """A commit may take so much longer for each piece."""
@@ -78,102 +81,18 @@ class Level(Enum):
     SERIALIZABLE = "serializable"
 
 
-class Coordinator:
-    """What the transactions of one node have in common.
-
-    ``ask(group, request)`` reaches a group's leader; raises ``Unanswered`` when no answer came.
-    ``allocate`` gives a fresh timestamp of the oracle; raises ``Unanswered`` too.
-    """
+class Coordinator(LeaderRequests):
+    """What the transactions of one node have in common."""
 
     long_keys = 50_000
     """A transaction of more is long: a leader validates in one step, shorter than its lease."""
     piece_keys = 4096
     """So many writes of a long transaction are staged by one request."""
 
-    def __init__(
-        self,
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
-        allocate: Callable[[], Awaitable[int]],
-        newest: NewestTimestamp,
-        schedule: Schedule,
-        now: Callable[[], float],
-    ) -> None:
-        self.ask = ask
-        self.newest = newest
-        self._allocate = allocate
-        self._schedule = schedule
-        self.now = now
-        self._fresh_at = now()
-
     async def begin(self, level: Level) -> DistributedTransaction:
         """Begin a transaction: its first timestamp is its name, its age and its first snapshot."""
         timestamp = await self.timestamp(REQUEST_SECONDS)
         return DistributedTransaction(self, timestamp, level)
-
-    async def timestamp(self, seconds: float) -> int:
-        """Return a timestamp above all that were given before this call (rule 5). 57P03."""
-        deadline, pause = self.now() + seconds, PAUSE_SECONDS_MIN
-        while True:
-            try:
-                timestamp = await self._allocate()
-            except r.Unanswered as error:
-                if self.now() > deadline:
-                    raise _nobody(0, str(error)) from error
-            else:
-                self.newest.observe(timestamp)
-                self._fresh_at = self.now()
-                return timestamp
-            await self.pause(pause)
-            pause = min(2 * pause, PAUSE_SECONDS_MAX)
-
-    async def refresh(self) -> None:
-        """See to it that the newest timestamp known here is a fresh one. 57P03."""
-        if self.now() - self._fresh_at > FRESH_SECONDS:
-            await self.timestamp(REQUEST_SECONDS)
-
-    async def until_served(
-        self, group_id: int, request: r.Request, seconds: float
-    ) -> tuple[r.Answer, bool]:
-        """Ask until a leader answers; also tells whether an earlier try may have been carried out.
-
-        After ``seconds``: CannotConnectNow (57P03), and 40003 if one may have committed something.
-        """
-        deadline, pause, is_open = self.now() + seconds, PAUSE_SECONDS_MIN, False
-        while True:
-            reason = "its leader does not answer"
-            try:
-                answer = await self.ask(group_id, request)
-            except r.Unanswered:
-                is_open = True
-            else:
-                if isinstance(answer, r.Ended) and answer.outcome == r.UNKNOWN:
-                    is_open = True
-                elif not isinstance(answer, r.Refused) or answer.reason != r.NOT_SERVED:
-                    return answer, is_open
-                else:
-                    reason = answer.detail or "it has no leader"
-                    if answer.blockers:
-                        deadline = self.now() + seconds
-            if self.now() > deadline:
-                is_open = is_open and isinstance(request, _DECISIVE)
-                raise outcome_unknown() if is_open else _nobody(group_id, reason)
-            await self.pause(pause)
-            pause = min(2 * pause, PAUSE_SECONDS_MAX)
-
-    async def pause(self, seconds: float) -> None:
-        """Let time pass."""
-        waiter: Waiter[None] = Waiter()
-        self._schedule.later(seconds, partial(_wake, waiter))
-        await waiter
-
-    def later(self, work: Coroutine[Any, None, None]) -> None:
-        """Have something done without waiting for it; if it fails the groups see to it."""
-
-        def ended(error: BaseException | None) -> None:
-            if isinstance(error, (AssertionError, TypeError)):
-                raise error
-
-        Runner(work, ended).step()
 
 
 class DistributedTransaction:
@@ -181,6 +100,10 @@ class DistributedTransaction:
 
     is_gateway = False
     """Another node coordinates, and has named this one (``nodedb.txn.gateway_transactions``)."""
+    life = 0
+    """Of its process when it began, where every process coordinates."""
+    checked_at = 0
+    """With lives: the timestamp that constraints are checked at (rule 81)."""
     is_long = False
     """It has written, or locked, too much for one step of a leader."""
     _commit_seconds = COMMIT_SECONDS
@@ -355,9 +278,10 @@ class DistributedTransaction:
     async def _tell(self, group_id: int, request: r.Request) -> None:
         await self._coordinator.until_served(group_id, request, REQUEST_SECONDS)
 
-    async def commit(self) -> int:
+    async def commit(self, check_life: Callable[[], None] | None = None) -> int:
         """Commit; returns the commit timestamp, 0 where nothing was written.
 
+        ``check_life`` raises 40001 if its life has ended below the timestamp just taken (rule 73).
         40001: surely not committed. 40003: nobody knows. 57P03: nobody could be asked.
         """
         try:
@@ -368,9 +292,12 @@ class DistributedTransaction:
             if self.is_gateway and len(groups) > 1:
                 raise LeaderChanged
             await self._coordinator.refresh()
+            if self.life and not self.is_long:
+                writes = {group_id: list(each.values()) for group_id, each in self._writes.items()}
+                return await ShortCommit(self._coordinator, self, writes)
             if len(groups) == 1 and not self.is_long:
                 return await self._commit_one(groups[0])
-            return await self._commit_several(groups)
+            return await self._commit_several(groups, check_life)
         except (SqlError, MemoryError):
             await self.rollback()  # Frees nothing whose outcome is on its way.
             raise
@@ -411,16 +338,24 @@ class DistributedTransaction:
                 coordinator.newest.observe(answer.outcome)
                 return answer.outcome
             if answer.outcome == 0 or not is_open:
-                raise _conflict()
+                raise conflict()
             raise outcome_unknown()
         assert isinstance(answer, r.Refused)
         if answer.reason == r.FENCED and is_open:
             raise outcome_unknown()
         raise refusal_error(answer)
 
-    async def _commit_several(self, groups: list[int]) -> int:
+    async def _commit_several(
+        self, groups: list[int], check_life: Callable[[], None] | None
+    ) -> int:
         primary = min(self._writes)
         timestamp = await self._prepare_all(groups, primary)
+        if check_life is not None:
+            try:
+                check_life()
+            except SerializationFailure:
+                self._abort_in(groups)
+                raise
         answer, _ = await self._served(
             primary, r.Decide(self.id, timestamp, tuple(groups)), self._commit_seconds
         )
@@ -429,7 +364,7 @@ class DistributedTransaction:
             raise outcome_unknown()
         await self.conclude(self._finish(groups, primary, outcome))
         if not outcome:
-            raise _conflict()
+            raise conflict()
         return outcome
 
     async def conclude(self, telling: Coroutine[Any, None, None]) -> None:
@@ -481,6 +416,8 @@ class DistributedTransaction:
         """
         coordinator = self._coordinator
         spans = await self._stage_all() if self.is_long else {}
+        if self.life and not self.lock_leases.keys() >= set(groups):
+            await coordinator.timestamp(REQUEST_SECONDS)  # Above the beginning of their terms.
         issued = coordinator.newest.value
         requests = [
             r.Prepare(
@@ -502,9 +439,8 @@ class DistributedTransaction:
         answers = await gather(asked)
         refusal = next((a for a in answers if not isinstance(a, r.Prepared)), None)
         if refusal is not None:
-            for group_id in groups:
-                coordinator.later(self._tell(group_id, r.Finish(self.id, 0)))
-            raise refusal_error(refusal) if isinstance(refusal, r.Refused) else _conflict()
+            self._abort_in(groups)
+            raise refusal_error(refusal) if isinstance(refusal, r.Refused) else conflict()
         bounds = [answer.bound for answer in answers if isinstance(answer, r.Prepared)]
         return await self._commit_timestamp(groups, max(bounds))
 
@@ -520,13 +456,16 @@ class DistributedTransaction:
         try:
             while (timestamp := await coordinator.timestamp(COMMIT_SECONDS)) <= bound:
                 if coordinator.now() > deadline:
-                    raise _conflict()
+                    raise conflict()
                 await coordinator.pause(PAUSE_SECONDS_MIN)
         except (CannotConnectNow, SerializationFailure):
-            for group_id in groups:
-                coordinator.later(self._tell(group_id, r.Finish(self.id, 0)))
+            self._abort_in(groups)
             raise
         return timestamp
+
+    def _abort_in(self, groups: list[int]) -> None:
+        for group_id in groups:
+            self._coordinator.later(self._tell(group_id, r.Finish(self.id, 0)))
 
     async def _finish(self, groups: list[int], primary: int, outcome: int) -> None:
         """Tell the others what was decided; the primary may forget it once all know."""
@@ -601,62 +540,3 @@ async def gather(work: Iterable[Coroutine[Any, None, _Result]]) -> list[_Result]
     if errors:
         raise errors[0]
     return results
-
-
-def refusal_error(refusal: r.Refused) -> SqlError:
-    """Return what the client is told."""
-    match refusal.reason:
-        case r.LOCK_LEASE_OVER | r.FENCED:
-            return LeaderChanged()  # Outside a block the batch runs again, and nobody hears of it.
-        case r.DEADLOCK:
-            return DeadlockDetected("deadlock detected", detail=refusal.detail)
-        case r.LOCK_TIMEOUT:
-            return LockNotAvailable("canceling statement due to lock timeout")
-        case r.TOO_OLD:
-            return SnapshotTooOld("snapshot too old")
-        case r.DISK_FULL:
-            return DiskFull(
-                "could not extend the write-ahead log: no space left on device",
-                detail=refusal.detail,
-                hint="Check free disk space.",
-            )
-        case r.TOO_LONG:
-            return ConfigurationLimitExceeded(
-                "transaction writes too much",
-                detail=refusal.detail,
-                hint="Commit in smaller pieces.",
-            )
-        case _:
-            return _conflict()
-
-
-def _conflict() -> SerializationFailure:
-    return SurelyNotCommitted(
-        "could not serialize access due to read/write dependencies among transactions",
-        hint="The transaction might succeed if retried.",
-    )
-
-
-def outcome_unknown() -> StatementCompletionUnknown:
-    """Return the error (40003) of a commit that was not answered."""
-    return StatementCompletionUnknown(
-        "could not determine whether the transaction was committed",
-        detail="The leader of a data group was lost before it answered.",
-        hint="Look for its effects before running it again.",
-    )
-
-
-def _nobody(group_id: int, reason: str) -> CannotConnectNow:
-    return CannotConnectNow(
-        "the database system is not accepting connections",
-        detail=f"Group {group_id} cannot be reached: {reason}. Nothing was executed.",
-        hint="Try again in a moment.",
-    )
-
-
-def _wake(waiter: Waiter[None]) -> None:
-    waiter.set_result(None)
-
-
-_DECISIVE: Final = (r.Commit, r.Decide)
-"""What may have committed something when no answer comes."""

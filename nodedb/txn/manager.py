@@ -17,6 +17,7 @@ from nodedb.kv.recent_writes import ReadSet
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn import log_commit, requests, routed_commit
 from nodedb.txn.deferred import count_holders, defer_keys, waiting_check
+from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.store import StatementStore
@@ -68,8 +69,43 @@ class TransactionManager(RunningTransactions):
 
     # Statements
 
+    async def catch_up(self, interrupts: Interrupts) -> None:
+        """Have the next snapshots show all that was committed before this call. 57P03."""
+        if self.router is not None:
+            await self.router.catch_up(interrupts)
+
+    def recent_timestamp(self) -> int:
+        """Return a timestamp above all that were given before the last ``catch_up``."""
+        if self.router is not None and self.has_lives:
+            return self.router.fresh_timestamp()
+        return self.allocate_timestamp()
+
+    def point_store(self, transaction: Transaction) -> StatementStore:
+        """Return the rows for a statement that looks at newest versions only, or at its snapshot.
+
+        That takes no timestamp (rule 11). Raises NotAtHand where ``catch_up`` has to come first.
+        """
+        router, command = self.router, transaction.command
+        if router is None:
+            if transaction.is_snapshot:
+                return self.statement_store(transaction)
+            timestamp = self.group.last_timestamp
+            transaction.snapshot = transaction.snapshot or timestamp
+            return StatementStore(self, transaction, timestamp, command)
+        if not self.has_lives:
+            return self.statement_store(transaction)
+        if not router.part_of(transaction).id:
+            raise NotAtHand
+        if transaction.is_snapshot:
+            if not transaction.snapshot and not router.batches.renew():
+                raise NotAtHand
+            return self.statement_store(transaction)
+        timestamp = router.coordinator.newest.value
+        routed = RoutedKeys(router, transaction, timestamp, command)
+        return StatementStore(self, transaction, timestamp, command, None, routed)
+
     def statement_store(self, transaction: Transaction) -> StatementStore:
-        """Return the rows as a statement beginning now sees them.
+        """Return the rows as a statement beginning now sees them, with lives after ``catch_up``.
 
         Of a snapshot transaction, as its first one did.
         """
@@ -101,7 +137,8 @@ class TransactionManager(RunningTransactions):
             if transaction.is_snapshot:
                 if transaction.writes:
                     self.validate(transaction)
-                return self.statement_store(transaction).read_now(codec, key, clustering)
+                store_of = self.point_store if self.has_lives else self.statement_store
+                return store_of(transaction).read_now(codec, key, clustering)
             write = transaction.writes.get(key)
             if write is not None:
                 return write[PAYLOAD] or None
@@ -146,10 +183,14 @@ class TransactionManager(RunningTransactions):
 
     async def load_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
         """Ask the groups how many rows share each key, where ``check_keys`` cannot tell."""
+        store = None
         for key in keys:
             check = waiting_check(transaction, key)
             if check is not None and check.is_presumed and transaction.part is not None:
-                store = self.statement_store(transaction).current()
+                if store is None:
+                    store = self.statement_store(transaction)
+                    await store.catch_up()
+                    store = store.current()
                 transaction.part.row_counts[key] = await store.count_keys(key, prefix_end(key), 2)
 
     def check_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
@@ -184,12 +225,24 @@ class TransactionManager(RunningTransactions):
                 self.router.unlock_rows(transaction, released)
 
     def restart(self, transaction: Transaction) -> None:
-        """Take a transaction back to its beginning: it keeps its age and its locks in this node."""
-        if self.router is not None:
+        """Take a transaction back to its beginning: it keeps its age and its locks.
+
+        Without lives only those in this node.
+        """
+        if self.has_lives and transaction.part is not None:
+            transaction.part.reads.clear()
+            transaction.part.is_overtaken = False
+        elif self.router is not None:
             self.router.leave(transaction)
         transaction.undo_to(Mark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.snapshot = 0
+
+    def let_go(self, transaction: Transaction) -> None:
+        """Give up all locks of a transaction that has lost some, and is to be restarted."""
+        if self.router is not None and self.has_lives:
+            self.router.leave(transaction)
+            self.locks.release_all(transaction)
 
     # The end
 

@@ -1,14 +1,16 @@
 """Commits where rows are in several data groups.
 
-Where this process leads all groups that a transaction concerns, it is validated, numbered and
+Where the metadata leader leads all groups that a transaction concerns, it is validated, numbered and
 proposed in one step: an entry for each group that it writes. That must be one group, or groups that
 have no other voter: then one batch of the log commits all entries or none.
 
-Every other commit goes by requests to the leaders (``nodedb.txn.distributed``).
+Every other commit goes by requests to the leaders (``nodedb.txn.short_commit``,
+``nodedb.txn.distributed``).
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.effects import (
@@ -21,8 +23,10 @@ from nodedb.kv.vshard_fences import written_vshards
 from nodedb.memory import STEP_BYTES
 from nodedb.txn import requests
 from nodedb.txn.change_commit import commit_change
-from nodedb.txn.distributed import outcome_unknown
+from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.prepared_rows import PIECE_BYTES
+from nodedb.txn.refusals import outcome_unknown
+from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Runner, Waiter
 
@@ -52,13 +56,13 @@ def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
     """Begin to commit a short transaction of nothing but rows; it is done in a later turn."""
     if transaction.completion is not None and transaction.writes:
         requests.record(transaction, transaction.completion)
-    proposed = _propose(router, transaction)
-    if proposed is not None:
-        return proposed
+    begun = _begin(router, transaction)
+    if begun is not None and not begun.done:
+        return begun
     waiter: Waiter[int] = Waiter()
 
     async def run() -> None:
-        await _commit_by_requests(router, transaction, None)
+        await (begun or _commit_by_requests(router, transaction, None))
 
     def ended(error: BaseException | None) -> None:
         if error is None:
@@ -77,31 +81,50 @@ async def commit(
     if transaction.completion is not None and (transaction.has_rows or catalog_change is not None):
         requests.record(transaction, transaction.completion)
     index = 0
-    if catalog_change is None and (proposed := _propose(router, transaction)) is not None:
-        await proposed
+    if catalog_change is None and (begun := _begin(router, transaction)) is not None:
+        await begun
     else:
         index = await _commit_by_requests(router, transaction, catalog_change)
     router.clear(transaction.cleared)
     return index
 
 
-def _propose(router: Router, transaction: Transaction) -> Waiter[int] | None:
-    """Commit by plain calls; None, and nothing is done, if anybody has to be asked or awaited."""
-    running, newest = router.running, router.coordinator.newest
+def _begin(router: Router, transaction: Transaction) -> Waiter[int] | None:
+    """Begin a commit without a coroutine; None, and nothing is done, if it has to await more."""
+    running, coordinator = router.running, router.coordinator
     if (
         not 0 < len(transaction.writes) <= APPLY_SLICE_ROWS
         or transaction.byte_count > PIECE_BYTES
-        or router.relocation.step is not None
-        or running.timestamps.is_ahead
-        or not router.has_lease()
+        or (transaction.moves and running.has_lives)
     ):
         return None
     part, group_of = router.part_of(transaction), router.routing.group_of
+    if part.is_overtaken or not part.id:
+        return None
     writes: dict[int, list[Write]] = {}
     for key, (_, payload, vshard, _) in transaction.writes.items():
         writes.setdefault(group_of(key, vshard), []).append((vshard, key, payload))
-    admitted = None if part.is_overtaken else _admitted(router, part, writes)
-    if admitted is None or (timestamp := running.allocate_timestamp()) <= newest.value:
+    if running.leader_term and (proposed := _propose(router, transaction, part, writes)):
+        return proposed
+    if (
+        not part.life
+        or router.routing.is_moving
+        or len(part.modes) > coordinator.long_keys
+        or coordinator.now() - coordinator.fresh_at > FRESH_SECONDS
+    ):
+        return None
+    return ShortCommit(coordinator, part, writes)
+
+
+def _propose(
+    router: Router, transaction: Transaction, part: Part, writes: dict[int, list[Write]]
+) -> Waiter[int] | None:
+    """Commit by plain calls; None, and nothing is done, if anybody has to be asked or awaited."""
+    running, newest = router.running, router.coordinator.newest
+    admitted = _admitted(router, part, writes) if router.relocation.step is None else None
+    if admitted is None or running.timestamps.is_ahead or not router.has_lease():
+        return None
+    if (timestamp := running.allocate_timestamp()) <= newest.value:
         return None
     router.newest_commit = newest.value = timestamp
     entries = []
@@ -170,7 +193,8 @@ async def _commit_by_requests(
         if catalog_change is not None and catalog_change() is not None:
             return await commit_change(router, transaction, catalog_change)
         if part is not None:
-            router.running.note_moves(transaction, await part.commit())
+            check_life = partial(router.running.check_life, transaction) if part.life else None
+            router.running.note_moves(transaction, await part.commit(check_life))
         return 0
     finally:
         router.relocation.end_commit(transaction)
@@ -178,15 +202,13 @@ async def _commit_by_requests(
 
 async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     """Give each write to the group that has its vshard, which stays there from now on."""
+    if not router.part_of(transaction).id:
+        await router.catch_up(transaction.interrupts)
     router.check_name(transaction)
     part, relocation, writes = router.part_of(transaction), router.relocation, transaction.writes
     if transaction.is_gateway and transaction.moves:
         raise leader_has_changed()  # Who waits for the rows at the coordinator asks it.
-    # Rows that nobody else can know of were written without a lock.
-    await relocation.enter(transaction, part, {vshard for _, _, vshard, _ in writes.values()})
-    if transaction.is_validated:
-        await relocation.begin_commit(transaction, part)
-    relocation.note_writes(transaction)
+    await relocation.hold_writes(transaction, part)
     group_of = router.routing.group_of
     await part.take_writes(
         (

@@ -1,12 +1,11 @@
 """The way of a node's transactions to several data groups.
 
-The node that leads the first data group and the metadata group coordinates the transactions
-(``nodedb.member.leadership``), and has the locks of tables, names and advisory locks. Other nodes
-run only queries and single statements on rows, as gateway transactions
-(``nodedb.txn.gateway_transactions``).
+With lives every process coordinates its own clients' transactions. Snapshots, names and row ids are
+then those of ``nodedb.txn.timestamp_batches``, and a row is locked at its group's leader alone.
 
-A row's lock is taken in the node's own lock table, so queues, deadlocks, NOWAIT and ``pg_locks``
-are those of one node. Where another process leads the row's group it is taken there as well.
+Below cluster version 9 the metadata leader coordinates (``nodedb.member.leadership``), and takes a
+row's lock in its own table first. Other nodes run only queries and single statements on rows, as
+gateway transactions (``nodedb.txn.gateway_transactions``).
 """
 
 from __future__ import annotations
@@ -20,8 +19,9 @@ from nodedb.kv.locks import ROW_UPDATE, rows_in
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import Coordinator, Level
 from nodedb.txn.gateway_transactions import GatewayTransactions
+from nodedb.txn.leader_requests import REQUEST_SECONDS
 from nodedb.txn.local_groups import LocalGroups, NotAtHand
-from nodedb.txn.part import Part
+from nodedb.txn.part import Part, interruptible
 from nodedb.txn.relocation import Relocation
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.txn.transaction import Transaction
@@ -33,13 +33,18 @@ if TYPE_CHECKING:
 
     from nodedb.txn.routing import Routing
     from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.timestamp_batches import BatchedTimestamps
 
 RECENT_MS: Final = 5_000
 """A snapshot so recent is protected from collection anyhow."""
+_READ_COMMITTED: Final = Level.READ_COMMITTED
 
 
 class Router:
-    """``has_lease()`` tells whether this node coordinates at this very moment."""
+    """``has_lease()`` tells whether this node is the metadata leader at this very moment."""
+
+    batches: BatchedTimestamps
+    """Given by who knows the way to the oracle, before every process coordinates."""
 
     def __init__(
         self,
@@ -61,7 +66,6 @@ class Router:
             coordinator, lambda: routing.groups, lambda: routing.cluster_version
         )
         self.decisions = Decisions(running, coordinator, fence_groups)
-        self.fresh_timestamp = self.decisions.fresh_timestamp
         self.relocation = Relocation(
             running, coordinator, routing, local, self.gateway_transactions, self.decisions
         )
@@ -92,27 +96,64 @@ class Router:
 
     def shown_timestamp(self) -> int:
         """Return a timestamp at or above all commits that this node has shown to its clients."""
-        if not self.running.leader_term:
+        if self.running.has_lives or not self.running.leader_term:
             return self.coordinator.newest.value
         self.newest_commit = self.newest_commit or self.fresh_timestamp()
         return self.newest_commit
 
+    async def catch_up(self, interrupts: Interrupts) -> None:
+        """Have ``fresh_timestamp`` be above all that were given before this call. 57P03."""
+        if not self.running.has_lives or self.batches.renew():
+            return
+        try:
+            await interrupts.wait(self.batches.allocate().join())
+        except r.Unanswered:
+            await interruptible(self.coordinator.timestamp(REQUEST_SECONDS), interrupts)
+
+    def fresh_timestamp(self) -> int:
+        """Return a timestamp to read at; with lives it is as fresh as the last ``catch_up``."""
+        return self.batches.recent if self.running.has_lives else self.decisions.fresh_timestamp()
+
+    def take_rowids(self, count: int) -> int:
+        """Return the first of so many row ids. Raises NotAtHand: they come with ``catch_up``."""
+        if not self.running.has_lives:
+            return self.running.allocate_timestamp(count)
+        if first := self.batches.take_rowids(count):
+            return first
+        raise NotAtHand
+
     def part_of(self, transaction: Transaction) -> Part:
-        """Return a transaction's part in the data groups, beginning it."""
+        """Return a transaction's part in the data groups, beginning it.
+
+        Its name is 0 while none is to be had: statements without rows need no oracle.
+        """
         part = transaction.part
+        if not self.running.has_lives:
+            if part is None:
+                # One that reads in the past has its snapshot already.
+                snapshot = transaction.snapshot or self.fresh_timestamp()
+                part = Part(self.coordinator, snapshot, _level_of(transaction), self.local)
+                transaction.part, part.is_gateway = part, transaction.is_gateway
+            return part
         if part is None:
-            level = Level.READ_COMMITTED
-            if transaction.is_snapshot:
-                is_validated = transaction.is_validated
-                level = Level.SERIALIZABLE if is_validated else Level.REPEATABLE_READ
-            # One that reads in the past has its snapshot already.
-            snapshot = transaction.snapshot or self.fresh_timestamp()
-            part = transaction.part = Part(self.coordinator, snapshot, level, self.local)
-            part.is_gateway = transaction.is_gateway
+            name = self.batches.take_name()
+            part = transaction.part = Part(self.coordinator, name, _READ_COMMITTED, self.local)
+        elif not (part.id and part.life):
+            part.id = self.batches.take_name()  # It has done nothing yet.
+        part.life = transaction.life
         return part
 
     def take_snapshot(self, transaction: Transaction) -> int:
         """Return the timestamp at which a statement beginning now reads."""
+        if self.running.has_lives:
+            part, timestamp = self.part_of(transaction), self.batches.recent
+            transaction.snapshot = transaction.snapshot or timestamp
+            if transaction.is_snapshot:
+                timestamp = transaction.snapshot
+                if part.level is _READ_COMMITTED:
+                    part.level = _level_of(transaction)
+            part.snapshot = timestamp
+            return timestamp
         is_first = transaction.part is None
         part = self.part_of(transaction)
         timestamp = part.snapshot
@@ -149,7 +190,10 @@ class Router:
         A transaction that began there has one that others have too: as its name in the groups it
         would end theirs.
         """
-        if not self.running.leader_term and not transaction.is_gateway:
+        if self.running.has_lives:
+            if not self.part_of(transaction).id:
+                raise leader_has_changed()
+        elif not self.running.leader_term and not transaction.is_gateway:
             raise leader_has_changed()
 
     def has_row(self, key: bytes) -> bool:
@@ -175,6 +219,7 @@ class Router:
         where another node coordinates: this one's replica may be behind.
         """
         if self.running.leader_term:
+            await self.catch_up(Interrupts())
             await self._ask(FIRST_DATA_GROUP, r.Scan(start, end, self.fresh_timestamp(), 1))
         if not self.running.leader_term:
             raise leader_has_changed()
@@ -189,3 +234,9 @@ class Router:
 
     async def _ask(self, group_id: int, request: r.Request) -> None:
         await self.coordinator.until_served(group_id, request, 60.0)
+
+
+def _level_of(transaction: Transaction) -> Level:
+    if not transaction.is_snapshot:
+        return Level.READ_COMMITTED
+    return Level.SERIALIZABLE if transaction.is_validated else Level.REPEATABLE_READ

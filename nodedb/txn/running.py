@@ -63,6 +63,8 @@ EVERY_KEY: Final = (b"", b"\xff" * 32)
 DECISIONS_MAX: Final = 64
 """So many decisions about finished transactions are kept before they are forgotten together."""
 
+ID_STEP: Final = 256
+"""Processes whose ids differ by less number their transactions differently."""
 _VOID_LIFE: Final = -1
 """Of transactions that may commit in no life."""
 SOLE_LEADER_TERM: Final = 1
@@ -100,6 +102,7 @@ class RunningTransactions:
         self.replicator = replicator
         self.timestamps = LocalTimestamps(oracle, replicator, clock, schedule)
         self.allocate_timestamp = self.timestamps.allocate
+        self.timestamps.is_elsewhere = lambda: self.has_lives and not self.leader_term
         self._clock = clock
         self.schedule = schedule
         self._bytes_max = bytes_max
@@ -107,7 +110,7 @@ class RunningTransactions:
         """Of the node: whoever is about to hold much asks it."""
         if memory is not UNLIMITED:
             memory.give_up = group.kept.clear
-        self._next_id = 1
+        self._next_id = self._id_step = 1
         self._active: dict[int, Transaction] = {}
         self.recent_writes = RecentWrites()
         self.checks = checks
@@ -151,6 +154,9 @@ class RunningTransactions:
         # Commits of this node's last life may still be on their way, if no other node has led.
         committing = (t.completion for t in self._active.values() if not t.is_active)
         self._requests = {completion.name for completion in committing if completion is not None}
+        if self.has_lives:
+            self._id_step = ID_STEP
+            self._next_id += (self.replicator.node_id - self._next_id) % ID_STEP
         self.life = life
 
     def end_life(self) -> None:
@@ -208,7 +214,7 @@ class RunningTransactions:
         )
         transaction.life = self.life
         self._active[self._next_id] = transaction
-        self._next_id += 1
+        self._next_id += self._id_step
         return transaction
 
     def _watch(self, transaction: Transaction) -> None:
@@ -264,7 +270,7 @@ class RunningTransactions:
 
     def note_moves(self, transaction: Transaction, timestamp: int) -> None:
         """Tell where a commit's rows have gone, before those who wait for them get the locks."""
-        if transaction.moves:
+        if transaction.moves and not self.has_lives:
             self.moves.record(transaction.moves, timestamp, self.oldest_snapshot())
             transaction.moves.clear()
 
@@ -294,10 +300,6 @@ class RunningTransactions:
         waiter: Waiter[None] = Waiter()
         self.schedule.later(seconds, partial(wake, waiter))
         await waiter
-
-    def take_rowids(self, count: int) -> int:
-        """Return the first of ``count`` row ids in a row: they grow in the order of insertion."""
-        return self.allocate_timestamp(count)
 
     async def wait_for_lock(
         self, transaction: Transaction, resource: Hashable, mode: int, purpose: str = "locking"

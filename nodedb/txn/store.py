@@ -19,6 +19,7 @@ from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import VSHARDS, vshard_of
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.txn.deferred import count_holders
+from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_locks import STRENGTHS
 from nodedb.txn.row_reads import RowReads
@@ -55,6 +56,13 @@ class StatementStore(RowReads):
 
     __slots__ = ()
 
+    async def catch_up(self) -> None:
+        """Have the views below show all that is committed by now. 57P03."""
+        if self._routed is not None and self._manager.has_lives:
+            router = self._routed.router
+            await router.catch_up(self._transaction.interrupts)
+            self._routed.part.checked_at = router.fresh_timestamp()
+
     def newest(self) -> StatementStore:
         """Return a view of the newest rows, whatever the transaction's snapshot; not validated.
 
@@ -67,8 +75,10 @@ class StatementStore(RowReads):
 
         What is read there is not validated: whoever looks, a foreign key's check, holds locks that
         keep the answer true until the transaction ends. Its timestamp is taken now, after they were
-        granted (PROTOCOL rule 81).
+        granted (PROTOCOL rule 81); with lives by ``catch_up``.
         """
+        if self._routed is not None and self._manager.has_lives:
+            return self._view(max(self.timestamp, self._routed.part.checked_at), COMMAND_MAX)
         return self._view(self._fresh_timestamp(), COMMAND_MAX)
 
     def parents(self) -> Store:
@@ -118,7 +128,7 @@ class StatementStore(RowReads):
         position = codec.rowid_position
         if rows and position >= 0:
             is_fresh = all(row[position] is None for row in rows)
-            rows = self._with_rowids(codec, rows)
+            rows = await self._with_rowids(codec, rows)
             if is_fresh and not codec.filled_indexes:
                 # Nobody else can know fresh row ids: there is nothing to lock or to look up.
                 encode_key, clustering_of = codec.rows.key, codec.clustering_of
@@ -139,6 +149,7 @@ class StatementStore(RowReads):
             return False
         assert self._routed is not None
         keys = list(map(codec.key_of, rows))
+        await self.catch_up()
         if await self._routed.has_rows(min(keys), max(keys) + b"\0", self._fresh_timestamp()):
             return False
         return self._insert_fresh(codec, keys, rows)
@@ -147,7 +158,7 @@ class StatementStore(RowReads):
         """Insert one row as ``insert`` does; False when a key is locked by somebody else."""
         position = codec.rowid_position
         if position >= 0 and row[position] is None:
-            row = (*row[:position], self._manager.take_rowids(1), *row[position + 1 :])
+            row = (*row[:position], self._take_rowids(1), *row[position + 1 :])
             if not codec.filled_indexes:
                 # Nobody else can know a fresh row id: there is nothing to lock or to look up.
                 clustering = codec.clustering_of(row)
@@ -173,9 +184,20 @@ class StatementStore(RowReads):
         self.contended = row_key, ROW_SHARE_LOCK
         return False
 
-    def _with_rowids(self, codec: TableCodec, rows: Sequence[Row]) -> list[Row]:
+    def _take_rowids(self, count: int) -> int:
+        """Return the first of so many row ids, which grow. Raises NotAtHand."""
+        if self._routed is None:
+            return self._manager.allocate_timestamp(count)
+        return self._routed.router.take_rowids(count)
+
+    async def _with_rowids(self, codec: TableCodec, rows: Sequence[Row]) -> list[Row]:
         position = codec.rowid_position
-        following = self._manager.take_rowids(len(rows))
+        following = 0
+        while not following:
+            try:
+                following = self._take_rowids(len(rows))
+            except NotAtHand:
+                await self.catch_up()
         return [
             (*row[:position], rowid, *row[position + 1 :]) if row[position] is None else row
             for rowid, row in enumerate(rows, following)
@@ -388,7 +410,7 @@ class StatementStore(RowReads):
         codec = codec_of(access.table)
         makers = dict(access.makers)
         if codec.rowid_position >= 0:
-            (row,) = self._with_rowids(codec, (row,))
+            (row,) = await self._with_rowids(codec, (row,))
         clustering = codec.clustering_of(row)
         if not arbiters or PRIMARY_INDEX_ID in arbiters:
             found = await self._lock_present(codec, self._row_key(codec, clustering), mode)

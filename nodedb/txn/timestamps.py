@@ -67,6 +67,8 @@ class LocalTimestamps:
         self._is_waiting = False
         self.is_replicated = False
         """The window takes other nodes to raise: a timestamp does not run ahead of it."""
+        self.is_elsewhere: Callable[[], bool] = bool
+        """Tells whether this process coordinates with another one's timestamps."""
         self._raising = 0
         """The end of the window that is being made durable, 0 for none."""
         self._followers: list[Waiter[None]] = []
@@ -98,8 +100,10 @@ class LocalTimestamps:
         """
         oracle, now_ms = self._oracle, self._clock.wall_us() // 1000
         timestamp, reserve_until = oracle.allocate(now_ms, count)
-        if reserve_until is None and self.is_replicated:
-            reserve_until = oracle.renewal(now_ms)
+        if self.is_replicated:
+            if self.is_elsewhere():
+                raise leader_has_changed()
+            reserve_until = reserve_until or oracle.renewal(now_ms)
         if reserve_until is not None:
             self._raise_window(oracle, reserve_until)
         return timestamp
@@ -112,6 +116,13 @@ class LocalTimestamps:
         """
         timestamp = self.allocate(count)
         return timestamp if self._oracle.is_covered(timestamp + count - 1) else 0
+
+    def give(self, count: int) -> int:
+        """Do as ``sample``; 0 also while the oracle leads the clock by too much."""
+        if self._oracle.is_ahead and self._oracle.wait_ms(self._clock.wall_us() // 1000):
+            self.wait_count += 1
+            return 0
+        return self.sample(count)
 
     def _raise_window(self, oracle: TimestampOracle, until: int) -> None:
         window = TimestampWindow(until)
@@ -146,7 +157,9 @@ class LocalTimestamps:
     def is_ahead(self) -> bool:
         """Tell whether commits have to await ``ready``."""
         return self._oracle.is_ahead or (
-            self.is_replicated and not self._oracle.covers(self._clock.wall_us() // 1000)
+            self.is_replicated
+            and not self.is_elsewhere()
+            and not self._oracle.covers(self._clock.wall_us() // 1000)
         )
 
     @property
@@ -174,7 +187,7 @@ class LocalTimestamps:
         if self._is_waiting:
             self._is_waiting = False
             _LOGGER.info("the clock has caught up with the timestamps: commits go on")
-        if self.is_replicated:
+        if self.is_replicated and not self.is_elsewhere():
             await self._window_covers(interrupts)
 
     async def _window_covers(self, interrupts: Interrupts) -> None:

@@ -1,0 +1,154 @@
+"""Asking the groups' leaders and the oracle until they answer."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.kv import request as r
+from nodedb.txn.refusals import outcome_unknown, unreachable
+from nodedb.waiter import Runner, Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Coroutine
+
+    from nodedb.kv.exchange import OnAnswer
+    from nodedb.kv.served_group import NewestTimestamp
+    from nodedb.schedule import Schedule
+
+REQUEST_SECONDS: Final = 10.0
+"""How long a statement looks for the leader of a group."""
+COMMIT_SECONDS: Final = 10.0
+PAUSE_SECONDS_MIN: Final = 0.01
+PAUSE_SECONDS_MAX: Final = 0.3
+FRESH_SECONDS: Final = 10.0
+"""A commit begins with a timestamp no older than that: abort marks are kept for a while only."""
+FORGET_SECONDS: Final = 0.1
+"""For so long decisions are gathered that their primary may forget."""
+
+
+class LeaderRequests:
+    """One process's.
+
+    ``ask(group, request)`` reaches a group's leader; raises ``Unanswered`` when no answer came.
+    ``send(group, request, on_answer)`` does so without a coroutine; the answer is None then.
+    ``allocate`` gives a fresh timestamp of the oracle; raises ``Unanswered`` too.
+    """
+
+    def __init__(
+        self,
+        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
+        allocate: Callable[[], Awaitable[int]],
+        newest: NewestTimestamp,
+        schedule: Schedule,
+        now: Callable[[], float],
+        send: Callable[[int, r.Request, OnAnswer], None] | None = None,
+    ) -> None:
+        self.ask = ask
+        self.send = send or self._send_by_asking
+        self.newest = newest
+        self._allocate = allocate
+        self._schedule = schedule
+        self.now = now
+        self.fresh_at = now()
+        """When ``newest`` was last known to be a timestamp of the present."""
+        self._confirmed: dict[int, list[int]] = {}
+
+    def _send_by_asking(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
+        async def run() -> None:
+            answer: r.Answer | None
+            try:
+                answer = await self.ask(group_id, request)
+            except r.Unanswered:
+                answer = None
+            on_answer(answer)
+
+        self.later(run())
+
+    def forget(self, primary: int, transaction_id: int) -> None:
+        """Have a decision dropped that all groups have confirmed (rule 20), many at a time."""
+        if not self._confirmed:
+            self._schedule.later(FORGET_SECONDS, self._forget_all)
+        self._confirmed.setdefault(primary, []).append(transaction_id)
+
+    def _forget_all(self) -> None:
+        confirmed, self._confirmed = self._confirmed, {}
+        for primary, names in confirmed.items():
+            self.later(self.tell(primary, r.Forget(tuple(names))))
+
+    async def tell(self, group_id: int, request: r.Request) -> None:
+        """Have a request carried out whose answer says nothing new."""
+        await self.until_served(group_id, request, REQUEST_SECONDS)
+
+    async def timestamp(self, seconds: float) -> int:
+        """Return a timestamp above all that were given before this call (rule 5). 57P03."""
+        deadline, pause = self.now() + seconds, PAUSE_SECONDS_MIN
+        while True:
+            try:
+                timestamp = await self._allocate()
+            except r.Unanswered as error:
+                if self.now() > deadline:
+                    raise unreachable(0, str(error)) from error
+            else:
+                self.newest.observe(timestamp)
+                self.fresh_at = self.now()
+                return timestamp
+            await self.pause(pause)
+            pause = min(2 * pause, PAUSE_SECONDS_MAX)
+
+    async def refresh(self) -> None:
+        """See to it that the newest timestamp known here is a fresh one. 57P03."""
+        if self.now() - self.fresh_at > FRESH_SECONDS:
+            await self.timestamp(REQUEST_SECONDS)
+
+    async def until_served(
+        self, group_id: int, request: r.Request, seconds: float, *, is_open: bool = False
+    ) -> tuple[r.Answer, bool]:
+        """Ask until a leader answers; also tells whether an earlier try may have been carried out.
+
+        After ``seconds``: CannotConnectNow (57P03), and 40003 if one may have committed something.
+        """
+        deadline, pause = self.now() + seconds, PAUSE_SECONDS_MIN
+        while True:
+            reason = "its leader does not answer"
+            try:
+                answer = await self.ask(group_id, request)
+            except r.Unanswered:
+                is_open = True
+            else:
+                if isinstance(answer, r.Ended) and answer.outcome == r.UNKNOWN:
+                    is_open = True
+                elif not isinstance(answer, r.Refused) or answer.reason != r.NOT_SERVED:
+                    return answer, is_open
+                else:
+                    reason = answer.detail or "it has no leader"
+                    if answer.blockers:
+                        deadline = self.now() + seconds
+            if self.now() > deadline:
+                is_open = is_open and isinstance(request, _DECISIVE)
+                raise outcome_unknown() if is_open else unreachable(group_id, reason)
+            await self.pause(pause)
+            pause = min(2 * pause, PAUSE_SECONDS_MAX)
+
+    async def pause(self, seconds: float) -> None:
+        """Let time pass."""
+        waiter: Waiter[None] = Waiter()
+        self._schedule.later(seconds, partial(_wake, waiter))
+        await waiter
+
+    def later(self, work: Coroutine[Any, None, None]) -> None:
+        """Have something done without waiting for it; if it fails the groups see to it."""
+
+        def ended(error: BaseException | None) -> None:
+            if isinstance(error, (AssertionError, TypeError)):
+                raise error
+
+        Runner(work, ended).step()
+
+
+def _wake(waiter: Waiter[None]) -> None:
+    waiter.set_result(None)
+
+
+_DECISIVE: Final = (r.Commit, r.Decide)
+"""What may have committed something when no answer comes."""

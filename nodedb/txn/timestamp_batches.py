@@ -1,0 +1,165 @@
+"""Timestamps where every process coordinates: one request for all who ask in a turn of the loop.
+
+Nobody joins a request that has left, and nothing that orders is fetched ahead (PROTOCOL rule 5). A
+timestamp is used only when the definitions, places and lives of its time are known here.
+
+What only has to be unique comes along as a reserve: transactions' names, and row ids. Those are
+used for a moment only, so that rows of a table without a key lie about in the order of insertion.
+"""
+
+from __future__ import annotations
+
+import math
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from nodedb.kv import request as r
+from nodedb.waiter import Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+    from nodedb.kv.exchange import OnAnswer
+    from nodedb.schedule import Schedule
+    from nodedb.txn.leader_requests import LeaderRequests
+
+NAME_COUNT: Final = 8192
+ROWID_COUNT: Final = 256
+ROWID_SECONDS: Final = 0.25
+BEHIND_SECONDS: Final = 2.0
+"""How long timestamps wait for this process's replica of the metadata group."""
+POLL_SECONDS: Final = 0.002
+
+
+class OracleWay(Protocol):
+    """How a process gets at the oracle."""
+
+    def sample(self, count: int) -> int:
+        """Return the first of so many timestamps if this process gives them just now, else 0."""
+
+    def send(self, request: r.TakeTimestamps, on_answer: OnAnswer) -> None:
+        """Ask the metadata leader once."""
+
+    def flush_soon(self) -> None:
+        """Have ``BatchedTimestamps.flush`` called at the end of this turn."""
+
+    def applied_index(self) -> int:
+        """Return how far the metadata group is applied here."""
+
+
+class TimestampBatch:
+    """A request that has not left. Who awaits it, in the same step, gets a timestamp of his own."""
+
+    __slots__ = ("name_count", "rowid_count", "waiters")
+
+    def __init__(self) -> None:
+        self.waiters: list[Waiter[int]] = []
+        self.name_count = 0
+        self.rowid_count = ROWID_COUNT
+
+    def join(self) -> Waiter[int]:
+        """Return a waiter for one more timestamp; it may fail with Unanswered."""
+        waiter: Waiter[int] = Waiter()
+        self.waiters.append(waiter)
+        return waiter
+
+    def __await__(self) -> Generator[Any, None, int]:
+        """Wait for one more timestamp."""
+        return self.join().__await__()
+
+
+class BatchedTimestamps:
+    """One process's; sans I/O."""
+
+    def __init__(self, way: OracleWay, leaders: LeaderRequests, schedule: Schedule) -> None:
+        self._way = way
+        self._leaders = leaders
+        self._now = leaders.now
+        self._schedule = schedule
+        self.recent = 0
+        """The newest timestamp that was asked for here."""
+        self._gathering: TimestampBatch | None = None
+        self._name = self._names_end = 0
+        self._rowid = self._rowids_end = 0
+        self._rowids_until = -math.inf
+
+    def allocate(self) -> TimestampBatch:
+        """Return the request that leaves next."""
+        batch = self._gathering
+        if batch is None:
+            batch = self._gathering = TimestampBatch()
+            self._way.flush_soon()
+        return batch
+
+    def renew(self) -> bool:
+        """Make ``recent`` fresh in this very step; False where that takes a request."""
+        timestamp = self._way.sample(1)
+        if timestamp:
+            self._hear(timestamp)
+        return timestamp > 0
+
+    def take_name(self) -> int:
+        """Return a timestamp of the past that nobody else has; 0 until a request is answered."""
+        name = self._name
+        if self._names_end - name <= NAME_COUNT // 2:
+            if first := self._way.sample(NAME_COUNT):
+                name, self._names_end = first, first + NAME_COUNT
+                self._hear(self._names_end - 1)
+            else:
+                self.allocate()
+                if name == self._names_end:
+                    return 0
+        self._name = name + 1
+        return name
+
+    def take_rowids(self, count: int) -> int:
+        """Return the first of so many row ids in a row; 0: they come with the next request."""
+        if first := self._way.sample(count):
+            self._rowids_end = self._rowid  # Those are lower.
+            return first
+        first, seconds_left = self._rowid, self._rowids_until - self._now()
+        left = self._rowids_end - first - count
+        if left < 0 or seconds_left < 0:
+            self.allocate().rowid_count += count
+            return 0
+        if left < ROWID_COUNT // 2 or seconds_left < ROWID_SECONDS / 2:
+            self.allocate()
+        self._rowid = first + count
+        return first
+
+    def flush(self) -> None:
+        """Have the request leave, if there is one."""
+        batch, self._gathering = self._gathering, None
+        if batch is not None:
+            if self._names_end - self._name <= NAME_COUNT // 2:
+                batch.name_count = NAME_COUNT
+            request = r.TakeTimestamps(batch.name_count + batch.rowid_count + len(batch.waiters))
+            self._way.send(request, partial(self._on_answer, batch, BEHIND_SECONDS))
+
+    def _on_answer(self, batch: TimestampBatch, seconds: float, answer: r.Answer | None) -> None:
+        if not isinstance(answer, r.GivenTimestamps) or seconds < 0:
+            for waiter in batch.waiters:
+                waiter.set_error(r.Unanswered("no timestamps are to be had"))
+        elif self._way.applied_index() < answer.index:
+            again = partial(self._on_answer, batch, seconds - POLL_SECONDS, answer)
+            self._schedule.later(POLL_SECONDS, again)
+        else:
+            self._hand_out(batch, answer.first)
+
+    def _hand_out(self, batch: TimestampBatch, first: int) -> None:
+        if batch.name_count:
+            self._name = first
+            self._names_end = first = first + batch.name_count
+        end = first + batch.rowid_count
+        self._hear(end + len(batch.waiters) - 1)
+        if first >= self._rowids_end:  # Answers may overtake each other.
+            self._rowid, self._rowids_end = first, end
+            self._rowids_until = self._leaders.fresh_at + ROWID_SECONDS
+        for timestamp, waiter in enumerate(batch.waiters, end):
+            waiter.set_result(timestamp)
+
+    def _hear(self, timestamp: int) -> None:
+        self._leaders.fresh_at = self._now()
+        if timestamp > self.recent:
+            self.recent = timestamp
+            self._leaders.newest.observe(timestamp)
