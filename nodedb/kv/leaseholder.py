@@ -38,7 +38,6 @@ from nodedb.kv.effects import (
     encode_slice,
 )
 from nodedb.kv.locks import ROW_SHARE_LOCK
-from nodedb.kv.pending import Pending
 from nodedb.kv.served_commits import ServedCommits
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, NewestTimestamp, Refusal, wake
 from nodedb.waiter import Runner, Waiter
@@ -48,6 +47,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.kv.group import DataGroup
+    from nodedb.kv.pending import Pending
     from nodedb.kv.replicator import Replicator
     from nodedb.schedule import Schedule
 
@@ -99,6 +99,7 @@ class Leaseholder(ServedCommits):
             r.Status: self._status,
             r.Forget: self._forget,
             r.Clear: self._clear,
+            r.AskApplied: self._ask_applied,
         }
 
     async def answer(self, request: r.Request) -> r.Answer:
@@ -341,6 +342,10 @@ class Leaseholder(ServedCommits):
         if not await self._propose_settled(ClearStorage(request.prefixes), term):
             return r.Refused(r.NOT_SERVED, detail="the leader has changed")
         return r.Done()
+
+    async def _ask_applied(self, _request: r.AskApplied) -> r.AppliedUpTo:
+        await self._enter()
+        return r.AppliedUpTo(self._replica.applied_index)
 
     async def _pause(self, seconds: float) -> None:
         waiter: Waiter[None] = Waiter()

@@ -4,7 +4,7 @@ Every request but ``Read``, ``Scan`` and ``Status`` is made so that it may be se
 one is answered as the first was, and does nothing more (PROTOCOL rule 17). ``lock_lease`` names
 what the transaction holds there, 0 before its first lock: locks that were lost, with their leader
 or by silence, are not those that a late request took again (rules 3, 27, 33). ``transaction_id`` is
-a timestamp from before it began, which nobody else was given. ``issued`` is the newest timestamp its
+a timestamp of its past, which nobody else was given. ``issued`` is the newest timestamp its
 coordinator knew when the commit began, and a fresh one.
 
 Form between nodes: MessagePack of the tagged struct.
@@ -233,7 +233,12 @@ class TakeTimestamps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
     count: int
 
 
+class AskApplied(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=24):
+    """How far must a replica have come to have all that is acknowledged? ``AppliedUpTo``."""
+
+
 Request = Union[
+    AskApplied,
     TakeTimestamps,
     Read,
     Get,
@@ -311,6 +316,12 @@ class GivenTimestamps(msgspec.Struct, frozen=True, gc=False, array_like=True, ta
     index: int
 
 
+class AppliedUpTo(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
+    """The leader has applied this entry."""
+
+    index: int
+
+
 class Done(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """There is nothing to tell."""
 
@@ -362,6 +373,7 @@ TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 
 Answer = Union[
+    AppliedUpTo,
     GivenTimestamps,
     MoveAnswer,
     Payloads,

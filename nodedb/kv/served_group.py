@@ -84,6 +84,8 @@ class ServedGroup:
         self._allocate = allocate
         self._now = replicator.now
         self._records = group.records
+        self.has_ended: Callable[[int], bool] = lambda _: False
+        """Tells whether this process has applied the end of a life (rule 73)."""
         self._term = 0
         self._began = 0
         """A timestamp from after the term's beginning, 0 until it is there."""
@@ -98,11 +100,6 @@ class ServedGroup:
         return self._holders.locks
 
     # Serving
-
-    def has_ended(self, life: int) -> bool:
-        """Tell whether the life of a coordinator is known to be over (rule 73)."""
-        del life
-        return False
 
     async def _enter(self) -> int:
         """Return the term in which this node serves the group from this very step on."""

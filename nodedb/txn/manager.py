@@ -64,7 +64,7 @@ class TransactionManager(RunningTransactions):
 
         Or locks them against writers.
         """
-        if self.router is not None:
+        if self.router is not None and not self.has_lives:
             await self.router.gateway_transactions.bar(transaction)
 
     # Statements
@@ -223,6 +223,7 @@ class TransactionManager(RunningTransactions):
             self.locks.release_since(transaction, mark.locks)
             if self.router is not None:
                 self.router.unlock_rows(transaction, released)
+                self.table_locks.follow(transaction)
 
     def restart(self, transaction: Transaction) -> None:
         """Take a transaction back to its beginning: it keeps its age and its locks.
@@ -243,6 +244,8 @@ class TransactionManager(RunningTransactions):
         if self.router is not None and self.has_lives:
             self.router.leave(transaction)
             self.locks.release_all(transaction)
+        if self.has_lives:
+            self.table_locks.follow(transaction)
 
     # The end
 

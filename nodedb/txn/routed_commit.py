@@ -1,6 +1,6 @@
 """Commits where rows are in several data groups.
 
-Where the metadata leader leads all groups that a transaction concerns, it is validated, numbered and
+Where the metadata leader leads all groups of a transaction, that is validated, numbered and
 proposed in one step: an entry for each group that it writes. That must be one group, or groups that
 have no other voter: then one batch of the log commits all entries or none.
 

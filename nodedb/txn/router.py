@@ -19,9 +19,10 @@ from nodedb.kv.locks import ROW_UPDATE, rows_in
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import Coordinator, Level
 from nodedb.txn.gateway_transactions import GatewayTransactions
-from nodedb.txn.leader_requests import REQUEST_SECONDS
+from nodedb.txn.leader_requests import PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.local_groups import LocalGroups, NotAtHand
 from nodedb.txn.part import Part, interruptible
+from nodedb.txn.refusals import unreachable
 from nodedb.txn.relocation import Relocation
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.txn.transaction import Transaction
@@ -216,13 +217,28 @@ class Router:
         """Wait until all that has committed in a range of the first data group is there.
 
         Rows that are committed with definitions, or in several groups, come a moment later. 40001
-        where another node coordinates: this one's replica may be behind.
+        where only another node coordinates: this one's replica may be behind.
         """
-        if self.running.leader_term:
+        if self.running.has_lives:
             await self.catch_up(Interrupts())
+            await self._ask(FIRST_DATA_GROUP, r.Scan(start, end, self.fresh_timestamp(), 1))
+            await self._follow_first_group()
+            return
+        if self.running.leader_term:
             await self._ask(FIRST_DATA_GROUP, r.Scan(start, end, self.fresh_timestamp(), 1))
         if not self.running.leader_term:
             raise leader_has_changed()
+
+    async def _follow_first_group(self) -> None:
+        """Wait until the replica here is as far as its leader is now. 57P03."""
+        leaders = self.coordinator
+        applied, _ = await leaders.until_served(FIRST_DATA_GROUP, r.AskApplied(), REQUEST_SECONDS)
+        assert isinstance(applied, r.AppliedUpTo)
+        deadline = leaders.now() + REQUEST_SECONDS
+        while self.running.replicator.applied_index(FIRST_DATA_GROUP) < applied.index:
+            if leaders.now() > deadline:
+                raise unreachable(FIRST_DATA_GROUP, "this node's replica is behind")
+            await leaders.pause(PAUSE_SECONDS_MIN)
 
     def clear(self, prefixes: Sequence[bytes]) -> None:
         """Have all groups drop storage that no definition leads to any more."""

@@ -33,6 +33,7 @@ from nodedb.kv.served_group import wake
 from nodedb.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
 from nodedb.txn.checks import ALL_CHECKS, Checks
 from nodedb.txn.moves import Moves
+from nodedb.txn.table_locks import TableLocks
 from nodedb.txn.timestamps import LocalTimestamps, leader_has_changed
 from nodedb.txn.transaction import Transaction
 from nodedb.txn.violations import reads_have_changed
@@ -99,6 +100,9 @@ class RunningTransactions:
         self.group = group
         self.locks = LockTable()
         self.lock_waits = LockWaits(self.locks, schedule, clock)
+        self.table_locks = TableLocks(
+            self.locks, self.lock_waits, schedule, clock, lambda: self.has_lives
+        )
         self.replicator = replicator
         self.timestamps = LocalTimestamps(oracle, replicator, clock, schedule)
         self.allocate_timestamp = self.timestamps.allocate
