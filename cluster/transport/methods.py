@@ -22,6 +22,7 @@ READ_POINT: Final = 10
 STATEMENT_ENTRY: Final = 11
 LIFE: Final = 12
 RECORDED_ANSWER: Final = 13
+UPKEEP: Final = 14
 CATALOG: Final = 15
 WAITS: Final = 16
 TIMESTAMP_BATCH: Final = 17
@@ -48,6 +49,7 @@ METHOD_NAMES: Final = {
     STATEMENT_ENTRY: "statement entry",
     LIFE: "life",
     RECORDED_ANSWER: "recorded answer",
+    UPKEEP: "upkeep",
     CATALOG: "catalog",
     WAITS: "waits",
     TIMESTAMP_BATCH: "timestamp batch",

@@ -71,8 +71,7 @@ class GroupCalls(GroupRequests):
         return self._call(group_id, request)
 
     def _leader_of(self, group_id: int) -> int:
-        replica = self._replicator.replicas.get(group_id)
-        return 0 if replica is None else replica.core.leader_id
+        return self._member.directory.leader_of(group_id)
 
     def _exchange_with(self, node_id: int) -> Exchange:
         address = self._member.address_of(node_id) if node_id else None
