@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Final, Protocol
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.errors import StorageError
 from nodedb.kv.effects import CollectGarbage, encode_effects
+from nodedb.lives.calls import started
 from nodedb.txn.running import REMOVED_BYTES
 from nodedb.waiter import Waiter
+from sql.errors import CannotConnectNow
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,6 +23,7 @@ if TYPE_CHECKING:
     from nodedb.clock import Clock
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replicator import Replicator
+    from nodedb.lives.process import Lives
     from nodedb.schedule import Schedule, Timer
 
 BATCH: Final = 2000
@@ -83,6 +86,25 @@ class LeaderVersions:
         return following, removed
 
 
+class Horizon:
+    """Who else reads: with lives any process may, in any group (PROTOCOL rule 80)."""
+
+    lives: Lives | None = None
+
+    @property
+    def is_shared(self) -> bool:
+        """Tell whether the metadata leader has to be asked."""
+        return self.lives is not None and self.lives.is_on
+
+    async def below(self, watermark: int) -> int:
+        """Return how far up to a watermark nobody reads; 0 while a living process does not say."""
+        assert self.lives is not None
+        try:
+            return min(watermark, await self.lives.horizon())
+        except CannotConnectNow:
+            return 0
+
+
 class Collection:
     """The collection of one group on one node."""
 
@@ -94,8 +116,10 @@ class Collection:
         ttl_seconds: int,
         *,
         line_at: Callable[[int], int] | None = None,
+        horizon: Horizon | None = None,
     ) -> None:
         """``line_at`` turns a time of the clock into one of the timestamps (milliseconds)."""
+        self._horizon = horizon or Horizon()
         self._line_at = line_at or int
         self._transactions = transactions
         self._clock = clock
@@ -109,7 +133,9 @@ class Collection:
     @property
     def _ttl(self) -> int:
         if not self._is_hurried:
-            return self._ttl_seconds
+            # A timestamp that is on its way to a process is nobody's snapshot yet.
+            least = REPLICATED_TTL_SECONDS_MIN if self._horizon.is_shared else 0
+            return max(self._ttl_seconds, least)
         is_replicated = self._transactions.is_replicated
         return min(
             REPLICATED_TTL_SECONDS_MIN if is_replicated else HURRIED_TTL_SECONDS, self._ttl_seconds
@@ -165,7 +191,15 @@ class Collection:
         watermark = min(pack_timestamp(max(kept_from_ms, 1)), manager.group.last_timestamp)
         if not manager.leader_term or watermark <= manager.group.watermark:
             return None
+        if self._horizon.is_shared:
+            return started(self._raise_to_horizon(watermark))
         return manager.raise_watermark(watermark)
+
+    async def _raise_to_horizon(self, watermark: int) -> int:
+        manager, watermark = self._transactions, await self._horizon.below(watermark)
+        if self._is_stopped or not manager.leader_term or watermark <= manager.group.watermark:
+            return 0
+        return await manager.raise_watermark(watermark)
 
     async def collect_now(self) -> None:
         """Collect everything the watermark allows, and all that was dropped."""
