@@ -1,0 +1,17 @@
+"""``nextval`` among the requests of a turn's frame (``nodedb.member.sequence_calls``)."""
+
+import msgspec
+
+
+class DrawValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
+    """Asks the metadata leader for as many values of a sequence as its CACHE says."""
+
+    sequence_id: int
+    storage_id: int
+
+
+class DrawnValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
+    """So many values, one increment apart."""
+
+    first: int
+    count: int
