@@ -17,9 +17,10 @@ with its queue on disk. What waits for a session that ends is dropped with it.
 
 Source: PostgreSQL docs, "NOTIFY", "LISTEN"; its async.c for limits, texts and the order of actions.
 
-A session whose statements run on another node listens there, by its executor; what reaches that is
-passed on to the session's own node (``nodedb.pgwire.forwarding``). Between the loss of a leader and
-the session's arrival at the next one nobody listens for it.
+Where every process coordinates, a session listens in its own, and delivery goes by way of the
+``Announcer``; each process has a backlog, and the longest counts. Otherwise a session whose
+statements run on another node listens there, by its executor (``nodedb.pgwire.forwarding``), and
+between the loss of a leader and its arrival at the next one nobody listens for it.
 """
 
 from __future__ import annotations
@@ -64,6 +65,19 @@ class ChannelUser(Protocol):
         """Have what is pending sent to the client, which may be idle."""
 
 
+class Announcer(Protocol):
+    """The way to the listeners of all processes (``nodedb.member.notify_calls``)."""
+
+    @property
+    def is_on(self) -> bool:
+        """Tell whether sessions listen in their own processes."""
+
+    async def announce(
+        self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
+    ) -> None:
+        """Have every process ``deliver`` them."""
+
+
 class _Pending:
     """What a session's transaction will do when it has committed."""
 
@@ -73,6 +87,7 @@ class _Pending:
         # A dict for its order; the values say nothing.
         self.notifications: dict[tuple[str, str], None] = {}
         self.reserved_bytes = 0
+        self.is_announced = False
 
 
 class NotificationHub:
@@ -88,6 +103,9 @@ class NotificationHub:
         self._backlog_bytes = 0
         self._reserved_bytes = 0
         self._warned_at = float("-inf")
+        self.announcer: Announcer | None = None
+        self.backlog_elsewhere = (0, 0)
+        """The longest ``backlog`` of another process, as last heard."""
 
     # What statements do
 
@@ -120,7 +138,13 @@ class NotificationHub:
     @property
     def usage(self) -> float:
         """The share of the backlog that is in use."""
-        return self._backlog_bytes / self._backlog_bytes_max
+        return max(self._backlog_bytes, self.backlog_elsewhere[0]) / self._backlog_bytes_max
+
+    @property
+    def backlog(self) -> tuple[int, int]:
+        """The bytes that wait here, and the session that most of them wait for (0: none)."""
+        slowest = max(self._backlogs, key=self._backlogs.__getitem__, default=None)
+        return self._backlog_bytes, 0 if slowest is None else slowest.process_id
 
     # What becomes of a session
 
@@ -179,20 +203,25 @@ class NotificationHub:
         if not pending.notifications:
             return
         wanted = sum(map(_bytes_of, pending.notifications))
-        used = self._backlog_bytes + self._reserved_bytes + wanted
+        waiting = max(self._backlog_bytes, self.backlog_elsewhere[0])
+        used = waiting + self._reserved_bytes + wanted
         if used > self._backlog_bytes_max:
             raise ProgramLimitExceeded("too many notifications in the NOTIFY queue")
         self._reserved_bytes += wanted
         pending.reserved_bytes = wanted
-        if used > self._backlog_bytes_max * _WARNING_SHARE and self._backlogs:
+        if used > self._backlog_bytes_max * _WARNING_SHARE and waiting:
             self._warn(session, used / self._backlog_bytes_max)
+        if self.announcer is not None and self.announcer.is_on:
+            pending.is_announced = True
+            sent = session.database_id, session.process_id, list(pending.notifications)
+            session.block.announce = partial(self.announcer.announce, *sent)
 
     def _warn(self, session: ChannelUser, share: float) -> None:
         now = self._clock.monotonic()
         if now - self._warned_at < WARNING_INTERVAL_SECONDS:
             return
         self._warned_at = now
-        slowest = max(self._backlogs, key=self._backlogs.__getitem__).process_id
+        _, slowest = max(self.backlog, self.backlog_elsewhere)
         session.notice(
             "WARNING",
             "01000",
@@ -213,7 +242,8 @@ class NotificationHub:
             for each in [channel] if channel else list(session.channels):
                 if session.channels.pop(each, "") is None:
                     self._forget_listener(session, each)
-        self._deliver(session, pending.notifications)
+        if not pending.is_announced:
+            self.deliver(session.database_id, session.process_id, pending.notifications)
 
     def _listen(self, session: ChannelUser, channel: str) -> None:
         key = (session.database_id, channel)
@@ -228,13 +258,16 @@ class NotificationHub:
         if not listeners:
             del self._listeners[key]
 
-    def _deliver(self, session: ChannelUser, notifications: Iterable[tuple[str, str]]) -> None:
+    def deliver(
+        self, database_id: int, sender: int, notifications: Iterable[tuple[str, str]]
+    ) -> None:
+        """Give a session's (channel, payload) pairs to those who listen here."""
         reached: dict[int, ChannelUser] = {}
         for key in notifications:
-            listeners = self._listeners.get((session.database_id, key[0]))
+            listeners = self._listeners.get((database_id, key[0]))
             if not listeners:
                 continue
-            notification = Notification(session.process_id, *key)
+            notification = Notification(sender, *key)
             for process_id, listener in listeners.items():
                 listener.notifications.append(notification)
                 self._backlogs[listener] = self._backlogs.get(listener, 0) + _bytes_of(key)

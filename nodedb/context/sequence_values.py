@@ -8,19 +8,38 @@ from nodedb.gateway.message import SequenceState
 from sql.errors import ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.txn.sequences import SequenceHome
+    from nodedb.waiter import Interrupts
     from sql.catalog.descriptor import Sequence
 
 
 class SequenceValues:
     """The last value of each sequence that the session has used."""
 
-    __slots__ = ("_last", "_values", "version")
+    __slots__ = ("_cached", "_last", "_values", "version")
 
     def __init__(self) -> None:
         self._values: dict[int, int] = {}
         self._last: int | None = None
+        self._cached: dict[int, Iterator[int]] = {}
         self.version = 0
         """Grows whenever what currval or lastval returns may have changed."""
+
+    async def draw(self, sequence: Sequence, home: SequenceHome, interrupts: Interrupts) -> int:
+        """Return a shared sequence's next value; the rest of a CACHE stays with the session."""
+        storage_id, step = sequence.storage_id or sequence.id, sequence.increment
+        for value in self._cached.get(storage_id, ()):
+            return value
+        first, count = await home.draw(sequence, interrupts)
+        if count > 1:
+            self._cached[storage_id] = iter(range(first + step, first + count * step, step))
+        return first
+
+    def drop_cached(self, sequence: Sequence) -> None:
+        """Give up the values that the session has in store."""
+        self._cached.pop(sequence.storage_id or sequence.id, None)
 
     def note(self, sequence: Sequence, value: int) -> None:
         """Note a value that was drawn, or set."""
@@ -45,6 +64,7 @@ class SequenceValues:
     def forget(self) -> None:
         """DISCARD SEQUENCES."""
         self._values.clear()
+        self._cached.clear()
         self._last = None
         self.version += 1
 

@@ -99,9 +99,13 @@ class Services:
         if not sequence.temporary_session:
             self._session.check_writable("nextval()")
         sequence = await open_sequence(self._session, sequence)
-        self._session.block.note_other_effects()
-        value = await self._session.node.sequences.next_value(sequence)
-        self._session.sequence_values.note(sequence, value)
+        session, sequences = self._session, self._session.node.sequences
+        session.block.note_other_effects()
+        if session.node.transactions.has_lives and sequences.is_shared(sequence):
+            value = await session.sequence_values.draw(sequence, sequences.home, session.interrupts)
+        else:
+            value = await sequences.next_value(sequence)
+        session.sequence_values.note(sequence, value)
         return value
 
     def currval(self, sequence: Sequence) -> int:
@@ -125,17 +129,22 @@ class Services:
         sequence = await open_sequence(self._session, sequence)
         self._session.block.note_other_effects()
         await self._session.node.sequences.set_value(sequence, value, is_called=is_called)
+        self._session.sequence_values.drop_cached(sequence)
         if is_called:
             self._session.sequence_values.note(sequence, value)
         return value
 
     async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
         """Return (last_value, is_called)."""
-        return self._session.node.sequences.state(sequence)
+        return await self._session.node.sequences.read(sequence)
 
     def last_value(self, sequence: Sequence) -> int | None:
         """Return a sequence's value, None before the first nextval."""
-        value, is_called = self._session.node.sequences.state(sequence)
+        sequences = self._session.node.sequences
+        if sequences.is_shared(sequence):
+            value, is_called = self.programs.host.drive(sequences.read(sequence))
+        else:
+            value, is_called = sequences.state(sequence)
         return value if is_called else None
 
     def cursor_key(self, cursor: str, table_name: str, table_id: int) -> Row | None:

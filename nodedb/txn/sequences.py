@@ -8,24 +8,32 @@ CREATE SEQUENCE, ALTER SEQUENCE and TRUNCATE RESTART IDENTITY give a sequence a 
 PostgreSQL gives it a new file. Until their transaction commits its value lives in memory only
 (``begin``), whatever is drawn from it; it is written with the transaction's rows (``write``), or
 forgotten without a trace.
+
+Where every process coordinates, the metadata leader is the *home* of all committed sequences.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
 
+from nodedb.errors import LeaderChanged
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix, vshard_of
+from nodedb.storage.key_codec import prefix_end
 from nodedb.waiter import Waiter
 from sql.errors import NumericValueOutOfRange, SequenceGeneratorLimitExceeded
 
 if TYPE_CHECKING:
-    from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.waiter import Interrupts
     from sql.catalog.descriptor import Sequence
 
 PREALLOCATED: Final = 32
+PREALLOCATED_MAX: Final = 1024
+BUSY_SECONDS: Final = 0.5
+"""At the home, a reservation that is used up within this time is followed by one twice as long."""
 _PREFIX: Final = index_prefix(SEQUENCE_STORAGE_ID, 1)
 _decoder: Final = msgspec.msgpack.Decoder(tuple[int, bool])
 
@@ -33,13 +41,26 @@ _decoder: Final = msgspec.msgpack.Decoder(tuple[int, bool])
 class _Running:
     """One sequence in memory: the exact state, and the value up to which the log has reserved."""
 
-    __slots__ = ("epoch", "is_called", "is_private", "last", "remaining", "reserving", "steps")
+    __slots__ = (
+        "ahead",
+        "epoch",
+        "is_called",
+        "is_forgotten",
+        "is_private",
+        "last",
+        "remaining",
+        "reserved_at",
+        "reserving",
+        "steps",
+    )
 
     def __init__(self, last: int, *, is_called: bool) -> None:
         self.last = last
         self.is_called = is_called
         self.is_private = False
         """Its transaction has not committed: nothing is written, nobody else draws from it."""
+        self.is_forgotten = False
+        self.ahead, self.reserved_at = PREALLOCATED, float("-inf")
         self.remaining = 0
         self.steps: tuple[int, int, int] | None = None
         """Increment and bounds that the reservation was made with: changed ones void it."""
@@ -51,12 +72,36 @@ class _Running:
         self.reserving: _Gate | None = None
 
 
-class Sequences:
-    """All sequences of a node."""
+class SequenceHome(Protocol):
+    """The way to the process that has the running values (``nodedb.member.sequence_calls``)."""
 
-    def __init__(self, manager: RunningTransactions) -> None:
+    async def draw(self, sequence: Sequence, interrupts: Interrupts) -> tuple[int, int]:
+        """Return the first of at most CACHE values, and how many they are."""
+
+    async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
+        """Set the value."""
+
+    async def read_all(self, sequences: list[Sequence]) -> list[tuple[int, bool]]:
+        """Return (last_value, is_called) of each."""
+
+    def forget(self, storage_id: int) -> None:
+        """Forget a storage that was dropped."""
+
+
+class Sequences:
+    """All sequences of a node. The methods named ``here`` are for the home."""
+
+    home: SequenceHome
+    """Of a member; it is asked where every process coordinates."""
+
+    def __init__(self, manager: TransactionManager) -> None:
         self._manager = manager
         self._running: dict[int, _Running] = {}
+
+    def is_shared(self, sequence: Sequence) -> bool:
+        """Tell whether the home has to be asked."""
+        running = self._running.get(sequence.storage_id)
+        return self._manager.has_lives and (running is None or not running.is_private)
 
     def _find(self, sequence: Sequence) -> _Running:
         storage_id = sequence.storage_id or sequence.id
@@ -67,35 +112,64 @@ class Sequences:
             running = self._running[storage_id] = _Running(last, is_called=is_called)
         return running
 
+    async def _load(self, sequence: Sequence) -> None:
+        """Wait for the value that another process has committed with the definition."""
+        storage_id = sequence.storage_id or sequence.id
+        if self._manager.has_lives and storage_id not in self._running:
+            key = sequence_key(storage_id)
+            await self._manager.settle(key, prefix_end(key))
+
     async def next_value(self, sequence: Sequence) -> int:
-        """Advance and return. Raises SequenceGeneratorLimitExceeded (2200H)."""
+        """Advance one that is not shared. Raises SequenceGeneratorLimitExceeded (2200H)."""
         running = self._find(sequence)
-        if running.steps != (sequence.increment, sequence.min_value, sequence.max_value):
-            running.steps = (sequence.increment, sequence.min_value, sequence.max_value)
-            self._set(running, running.last, is_called=running.is_called)
-        while running.remaining <= 0 and not running.is_private:
-            if running.reserving is not None:
-                await running.reserving.follow()
-                continue
-            await self._reserve(sequence, running)
+        steps = sequence.increment, sequence.min_value, sequence.max_value
+        if running.remaining <= 0 or running.steps != steps:
+            await self._ensure_reserved(sequence, running, 1)
         running.last = _following(sequence, running)
         running.is_called = True
         running.remaining = max(running.remaining - 1, 0)
         return running.last
 
-    async def _reserve(self, sequence: Sequence, running: _Running) -> None:
+    def draw_reserved(self, sequence: Sequence) -> tuple[int, int] | None:
+        """Do as ``draw_here`` if that takes no waiting; a storage's steps never change."""
+        running = self._running.get(sequence.storage_id or sequence.id)
+        if running is None or running.remaining < sequence.cache:
+            return None
+        return _take(sequence, running)
+
+    async def draw_here(self, sequence: Sequence) -> tuple[int, int]:
+        """Return the first of at most CACHE values, and how many they are. 2200H at the end."""
+        await self._load(sequence)
+        running = self._find(sequence)
+        await self._ensure_reserved(sequence, running, sequence.cache)
+        return _take(sequence, running)
+
+    async def _ensure_reserved(self, sequence: Sequence, running: _Running, wanted: int) -> None:
+        if running.steps != (sequence.increment, sequence.min_value, sequence.max_value):
+            running.steps = (sequence.increment, sequence.min_value, sequence.max_value)
+            self._set(running, running.last, is_called=running.is_called)
+        while not running.is_private:
+            if running.is_forgotten:
+                raise LeaderChanged  # What was read anew since may give the same values.
+            if running.remaining > 0:
+                return
+            if running.reserving is not None:
+                await running.reserving.follow()
+            else:
+                await self._reserve(sequence, running, wanted)
+
+    async def _reserve(self, sequence: Sequence, running: _Running, wanted: int) -> None:
         """Write a value some steps ahead; the steps in between may then be handed out."""
-        ahead = _Running(running.last, is_called=running.is_called)
-        count = 0
-        while count < PREALLOCATED:
-            try:
-                ahead.last = _following(sequence, ahead)
-            except SequenceGeneratorLimitExceeded:
-                if count == 0:
-                    raise
-                break
-            ahead.is_called = True
-            count += 1
+        manager = self._manager
+        if manager.has_lives:
+            if not manager.leader_term:
+                raise LeaderChanged
+            # The entry goes to every process, and all who draw wait for it.
+            now = manager.replicator.now()
+            is_busy, running.reserved_at = now < running.reserved_at + BUSY_SECONDS, now
+            running.ahead = min(2 * running.ahead, PREALLOCATED_MAX) if is_busy else PREALLOCATED
+        first, count = _stretch(sequence, running, wanted * -(-running.ahead // wanted))
+        ahead = _Running(first + (count - 1) * sequence.increment, is_called=True)
         gate = running.reserving = _Gate()
         epoch = running.epoch
         try:
@@ -113,6 +187,14 @@ class Sequences:
                 f'setval: value {value} is out of bounds for sequence "{sequence.name}" '
                 f"({sequence.min_value}..{sequence.max_value})"
             )
+        if self.is_shared(sequence):
+            await self.home.set_value(sequence, value, is_called=is_called)
+        else:
+            await self.set_here(sequence, value, is_called=is_called)
+
+    async def set_here(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
+        """Set a value within the bounds."""
+        await self._load(sequence)
         running = self._find(sequence)
         before = running.last, running.is_called
         self._set(running, value, is_called=is_called)
@@ -132,17 +214,25 @@ class Sequences:
         running.epoch += 1
 
     def state(self, sequence: Sequence) -> tuple[int, bool]:
-        """Return (last_value, is_called)."""
+        """Return (last_value, is_called) of one that is not shared."""
         running = self._find(sequence)
         return running.last, running.is_called
 
     async def read(self, sequence: Sequence) -> tuple[int, bool]:
         """Return (last_value, is_called)."""
-        return self.state(sequence)
+        return (await self.read_all([sequence]))[0]
 
     async def read_all(self, sequences: list[Sequence]) -> list[tuple[int, bool]]:
         """Return (last_value, is_called) of each."""
-        return [self.state(sequence) for sequence in sequences]
+        shared = {each.id: each for each in sequences if self.is_shared(each)}
+        states = await self.home.read_all(list(shared.values())) if shared else []
+        asked = dict(zip(shared, states, strict=True))
+        return [asked.get(each.id) or self.state(each) for each in sequences]
+
+    async def read_here(self, sequence: Sequence) -> tuple[int, bool]:
+        """Return (last_value, is_called)."""
+        await self._load(sequence)
+        return self.state(sequence)
 
     async def _write(self, sequence: Sequence, running: _Running) -> None:
         await self._propose(
@@ -166,6 +256,8 @@ class Sequences:
         """Return (key, payload, vshard) of a value begun, to be written with its transaction."""
         running = self._running[storage_id]
         assert running.is_private, storage_id
+        if self._manager.has_lives:
+            del self._running[storage_id]  # Others may see the commit before ``publish``.
         key = sequence_key(storage_id)
         payload = msgspec.msgpack.encode((running.last, running.is_called))
         return key, payload, vshard_of(key[6:])
@@ -178,11 +270,21 @@ class Sequences:
 
     def forget(self, storage_id: int) -> None:
         """Forget a storage that was begun in vain, or dropped."""
-        self._running.pop(storage_id, None)
+        self.forget_here(storage_id)
+        if self._manager.has_lives:
+            self.home.forget(storage_id)
+
+    def forget_here(self, storage_id: int) -> None:
+        """Have a storage's value read anew, should anybody ask for it."""
+        running = self._running.pop(storage_id, None)
+        if running is not None:
+            running.is_forgotten = True
 
     def forget_all(self) -> None:
         """Forget everything: another node has led meanwhile, and drawn from them."""
-        self._running.clear()
+        for storage_id, running in list(self._running.items()):
+            if not (running.is_private and self._manager.has_lives):  # Such a transaction goes on.
+                self.forget_here(storage_id)
 
     def write_back(self) -> None:
         """Propose the exact values before a clean stop."""
@@ -214,6 +316,20 @@ class _Gate(Waiter[None]):
         for follower in followers:
             follower.set_result(None)
         return result
+
+
+def _stretch(sequence: Sequence, running: _Running, wanted: int) -> tuple[int, int]:
+    """Return the next value, and how many of those wanted there are before a bound."""
+    first = _following(sequence, running)
+    bound = sequence.max_value if sequence.increment > 0 else sequence.min_value
+    return first, max(min(wanted, (bound - first) // sequence.increment + 1), 1)
+
+
+def _take(sequence: Sequence, running: _Running) -> tuple[int, int]:
+    first, count = _stretch(sequence, running, min(sequence.cache, running.remaining))
+    running.last, running.is_called = first + (count - 1) * sequence.increment, True
+    running.remaining -= count
+    return first, count
 
 
 def _following(sequence: Sequence, running: _Running) -> int:
