@@ -21,6 +21,7 @@ from cluster.transport.config import (
 from cluster.transport.driver import TcpTransport
 from nodedb.certificates import read_secret
 from nodedb.config.node_config import Address
+from nodedb.member.first_groups import first_groups
 from nodedb.storage.membership_file import MembershipFile
 
 if TYPE_CHECKING:
@@ -33,7 +34,6 @@ if TYPE_CHECKING:
     from nodedb.storage.store import StoreDirectory
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
-DEFAULT_GROUPS: Final = 1
 
 
 class Addresses(NamedTuple):
@@ -99,10 +99,8 @@ class Entrance:
     @property
     def group_ids(self) -> tuple[int, ...]:
         """The groups that a founder makes."""
-        count = self._config.num_groups or DEFAULT_GROUPS
-        if self.alone is not None:
-            count = DEFAULT_GROUPS  # In which the rows are.
-        return (METADATA_GROUP, *range(1, count + 1))
+        last = first_groups(self._config, has_rows=self.alone is not None)[-1]
+        return tuple(range(METADATA_GROUP, last + 1))
 
     def addresses(self, sql_port: int = 0, http_port: int = 0) -> Addresses:
         """Return the advertised addresses; a port that the system chooses is known later."""

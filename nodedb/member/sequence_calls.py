@@ -1,6 +1,6 @@
 """Sequences where every process coordinates: their home is the metadata leader.
 
-It hands values out under its lease only, so they grow in the order of real time. ``nextval`` travels
+It hands values out under its lease only, so their order is that of real time. ``nextval`` travels
 in the turn's frame. Whatever is refused there, and all else, is a call that follows the leader and
 brings errors back; a draw whose answer was lost leaves a gap.
 """
