@@ -18,6 +18,7 @@ import msgspec
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.spreading import copies_wanted, founders_for
 from cluster.metadata.command import Batch, FoundGroup, WantVshards
+from cluster.metadata.data import LIVES_VERSION
 from cluster.metadata.settings import value_of
 from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
 from cluster.rebalance.spread import GroupGoal, goal_for, spread
@@ -51,8 +52,6 @@ GROUPS_CHANGE_VERSION: Final = 2
 """Since then nodes know the metadata commands that this takes."""
 SECOND_GROUP_VERSION: Final = 3
 """Since then nodes with one data group can go on with several (``nodedb.member.data_groups``)."""
-SPREADING_VERSION: Final = 9
-"""Since then a group has replicas on some nodes only."""
 COLUMNS: Final = (
     ResultColumn("vshards", INT8),
     ResultColumn("source_group", INT8),
@@ -130,7 +129,7 @@ async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: 
     for target in sorted(shares.keys() - node.metadata.cluster.groups.keys()):
         cluster = node.metadata.cluster
         voters = cluster.groups[like].voters
-        if cluster.cluster_version >= SPREADING_VERSION:
+        if cluster.cluster_version >= LIVES_VERSION:
             absent = {each.node_id for each in node.cluster.nodes() if each.liveness != "alive"}
             voters = founders_for(cluster, absent)
         await _order(node, FoundGroup(target, voters))
@@ -147,7 +146,7 @@ async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: 
 def _goal(node: NodeContext) -> GroupGoal:
     cluster = node.metadata.cluster
     num_groups = int(value_of("num_groups", cluster.setting("num_groups")))
-    if cluster.cluster_version < SPREADING_VERSION:
+    if cluster.cluster_version < LIVES_VERSION:
         return GroupGoal(max(num_groups, 1))
     process_count = sum(
         each.state == "active" and each.role != "replica" for each in cluster.nodes.values()
@@ -217,7 +216,7 @@ class Rebalancer:
         if not seconds or self._is_planning or not node.transactions.leader_term:
             return
         before, self._goal = self._goal, _goal(node)
-        if self._goal != self._reached and cluster.cluster_version >= SPREADING_VERSION:
+        if self._goal != self._reached and cluster.cluster_version >= LIVES_VERSION:
             if self._goal == before:  # Processes that come together are planned for together.
                 self._begin(self._spread(self._goal))
         elif cluster.has_several_groups and now >= self._planned_at + seconds:

@@ -8,6 +8,7 @@
 * ``move``: a third of the vshards goes to one data group, while the next faults strike. Needs
   several groups, and is not among the faults unless it is asked for.
 * ``resize``: a data group is split, or the newest one merged into it; likewise.
+* ``ddl``: tables are indexed, altered, locked and copied, while the next faults strike; likewise.
 
 A majority is lost only when all nodes are killed, and only until they are back. Between two strikes
 every node has to become ready; one that does not, or whose process ends by itself, is a finding.
@@ -20,6 +21,7 @@ import random
 import signal
 import time
 from dataclasses import dataclass, field
+from threading import Event, Thread
 from typing import TYPE_CHECKING, Final, Literal
 
 import psycopg
@@ -27,14 +29,14 @@ import psycopg
 from cluster.ids import VSHARD_COUNT
 from tests.e2e.cluster_process import ClusterProcess, http, query
 from tests.e2e.node_process import NodeFailed
+from tests.histories.definitions import change_definitions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
-    from threading import Event
 
     from tests.e2e.node_process import NodeProcess
 
-Kind = Literal["kill", "pause", "partition", "transfer", "move", "resize"]
+Kind = Literal["kill", "pause", "partition", "transfer", "move", "resize", "ddl"]
 KINDS: Final[tuple[Kind, ...]] = ("kill", "pause", "partition", "transfer")
 Cut = Literal["isolated", "deaf", "dumb", "one link"]
 CUTS: Final[tuple[Cut, ...]] = ("isolated", "deaf", "dumb", "one link")
@@ -98,9 +100,17 @@ class Nemesis:
     struck: list[tuple[float, Strike]] = field(default_factory=list)
     without_majority: list[tuple[float, float]] = field(default_factory=list)
     findings: list[str] = field(default_factory=list)
+    tables: list[str] = field(default_factory=list)
+    """Those of the workloads, with their schemas."""
+    _changing: Thread | None = None
 
     def run(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
         """Strike until a monotonic time, or until told; leaves everything healed and ready."""
+        self._strike(plan, until, is_over)
+        if self._changing is not None:
+            self._changing.join()
+
+    def _strike(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
         for strike in plan:
             if is_over.wait(strike.calm_seconds) or time.monotonic() >= until:
                 return
@@ -124,6 +134,8 @@ class Nemesis:
                         self._move(strike, victim)
                     case "resize":
                         self._resize(strike, victim)
+                    case "ddl":
+                        self._change(strike, victim)
                 self._wait_until_ready()
             except (NodeFailed, AssertionError, OSError) as error:
                 self.findings.append(f"after {strike}: {error}")
@@ -189,6 +201,14 @@ class Nemesis:
             change = f"{last} MERGE INTO {strike.group}" if is_large else f"{strike.group} SPLIT"
             with contextlib.suppress(psycopg.errors.ObjectNotInPrerequisiteState):
                 query(victim, f"ALTER GROUP {change}")
+
+    def _change(self, strike: Strike, victim: NodeProcess) -> None:
+        def change() -> None:
+            self.findings.extend(change_definitions(victim, self.tables, strike.hold_seconds))
+
+        if self._changing is None or not self._changing.is_alive():
+            self._changing = Thread(target=change)
+            self._changing.start()
 
     def _wait_until_ready(self) -> None:
         deadline = time.monotonic() + READY_SECONDS_MAX

@@ -27,6 +27,7 @@ import psycopg
 from tests.e2e.cluster_process import ClusterProcess, free_ports, query, wait_for
 from tests.histories.bank import Bank
 from tests.histories.clients import Client, Record
+from tests.histories.definitions import wrong_indexes
 from tests.histories.foreign_key_race import ForeignKeyRace
 from tests.histories.lists import ListAppend
 from tests.histories.nemesis import KINDS, Kind, Nemesis, Strike, strikes
@@ -64,6 +65,8 @@ class Plan:
     seed: int
     nodes: int = 3
     num_groups: int = 1
+    """0: one for each node."""
+    replication_factor: int = 3
     kinds: tuple[Kind, ...] = KINDS
     checks_off: str = ""
     """A canary: a check of ``nodedb.txn.checks`` that the nodes leave out."""
@@ -74,7 +77,8 @@ class Plan:
         return (
             f"python -m tests.histories.run --workload {self.workload} --level '{self.level}'"
             f" --seconds {self.seconds:g} --seed {self.seed} --nodes {self.nodes}"
-            f" --num-groups {self.num_groups} --nemesis {','.join(self.kinds) or 'none'}{canary}"
+            f" --num-groups {self.num_groups} --replication-factor {self.replication_factor}"
+            f" --nemesis {','.join(self.kinds) or 'none'}{canary}"
         )
 
 
@@ -112,7 +116,8 @@ class Report:
 def make_cluster(directory: Path, plan: Plan) -> ClusterProcess:
     """Return a cluster that is not started yet; its addresses outlive restarts."""
     flags = ("--fault-injection", "--num-groups", str(plan.num_groups))
-    cluster = ClusterProcess(directory, plan.nodes, *flags)
+    copies = ("--replication-factor", str(plan.replication_factor))
+    cluster = ClusterProcess(directory, plan.nodes, *flags, *copies)
     for node, port in zip(cluster.nodes, free_ports(plan.nodes), strict=True):
         node.flags += ["--sql-addr", f"127.0.0.1:{port}"]
         if plan.checks_off:
@@ -138,16 +143,21 @@ def run_together(
     cluster: ClusterProcess, plans: list[Plan], faults: Iterator[Strike] | None = None
 ) -> list[Report]:
     """Run plans side by side, which differ in their workloads and levels."""
-    first, nemesis = plans[0], Nemesis(cluster, plans[0].num_groups)
+    first = plans[0]
+    ((group_count,),) = query(cluster.nodes[0], "SELECT max(group_id) FROM [SHOW ROUTING]")
+    nemesis = Nemesis(cluster, group_count)
     reports = []
     for plan in plans:
         workload = WORKLOADS[plan.workload](plan.level, plan.seed)
         reports.append(Report(plan, Record(workload.expected), workload, nemesis))
+        nemesis.tables += [f"{reports[-1].schema}.{table}" for table in workload.tables]
     if faults is None:
         is_quiet = not first.kinds
-        drawn = strikes(first.kinds or KINDS, first.seed, first.nodes, first.num_groups)
+        drawn = strikes(first.kinds or KINDS, first.seed, first.nodes, group_count)
         faults = iter(()) if is_quiet else drawn
     asyncio.run(_run(cluster, reports, faults))
+    if "ddl" in first.kinds and not nemesis.findings:
+        nemesis.findings += wrong_indexes(cluster.nodes[0], nemesis.tables)
     for report in reports:
         report.findings += report.record.surprises + nemesis.findings + report.workload.findings()
     return reports
@@ -279,8 +289,12 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--num-groups", type=int, default=1)
+    parser.add_argument("--replication-factor", type=int, default=3)
     parser.add_argument(
-        "--nemesis", type=_kinds, default=KINDS, help="kill,pause,partition,transfer; move,resize"
+        "--nemesis",
+        type=_kinds,
+        default=KINDS,
+        help="kill,pause,partition,transfer; move,resize,ddl",
     )
     parser.add_argument("--checks-off", default="", help="a canary: see nodedb/txn/checks.py")
     parser.add_argument("--together", action="store_true", help="all at once, on one cluster")
@@ -298,6 +312,7 @@ def main() -> int:
             seed=arguments.seed,
             nodes=arguments.nodes,
             num_groups=arguments.num_groups,
+            replication_factor=arguments.replication_factor,
             kinds=arguments.nemesis,
             checks_off=arguments.checks_off,
         )
