@@ -9,21 +9,27 @@ even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33)
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
+from nodedb.kv.left_keys import LeftKeys
 from nodedb.kv.locks import ROW_MODES, LockTable
+from nodedb.waiter import Waiter
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
+    from collections.abc import Callable, Hashable, Iterator
 
     from nodedb.kv.locks import LockRequest
     from nodedb.kv.request import Unlock
     from nodedb.schedule import Schedule
-    from nodedb.waiter import Waiter
 
 SILENCE_SECONDS: Final = 5.0
 """Locks of a transaction that is not heard of for so long are free."""
+WANTED_SILENCE_SECONDS: Final = 3.5
+UNWANTED_SILENCE_SECONDS: Final = 20.0
+"""The same for one with a life, by whether it has been in somebody's way."""
+STALL_SECONDS: Final = 1.5
+"""A leader that has not looked for so long may not have listened either."""
 _COUNT_BITS: Final = 32
 
 
@@ -49,7 +55,15 @@ class Holder:
         "is_declared",
         "is_expendable",
         "is_gateway",
+        "is_wanted",
+        "life",
         "lock_lease",
+        "number",
+        "on_free",
+        "poll",
+        "vshards",
+        "wait_number",
+        "wait_version",
         "modes",
         "numbers",
         "piece_count",
@@ -80,6 +94,16 @@ class Holder:
         """A request of it is waiting."""
         self.is_gateway = False
         """Its transaction is run by another node than the coordinator."""
+        self.life = 0
+        """Of its process, where all coordinate; what follows is only of such transactions."""
+        self.number = 0
+        """Requests with a lower one come too late."""
+        self.vshards: set[int] = set()
+        self.is_wanted = False
+        self.wait_number = self.wait_version = -1
+        """Of its last request that would wait, and the timestamp of the version that it found."""
+        self.poll: Waiter[None] | None = None
+        self.on_free: Callable[[], None] | None = None
 
 
 class Holders:
@@ -91,6 +115,12 @@ class Holders:
         self._schedule = schedule
         self._now = now
         self._next_lock_lease = term << _COUNT_BITS | 1
+        self.left_keys = LeftKeys()
+        self._looked_at = now()
+
+    def __iter__(self) -> Iterator[Holder]:
+        """Iterate over them, a copy."""
+        return iter(list(self._all.values()))
 
     def __len__(self) -> int:
         """Return how many there are."""
@@ -120,6 +150,46 @@ class Holders:
         holder.modes[key] = max(mode, holder.modes.get(key, 0))
         return True
 
+    def take_numbered(self, holder: Holder, key: bytes, mode: int) -> bool:
+        """Do the same for the holder's newest request."""
+        if self.locks.try_acquire(holder, key, mode):
+            holder.numbers[key] = holder.number
+            if holder.modes.get(key, 0) < mode:
+                holder.modes[key] = mode
+            return True
+        for other in self.against(key, mode):
+            other.is_wanted = True
+        return False
+
+    def against(self, key: bytes, mode: int) -> list[Holder]:
+        """Return who has a key in a mode that conflicts with this one."""
+        return cast("list[Holder]", self.locks.holders(key, mode))
+
+    def join_line(self, holder: Holder, key: bytes, mode: int) -> None:
+        """Queue for a key until it is granted or ``leave_line``, whether or not anybody asks."""
+
+        def ended() -> None:
+            if self.locks.modes_of(holder, key) & mode:
+                holder.modes[key] = max(mode, holder.modes.get(key, 0))
+            _end_poll(holder)
+
+        holder.numbers[key] = holder.number
+        holder.is_wanted = True  # Others may come to stand behind it.
+        self.locks.enqueue(holder, key, mode).on_done(ended)
+
+    async def turn_of(self, holder: Holder, seconds: float) -> None:
+        """Wait for a while, or until somebody is not in line any more."""
+        _end_poll(holder)
+        poll = holder.poll = Waiter()
+        timer = self._schedule.later(seconds, partial(_end_poll, holder))
+        await poll
+        timer.cancel()
+
+    def leave_line(self, holder: Holder) -> None:
+        """Give up a place."""
+        self.locks.forget(holder)
+        _end_poll(holder)
+
     async def wait(self, holder: Holder, key: bytes, mode: int, seconds: float) -> None:
         """Queue for a key's lock.
 
@@ -146,13 +216,17 @@ class Holders:
         holder = self._all[request.transaction_id]
         if holder.is_declared:
             return
+        holder.number = max(holder.number, request.last_number + 1)
+        if 0 <= holder.wait_number <= request.last_number:
+            self.leave_line(holder)
 
         def is_meant(key: bytes) -> bool:
-            return key in holder.modes and holder.numbers.get(key, 0) <= request.last_number
+            is_held = self.locks.modes_of(holder, key) != 0
+            return is_held and holder.numbers.get(key, 0) <= request.last_number
 
         keys = list(filter(is_meant, request.keys))
         for key in keys:
-            del holder.modes[key]
+            holder.modes.pop(key, None)
         self.locks.release_rows(holder, keys)
         for key, modes in request.weakened:
             if is_meant(key):
@@ -167,8 +241,11 @@ class Holders:
         """End a transaction's lock lease."""
         holder = self._all.pop(transaction_id, None)
         if holder is not None:
+            if holder.on_free is not None:
+                holder.on_free()
             request = holder.waiting
-            self.locks.forget(holder)
+            if request is not None:
+                self.locks.forget(holder)
             self.locks.release_all(holder)
             if request is not None:
                 request.waiter.set_error(LockLeaseOver())
@@ -182,15 +259,32 @@ class Holders:
         return [name for name, holder in self._all.items() if holder.is_gateway and name <= until]
 
     def silent(self) -> list[int]:
-        """Return the transactions that were not heard of for ``SILENCE_SECONDS``."""
-        heard_at = self._now() - SILENCE_SECONDS
-        return [t for t, h in self._all.items() if not h.is_busy and h.seen_at < heard_at]
+        """Return the transactions that were not heard of for too long."""
+        now = self._now()
+        has_stalled, self._looked_at = now - self._looked_at > STALL_SECONDS, now
+        for holder in self._all.values() if has_stalled else ():
+            if holder.life:
+                holder.seen_at = max(holder.seen_at, now - STALL_SECONDS)
+        return [t for t, h in self._all.items() if not h.is_busy and now - h.seen_at > _patience(h)]
 
     def end(self) -> None:
         """End every lock lease: the term is over."""
         self._all = {}
         for request in self.locks.waiting():
             request.waiter.set_error(LockLeaseOver())
+
+
+def _patience(holder: Holder) -> float:
+    if not holder.life:
+        return SILENCE_SECONDS
+    is_kept = holder.held and not holder.is_wanted
+    return UNWANTED_SILENCE_SECONDS if is_kept else WANTED_SILENCE_SECONDS
+
+
+def _end_poll(holder: Holder) -> None:
+    poll, holder.poll = holder.poll, None
+    if poll is not None:
+        poll.set_result(None)
 
 
 def _expire(waiter: Waiter[None]) -> None:

@@ -3,7 +3,8 @@
 A plain call never waits. Where a request would, for a lease, a lock or somebody's outcome, the call
 declines and has done nothing; the caller then sends the request.
 
-A row that is locked by a plain call stands in the process's own lock table only. Others who ask
+With lives a row is locked in the group's table (``nodedb.kv.lock_grants``). Under one coordinator a
+row that is locked by a plain call stands in the process's own lock table only. Others who ask
 for it are refused by a look there, and a later coordinator has fenced the group first. Such a lock
 holds for as long as the group's term and the coordinator's do (PROTOCOL rule 27).
 """
@@ -13,7 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.kv.locks import ROW_SHARE_LOCK
-from nodedb.kv.moving_group import MovingGroup
+from nodedb.kv.lock_grants import LockGrants
 from nodedb.kv.pending import Pending
 from nodedb.kv.served_group import NewestTimestamp, Refusal
 
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from nodedb.schedule import Schedule
 
 
-class LocalLeader(MovingGroup):
+class LocalLeader(LockGrants):
     """One group. ``is_locked(key, mode)`` looks into the lock table of the process."""
 
     def __init__(
@@ -42,22 +43,13 @@ class LocalLeader(MovingGroup):
     ) -> None:
         super().__init__(group, replicator, schedule, newest, allocate, ask)
         self._is_locked = is_locked
-        self._core = replicator.replicas[group.group_id].core
 
     def _is_locked_plainly(self, key: bytes, mode: int) -> bool:
         return self._is_locked(key, mode)
 
-    def is_serving(self) -> bool:
-        """Tell whether this process may answer for the group in this very step (rule 37)."""
-        core = self._core
-        return core.term == self._term and core.may_serve(self._now())
-
-    def term_for(self, leader_term: int) -> int:
+    def term_for(self, life: int) -> int:
         """Return the group's term if it serves that coordinator in this step, else 0."""
-        return self._term if self._is_fenced_by(leader_term) and self.is_serving() else 0
-
-    def _is_fenced_by(self, leader_term: int) -> bool:
-        return 0 < leader_term == self._records.fence >= self._fence_term
+        return self._term if self.admits_life(life) and self.is_serving() else 0
 
     @property
     def votes_alone(self) -> bool:
@@ -74,10 +66,10 @@ class LocalLeader(MovingGroup):
         return self._holders.locks.is_free(key, mode) and self.pending.writer_of((key,)) is None
 
     def adopt(
-        self, transaction_id: int, term: int, leader_term: int, locks: Iterable[tuple[bytes, int]]
+        self, transaction_id: int, term: int, life: int, locks: Iterable[tuple[bytes, int]]
     ) -> int:
         """Make a term's plain locks such as requests rely on; returns the lock lease, 0: lost."""
-        if not (self._core.term == self._term == term and self._is_fenced_by(leader_term)):
+        if not (self._core.term == self._term == term and self.admits_life(life)):
             return 0
         holders = self._holders
         holder = holders.get(transaction_id) or holders.add(transaction_id)

@@ -10,7 +10,8 @@ Fair queues: a request waits behind earlier waiters it conflicts with, unless it
 holds a lock on the resource (an upgrade goes first, or it would wait for those who wait for
 itself). An uncontended row lock is one dictionary entry, because bulk writes take millions.
 Deadlocks are looked for when somebody starts to wait: the waits-for graph is local, so the search
-is exact and immediate; the youngest of the cycle is the victim.
+is exact and immediate; the youngest of the cycle is the victim. Where every process coordinates, a
+table has only a part of the graph, and ``nodedb.txn.deadlocks`` does that.
 
 A session has two owners, its transaction and itself (session-level advisory locks). They carry the
 same ``deadlock_name``, never conflict with each other, and are one node of the waits-for graph:
@@ -20,7 +21,7 @@ Losing this table costs aborts, never correctness: commit validates (ARCHITECTUR
 """
 
 from collections import deque
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import repeat
 from sys import getsizeof
 from typing import Final
@@ -146,6 +147,8 @@ class LockTable:
         self.names: LockNames = _NoNames()
         self.deadlocks: dict[int, int] = {}
         """How many there were so far, by the victim's database."""
+        self.on_wait: Callable[[], None] | None = None
+        """Told that somebody has begun to wait, in place of a search for cycles in this table."""
 
     def try_acquire(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Take the lock if nobody stands in the way; the hot path of every write."""
@@ -322,7 +325,9 @@ class LockTable:
         owner.waiting = request
         self._waiting[owner.deadlock_name] = request
         self._queued[resource] = lock
-        if self._somebody_waits_for(owner):
+        if self.on_wait is not None:
+            self.on_wait()
+        elif self._somebody_waits_for(owner):
             self._break_deadlocks(owner)
         return request.waiter
 
@@ -407,7 +412,10 @@ class LockTable:
 
     def release_rows(self, owner: LockOwner, keys: Sequence[bytes]) -> None:
         """Release rows altogether, whenever they were locked."""
-        gone = set(keys)
+        gone, mark = set(keys), max(len(owner.held) - len(keys), 0)
+        if gone == set(owner.held[mark:]):
+            self.release_since(owner, mark)
+            return
         owner.held[:] = [
             entry
             for entry in owner.held
@@ -454,6 +462,10 @@ class LockTable:
     def waiting(self) -> list[LockRequest]:
         """Return the requests that are queued, in the order in which they began to wait."""
         return sorted(self._waiting.values(), key=_ticket)
+
+    def contended(self) -> list[QueuedLock]:
+        """Return the locks that somebody waits for."""
+        return list(self._queued.values())
 
     def request_of(self, name: str) -> LockRequest | None:
         """Return what a session waits for, None if it does not wait."""

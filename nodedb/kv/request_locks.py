@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Union
 
 import msgspec
@@ -67,5 +68,71 @@ class Locked(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     versions: list[tuple[int, bytes | None]]
 
 
-LockingRequest = Union[Lock, Release, Unlock, Touch]
-LockingAnswer = Locked
+class TakeLocks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
+    """Lock those of some keys that are free, for a process with a life; the answer is ``Granted``.
+
+    With ``wait_ms`` it is one key, whose line is joined. The answer comes after so long at the
+    latest, and the same request goes on waiting in the same place.
+    """
+
+    transaction_id: int
+    life: int
+    lock_lease: int
+    number: int
+    keys: list[bytes]
+    vshards: list[int]
+    """Those which the asker takes the group to have."""
+    mode: int
+    wait_ms: int = 0
+    present_at: int = 0
+    """The one key is locked, or waited for, only if it has a row that is no newer than this."""
+
+
+class InspectKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
+    """What is known of keys that are not to be locked; the answer is ``Inspected``."""
+
+    transaction_id: int
+    keys: list[bytes]
+    vshards: list[int]
+
+
+class NoteLeftKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=33):
+    """If the transaction commits, rows leave these keys: (key, new key, its vshard) of each."""
+
+    transaction_id: int
+    lock_lease: int
+    moves: list[tuple[bytes, bytes | None, int]]
+
+
+class LeftKey(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """At a timestamp a row left its key: for another one, or (None) for good."""
+
+    key: bytes
+    timestamp: int
+    new_key: bytes | None
+    new_vshard: int
+
+
+class Granted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
+    """The newest version of each key, as ``Locked`` has them; None: somebody is in the way.
+
+    Without a lock lease nothing was locked, because of ``TakeLocks.present_at``.
+    """
+
+    lock_lease: int
+    versions: Sequence[tuple[int, bytes | None] | None]
+    left: Sequence[LeftKey] = ()
+    found: int = -1
+    """The timestamp of the key's version when its line was joined; -1: it was free."""
+
+
+class Inspected(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
+    """The newest versions; ``lockers`` are (key, life, transaction) of those who may change one."""
+
+    versions: list[tuple[int, bytes | None]]
+    lockers: list[tuple[bytes, int, int]]
+    left: list[LeftKey]
+
+
+LockingRequest = Union[Lock, Release, Unlock, Touch, TakeLocks, InspectKeys, NoteLeftKeys]
+LockingAnswer = Union[Locked, Granted, Inspected]

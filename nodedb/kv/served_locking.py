@@ -111,12 +111,17 @@ class ServedLocks(ServedReads):
 
     async def _unlock(self, request: r.Unlock) -> r.Done:
         await self._enter()
-        if self._holders.has_lock_lease(request.transaction_id, request.lock_lease):
+        transaction_id = request.transaction_id
+        # Without a lock lease it takes back a first request, which may not have come yet.
+        lock_lease = request.lock_lease or self._holder(transaction_id, 0).lock_lease
+        # What is prepared has its locks in the log: the next leader would take them again.
+        is_open = self.pending.get(transaction_id) is None
+        if is_open and self._holders.has_lock_lease(transaction_id, lock_lease):
             self._holders.unlock(request)
         return r.Done()
 
     async def _touch(self, request: r.Touch) -> r.Done:
-        self._serve()
+        await self._enter()
         now = self._now()
         self._oldest_readers[request.node_id] = request.oldest, now
         for transaction_id in request.transaction_ids:

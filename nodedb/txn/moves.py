@@ -6,6 +6,7 @@ client said: who waits for a row goes on with its newest version, whatever its k
 new row under the old key is another row (PostgreSQL docs, "Read Committed Isolation Level"). What
 the keys do not tell is remembered here, in memory: only statements that began before the commit
 ask, and cursors, for the row that they stand on; none of them outlives the process.
+Where every process coordinates, the leader of the old key remembers (``nodedb.kv.left_keys``).
 
 Limits: ``TRANSACTION_MOVES_MAX`` in one transaction, ``MOVES_MAX`` in all. What is beyond them is
 forgotten, and then a moved row counts as deleted, a row inserted again as the old one.
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from nodedb.kv.keys import TIMESTAMP_MAX
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
 TRANSACTION_MOVES_MAX: Final = 4096
 MOVES_MAX: Final = 65536
@@ -50,6 +51,19 @@ def follow_own(moves: Sequence[RowMove], key: bytes, undo: int) -> bytes | None:
     return current
 
 
+def follow(
+    by_key: Mapping[bytes, Sequence[tuple[int, bytes | None]]], key: bytes, since: int, until: int
+) -> bytes | None:
+    """Follow a row over the (timestamp, new key) of those that have left each key."""
+    current: bytes | None = key
+    while current is not None and (known := by_key.get(current)) is not None:
+        later = [move for move in known if since < move[0] <= until]
+        if not later:
+            break
+        since, current = later[0]
+    return current
+
+
 class Moves:
     """The moves of committed transactions."""
 
@@ -63,7 +77,7 @@ class Moves:
         What was committed up to ``oldest`` is forgotten: all who may ask began later.
         """
         self._forget(oldest)
-        for key, new_key in _net(moves).items():
+        for key, new_key in net_moves(moves).items():
             self._by_key.setdefault(key, []).append((timestamp, new_key))
             self._order.append((timestamp, key))
 
@@ -72,14 +86,7 @@ class Moves:
 
         None: it was deleted.
         """
-        current: bytes | None = key
-        since = timestamp
-        while current is not None and (known := self._by_key.get(current)) is not None:
-            later = [move for move in known if since < move[0] <= until]
-            if not later:
-                break
-            since, current = later[0]
-        return current
+        return follow(self._by_key, key, timestamp, until)
 
     def __len__(self) -> int:
         """Return how many are remembered."""
@@ -95,7 +102,7 @@ class Moves:
                 del self._by_key[key]
 
 
-def _net(moves: Sequence[RowMove]) -> dict[bytes, bytes | None]:
+def net_moves(moves: Sequence[RowMove]) -> dict[bytes, bytes | None]:
     """Return where each row ended that had its key before the transaction, if not there."""
     origins: dict[bytes, bytes] = {}
     ends: dict[bytes, bytes | None] = {}

@@ -7,10 +7,12 @@ can be interrupted as any other of the session.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
+from nodedb.kv.keys import vshard_of
 from nodedb.kv.locks import ROW_MODES
 from nodedb.txn.distributed import (
     Coordinator,
@@ -21,11 +23,13 @@ from nodedb.txn.distributed import (
     keys_by_group,
     refusal_error,
 )
+from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, LeftKey, NoteLeftKeys
+from nodedb.txn.moves import RowMove, net_moves
 from nodedb.waiter import Runner, Waiter
 from sql.errors import ConfigurationLimitExceeded
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Coroutine, Hashable, Iterable, Mapping, Sequence
 
     from nodedb.kv.effects import Write
     from nodedb.kv.recent_writes import ReadSet
@@ -42,6 +46,26 @@ STAGING_VERSION: Final = 7
 GROUP_KEYS_MAX: Final = 100_000
 """What a group takes of one transaction below that cluster version."""
 _Result = TypeVar("_Result")
+
+
+@dataclass(slots=True, eq=False)
+class RowWait:
+    """A row that a transaction has asked its leader for; ``since`` is monotonic."""
+
+    key: bytes
+    purpose: str
+    number: int
+    since: float
+    logged: str | None = None
+    """What the log has called it."""
+
+
+@dataclass(slots=True, eq=False)
+class StrongerLock:
+    """An entry of ``Transaction.held``: a key that was locked in the mode ``before`` got more."""
+
+    key: bytes
+    before: int
 
 
 class Traffic:
@@ -80,8 +104,8 @@ class Traffic:
                 payloads: list[bytes | None] = [payload for _, payload in answer.items]
             case r.Payloads():
                 payloads = answer.payloads
-            case r.Locked():
-                payloads = [payload for _, payload in answer.versions]
+            case r.Locked() | Granted() | Inspected():
+                payloads = [version[1] for version in answer.versions if version]
             case _:
                 return
         found = [len(payload) for payload in payloads if payload is not None]
@@ -102,7 +126,13 @@ class Part(DistributedTransaction):
         self._local = local
         self.terms: dict[int, int] = {}
         """The groups in which it has locked keys by plain calls, and their terms then."""
-        self._lock_count = 0
+        self.lock_count = 0
+        """Numbers its requests for locks (rule 75)."""
+        self.wait: RowWait | None = None
+        self.unlocking_count = 0
+        """So many requests that give locks back are on their way."""
+        self.left: dict[bytes, list[tuple[int, bytes | None]]] = {}
+        """When rows have left keys, and for which, as their leaders have told."""
         self.vshards: dict[bytes, int] = {}
         self.distributions: dict[bytes, Callable[[bytes], int]] = {}
         """Where the distribution key ends in a row's key, by the table's prefix."""
@@ -125,6 +155,28 @@ class Part(DistributedTransaction):
         answer = self._local.answer(group_id, request) or await super()._ask(group_id, request)
         self.traffic.setdefault(group_id, Traffic()).add(request, answer, now() - asked_at)
         return answer
+
+    def send(self, group_id: int, request: r.Request) -> Waiter[r.Answer | None]:
+        """Ask a group once, without a coroutine; None: no answer has come."""
+        call: Waiter[r.Answer | None] = Waiter()
+        coordinator, traffic = self._coordinator, self.traffic
+        if traffic is None and self.trace is None:
+            coordinator.send(group_id, request, call.set_result)
+            return call
+        asked_at = coordinator.now()
+        name = "Look" if isinstance(request, InspectKeys) else "Lock"
+        span = self.trace and self.trace.child(name, {"nodedb.group": group_id})
+
+        def answered(answer: r.Answer | None) -> None:
+            if span is not None:
+                span.end()
+            if traffic is not None and answer is not None:
+                seconds = coordinator.now() - asked_at
+                traffic.setdefault(group_id, Traffic()).add(request, answer, seconds)
+            call.set_result(answer)
+
+        coordinator.send(group_id, request, answered)
+        return call
 
     async def read_at(
         self, places: Sequence[Place], timestamp: int, interrupts: Interrupts
@@ -216,7 +268,78 @@ class Part(DistributedTransaction):
         """Tell whether a read must still hold at COMMIT: those at its one snapshot do."""
         return self.level is Level.SERIALIZABLE and timestamp == self.snapshot
 
-    def lock_plainly(self, group_id: int, key: bytes, mode: int, leader_term: int) -> bool:
+    # Locks where every process coordinates (``nodedb.txn.leader_locks``)
+
+    def lock_lease_for(self, group_id: int) -> int:
+        """Return its lock lease in a group that it is about to ask for locks."""
+        self._asked.add(group_id)
+        return self.lock_leases.get(group_id, 0)
+
+    def note_granted(self, group_id: int, granted: Granted) -> None:
+        """Note that it has locks in a group."""
+        self.lock_leases[group_id] = granted.lock_lease
+        if granted.left:
+            self.note_left(granted.left)
+
+    def note_left(self, left: Iterable[LeftKey]) -> None:
+        """Note where rows have gone."""
+        found: dict[bytes, list[tuple[int, bytes | None]]] = {}
+        for each in left:
+            found.setdefault(each.key, []).append((each.timestamp, each.new_key))
+            if each.new_key is not None:
+                self.vshards[each.new_key] = each.new_vshard
+        self.left.update(found)
+
+    async def tell_moves(self, moves: Sequence[RowMove]) -> None:
+        """Tell the leaders of keys where their rows go, ahead of the commit."""
+        by_group: dict[int, list[tuple[bytes, bytes | None, int]]] = {}
+        for key, new_key in net_moves(moves).items():
+            if (group_id := self.places.get(key, 0)) in self.lock_leases:
+                vshard = 0 if new_key is None else self.vshard_of(new_key)
+                by_group.setdefault(group_id, []).append((key, new_key, vshard))
+        leases = self.lock_leases
+        await self._all([(g, NoteLeftKeys(self.id, leases[g], m)) for g, m in by_group.items()])
+
+    def vshard_of(self, key: bytes) -> int:
+        """Return the vshard of a key: by its distribution key, or by all of it."""
+        noted = self.vshards.get(key)
+        if noted is not None:
+            return noted
+        end = self.distributions.get(key[:6])
+        return vshard_of(key[6:] if end is None else key[6 : end(key)])
+
+    def give_back(self, released: Sequence[Hashable]) -> None:
+        """Let go of the rows among the last entries of ``Transaction.held``."""
+        changed: dict[bytes, int] = {}
+        for entry in reversed(released):
+            if isinstance(entry, StrongerLock) and entry.key in self.modes:
+                self.modes[entry.key] = entry.before
+                changed[entry.key] = self.places[entry.key]
+            elif isinstance(entry, bytes) and self.modes.pop(entry, 0):
+                self.seen[entry] = self.known.pop(entry)
+                changed[entry] = self.places.pop(entry)
+        self.take_back((group_id, key) for key, group_id in changed.items())
+
+    def take_back(self, places: Iterable[Place]) -> None:
+        """Have leaders leave it no more of some keys than ``modes`` says, nor a place in line."""
+        modes = self.modes
+        for group_id, keys in keys_by_group(places).items():
+            freed = tuple(key for key in keys if key not in modes)
+            weakened = tuple((key, 2 * modes[key] - 1) for key in keys if key in modes)
+            lock_lease = self.lock_leases.get(group_id, 0)
+            request = r.Unlock(self.id, lock_lease, freed, weakened, self.lock_count)
+            self._coordinator.later(self._unlock(group_id, request))
+
+    async def _unlock(self, group_id: int, request: r.Unlock) -> None:
+        self.unlocking_count += 1
+        try:
+            await self._tell(group_id, request)
+        finally:
+            self.unlocking_count -= 1
+
+    # Locks under one coordinator
+
+    def lock_plainly(self, group_id: int, key: bytes, mode: int, life: int) -> bool:
         """Have a lock of this process's own table count at the key's leader, if that is here.
 
         False: it takes a request. 40001 when what it had locked there is lost.
@@ -224,7 +347,7 @@ class Part(DistributedTransaction):
         leader = self._local.leaders.get(group_id)
         if (
             leader is None
-            or not (term := leader.term_for(leader_term))
+            or not (term := leader.term_for(life))
             or not leader.is_free(key, mode)
         ):
             return False
@@ -235,7 +358,7 @@ class Part(DistributedTransaction):
         self.places[key] = group_id
         return True
 
-    def declare_locks(self, leader_term: int) -> None:
+    def declare_locks(self, life: int) -> None:
         """Tell the leaders here of its plain locks, for a commit by requests; 40001: lost."""
         if not self.terms:
             return
@@ -244,7 +367,7 @@ class Part(DistributedTransaction):
         for group_id, term in self.terms.items():
             self._asked.add(group_id)
             locks = [(key, self.modes[key]) for key in locked.get(group_id, ())]
-            held = self._local.leaders[group_id].adopt(self.id, term, leader_term, locks)
+            held = self._local.leaders[group_id].adopt(self.id, term, life, locks)
             if not held or self.lock_leases.setdefault(group_id, held) != held:
                 raise LeaderChanged
 
@@ -256,14 +379,14 @@ class Part(DistributedTransaction):
         """
         is_gateway = self.is_gateway
         self._asked.add(group_id)
-        self._lock_count += 1
+        self.lock_count += 1
         request = r.Lock(
             self.id,
             self.lock_leases.get(group_id, 0),
             tuple((key, mode) for key in keys),
             GATEWAY_WAIT_MS if is_gateway else WAIT_MS,
             is_gateway,
-            self._lock_count,
+            self.lock_count,
         )
         while True:
             answer = await self._ask(group_id, request)
@@ -297,8 +420,10 @@ class Part(DistributedTransaction):
             freed.setdefault(self.places.pop(key), []).append(key)
         for group_id in (freed.keys() | weakened.keys()) & self.lock_leases.keys():
             keys, others = tuple(freed.get(group_id, ())), tuple(weakened.get(group_id, ()))
-            request = r.Unlock(self.id, self.lock_leases[group_id], keys, others, self._lock_count)
+            request = r.Unlock(self.id, self.lock_leases[group_id], keys, others, self.lock_count)
             self._coordinator.later(self._tell(group_id, request))
+
+    # The end
 
     async def take_writes(self, writes: Iterable[tuple[int, Write]], cluster_version: int) -> None:
         """Take over the write buffer, (group, write) of each key; of very many in several turns.

@@ -12,11 +12,15 @@ Which group has a key: ``vshard_of`` its distribution key, by the routing table.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections import deque
+from itertools import islice
+from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv.keys import TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.txn.distributed import gather, keys_by_group
+from nodedb.txn.leader_locks import LeaderLocks
+from nodedb.txn.moves import follow
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.part import interruptible
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
@@ -32,12 +36,15 @@ if TYPE_CHECKING:
 
 ShardedKey = tuple[bytes, int]
 """A key and its vshard."""
+AHEAD_KEYS: Final = 64
+"""So many keys of a batch are tried after a wait: the next one may be taken too."""
+_NO_KEYS: Final[frozenset[bytes]] = frozenset()
 
 
 class RoutedKeys:
     """One statement's: as of ``timestamp``, with what commands before ``before_command`` wrote."""
 
-    __slots__ = ("_locks", "before_command", "part", "router", "timestamp", "transaction")
+    __slots__ = ("_absent", "_ahead", "_found", "_locks", "at_leaders", "settled", "before_command", "part", "router", "timestamp", "transaction")
 
     def __init__(
         self, router: Router, transaction: Transaction, timestamp: int, before_command: int
@@ -48,16 +55,20 @@ class RoutedKeys:
         self.timestamp = timestamp
         self.before_command = before_command
         self._locks = router.running.locks
+        self.at_leaders = (
+            LeaderLocks(router, transaction, self.part) if router.running.has_lives else None
+        )
+        """Where rows are locked if every process coordinates; what follows is for that case."""
+        self.settled: frozenset[bytes] = _NO_KEYS
+        """Keys that nobody was changing when they were looked at, since the last wait."""
+        self._absent: tuple[bytes, int] | None = None
+        """A key that was to be locked and has no row, and the command that has found it so."""
+        self._found = -1
+        """``Granted.found`` of the last wait."""
+        self._ahead: tuple[deque[ShardedKey], int] | None = None
+        """What a batch has still to lock, and in which mode."""
 
     # Places
-
-    def vshard_of(self, key: bytes) -> int:
-        """Return the vshard of a key: by its distribution key, or by all of it."""
-        noted = self.part.vshards.get(key)
-        if noted is not None:
-            return noted
-        end = self.part.distributions.get(key[:6])
-        return vshard_of(key[6:] if end is None else key[6 : end(key)])
 
     def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
         """Return a row's key and vshard, noted where its distribution key is not all of it."""
@@ -71,7 +82,7 @@ class RoutedKeys:
         return key, vshard
 
     def _group_of(self, key: bytes, timestamp: int = TIMESTAMP_MAX) -> int:
-        return self.router.routing.group_of(key, self.vshard_of(key), timestamp)
+        return self.router.routing.group_of(key, self.part.vshard_of(key), timestamp)
 
     def reads_beside(self, key: bytes) -> ReadSet | None:
         """Return what a serializable transaction has read in a key's group, else None."""
@@ -95,6 +106,9 @@ class RoutedKeys:
         if not transaction.is_snapshot:
             if version is not None:
                 return version[1]
+            if self._absent is not None and self._absent == (key, transaction.command):
+                self._absent = None
+                return None
             if transaction.is_gateway:
                 raise NotAtHand  # Where rows are is known for sure at the coordinator.
             return self.router.newest(key, vshard)
@@ -117,9 +131,13 @@ class RoutedKeys:
 
     def try_acquire(self, owner: LockOwner, key: bytes, mode: int) -> bool:
         """Lock a key if nobody stands in the way, and nobody has to be asked."""
+        if self.at_leaders is not None:
+            return self.part.modes.get(key, 0) >= mode or self.at_leaders.try_plainly(
+                key, self.part.vshard_of(key), mode
+            )
         return self._locks.try_acquire(owner, key, mode) and (
             self.part.modes.get(key, 0) >= mode
-            or self._lock_plainly(key, self.vshard_of(key), mode)
+            or self._lock_plainly(key, self.part.vshard_of(key), mode)
         )
 
     def claim(self, owner: LockOwner, key: bytes) -> bool:
@@ -132,7 +150,7 @@ class RoutedKeys:
             not part.is_gateway
             and router.relocation.try_enter(part, vshard)
             and part.lock_plainly(
-                router.routing.group_of(key, vshard), key, mode, self.transaction.leader_term
+                router.routing.group_of(key, vshard), key, mode, self.transaction.life
             )
         )
 
@@ -142,7 +160,58 @@ class RoutedKeys:
         self._locks.release_since(owner, mark)
         self.router.unlock_rows(self.transaction, released)
 
+    def has_left(self, key: bytes) -> bool:
+        """Tell whether the row that was just waited for has left its key meanwhile."""
+        left = self.part.left
+        return key in left and self._found >= 0 and left[key][-1][0] > self._found
+
     # Requests
+
+    async def acquire(self, key: bytes, mode: int, purpose: str) -> None:
+        """Lock a key: in its leader's line, or first in that of the one coordinator."""
+        transaction, vshard = self.transaction, self.part.vshard_of(key)
+        if self.at_leaders is None:
+            if not self._locks.try_acquire(transaction, key, mode):
+                await self.router.running.wait_for_lock(transaction, key, mode, purpose)
+            await self.lock_keys([(key, vshard)], mode)
+            return
+        self.settled, self._found = _NO_KEYS, -1
+        if self.part.modes.get(key, 0) < mode:
+            self._found = (await self.at_leaders.wait_for(key, vshard, mode, purpose)).found
+        if self._ahead is not None and self._ahead[1] == mode:
+            ahead, modes = self._ahead[0], self.part.modes
+            while ahead and modes.get(ahead[0][0], 0) >= mode:
+                ahead.popleft()
+            wanted = {k: v for k, v in islice(ahead, AHEAD_KEYS) if modes.get(k, 0) < mode}
+            await self.at_leaders.try_all(wanted, mode, in_order=True)
+
+    async def lock_present(self, key: bytes, vshard: int, mode: int, purpose: str) -> bool:
+        """Lock the one row of a statement, if it is there; False: ``read_now`` cannot tell yet."""
+        transaction, part = self.transaction, self.part
+        assert self.at_leaders is not None
+        if part.modes.get(key, 0) >= mode:
+            return False
+        mark = len(transaction.held)
+        present_at = self.timestamp if transaction.is_snapshot else TIMESTAMP_MAX
+        granted = await self.at_leaders.wait_for(key, vshard, mode, purpose, present_at)
+        if transaction.is_snapshot:
+            return bool(granted.lock_lease) and part.known[key][0] <= present_at
+        self._found = granted.found
+        if not granted.lock_lease or part.known[key][1] is None or self.has_left(key):
+            self.release_since(transaction, mark)
+            self._absent = key, transaction.command
+        return True
+
+    async def successor(self, key: bytes, since: int) -> bytes | None:
+        """Ask the leaders which key a row has for this statement that had this one earlier."""
+        assert self.at_leaders is not None
+        asked: set[bytes] = set()
+        current: bytes | None = key
+        while current is not None and current not in asked:
+            asked.add(current)
+            await self.at_leaders.inspect({current: self.part.vshard_of(current)})
+            current = follow(self.part.left, key, since, self.timestamp)
+        return current
 
     async def read_keys(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
         """Return payloads for this statement: own earlier writes, else as of its timestamp."""
@@ -198,7 +267,12 @@ class RoutedKeys:
         if key in transaction.writes:
             return None
         mark = len(transaction.held)
-        if await self.lock_keys([place], mode):
+        if self.at_leaders is None:
+            await self.lock_keys([place], mode)
+        elif self.part.modes.get(key, 0) < mode:
+            wanted = {key: place[1]}
+            await self.at_leaders.try_all(wanted, mode, in_order=True, present_at=self.timestamp)
+        if self.part.modes.get(key, 0) < mode:
             return None
         timestamp, payload = self.part.known[key]
         if payload is None:
@@ -214,11 +288,27 @@ class RoutedKeys:
     async def lock_keys(
         self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy = "wait"
     ) -> list[ShardedKey]:
-        """Lock keys here and then at their leaders, as far as nobody stands in the way here.
+        """Lock keys as far as nobody stands in the way.
 
         Rows are waited for one after the other, by the caller: so the first that is not free ends
         it, unless none is waited for. Returns what was not locked.
         """
+        if self.at_leaders is None:
+            return await self._lock_twice(places, mode, wait)
+        places, modes = list(places), self.part.modes
+        wanted = {key: vshard for key, vshard in places if modes.get(key, 0) < mode}
+        await self.at_leaders.try_all(wanted, mode, in_order=wait == "wait")
+        left = [place for place in places if modes.get(place[0], 0) < mode]
+        self._ahead = None
+        if left and wait == "wait":
+            self._ahead = deque(left), mode
+            return places[places.index(left[0]) :]
+        return left
+
+    async def _lock_twice(
+        self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy
+    ) -> list[ShardedKey]:
+        """Lock keys in the table of the one coordinator, and then at their leaders."""
         transaction, locks = self.transaction, self._locks
         modes = self.part.modes
         free: dict[bytes, int] = {}
@@ -244,10 +334,15 @@ class RoutedKeys:
             await interruptible(gather(locking), transaction.interrupts)
         return left
 
-    async def look(self, places: Sequence[ShardedKey]) -> None:
+    async def look(self, places: Sequence[ShardedKey], *, to_insert: bool = True) -> None:
         """Look at keys that are not locked: whether there is something decides what is done."""
         known = self.part.known
         unknown = [(k, v) for k, v in places if k not in known]
+        if self.at_leaders is not None and unknown:
+            lockers = await self.at_leaders.inspect(dict(unknown))
+            if to_insert:
+                await self._note_settled({key for key, _ in unknown}, lockers)
+            return
         routing, version = self.router.routing, -1
         while unknown and version != routing.version:  # Keys may move meanwhile.
             version = routing.version
@@ -255,6 +350,16 @@ class RoutedKeys:
                 [(routing.group_of(key, vshard), key) for key, vshard in unknown],
                 self.transaction.interrupts,
             )
+
+    async def _note_settled(self, keys: set[bytes], lockers: list[tuple[bytes, int, int]]) -> None:
+        """Ask the processes of those who have locked rows whether they have written them too."""
+        self.settled |= keys
+        if lockers := [each for each in lockers if self.newest(each[0]) is not None]:
+            waits, settled = self.router.running.lock_waits.cluster, self.settled
+            assert waits is not None
+            self.settled = _NO_KEYS
+            written = await interruptible(waits.written(lockers), self.transaction.interrupts)
+            self.settled = settled - written
 
     async def has_rows(self, start: bytes, end: bytes, timestamp: int) -> bool:
         """Tell whether a range may have committed rows at a timestamp."""
@@ -264,10 +369,10 @@ class RoutedKeys:
         )
         return any(answer.items or answer.bound for answer in answers)
 
-    async def lock_to_write(
+    def places_to_write(
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
-    ) -> None:
-        """Have at hand the keys, of rows and of unique entries, that change as rows go and come."""
+    ) -> list[ShardedKey]:
+        """Return the keys, of rows and of unique entries, that change as rows go and come."""
         rows = _differing(
             *(
                 [self.row_place(codec, codec.clustering_of(row)) for row in each]
@@ -279,11 +384,19 @@ class RoutedKeys:
             entries += _differing(
                 *(_unique_places(codec, index, makers, each) for each in (gone, come))
             )
-        if left := await self.lock_keys(rows + entries, ROW_UPDATE):
+        return rows + entries
+
+    async def lock_to_write(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> None:
+        """Have these keys at hand: locked, or else looked at."""
+        places = self.places_to_write(codec, makers, gone, come)
+        if left := await self.lock_keys(places, ROW_UPDATE):
             await self.look(left)
         if not gone:
             # An entry that is taken is worth waiting for if somebody changes its row.
-            pointers = filter(None, [self.newest(key) for key, _ in entries])
+            entries = [key for key, _ in places if not key.startswith(codec.rows.prefix)]
+            pointers = filter(None, map(self.newest, entries))
             await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
 
 

@@ -11,19 +11,22 @@ Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Iso
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.kv.keys import HEADER_BYTES
+from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
-from nodedb.txn.moves import follow_own
+from nodedb.txn.moves import follow, follow_own
+from nodedb.waiter import Runner, Waiter
+from nodedb.fibers import own_fiber
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
-from nodedb.txn.transaction import COMMAND, PAYLOAD, Transaction
+from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, Transaction
 from sql.catalog.keys import key_positions
 from sql.errors import LockNotAvailable, SerializationFailure
+from sql.functions.long_calls import TakesLong
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Coroutine, Sequence, Sized
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks import LockOwner
@@ -158,8 +161,48 @@ class RowLocks:
 
     async def fetch_locked(self, codec: TableCodec, clustering: Values, mode: int) -> bool:
         """Lock a row that is not at hand, and so have it, by one request; False: not so simple."""
+        routed = self._routed
+        assert routed is not None
+        if routed.at_leaders is None:
+            return await routed.lock_unseen(codec, clustering, mode, is_alone=True) is not None
+        purpose = "deleting" if mode == ROW_UPDATE else "updating"
+        return await routed.lock_present(*routed.row_place(codec, clustering), mode, purpose)
+
+    def begin_lock(
+        self, places: Sequence[ShardedKey], mode: int, purpose: str, *, if_present: bool = False
+    ) -> Waiter[None] | None:
+        """Ask leaders for locks, for a caller without a coroutine; None: it is done already.
+
+        ``if_present``: the one row of an UPDATE or DELETE, which is waited for; ``read_now`` tells
+        the rest. Otherwise keys are locked as far as they are free. An interrupt ends the waiter.
+        """
+        routed = self._routed
+        assert routed is not None
+        assert routed.at_leaders is not None
+        work: Coroutine[Any, None, Any]
+        if if_present:
+            work = routed.lock_present(*places[0], mode, purpose)
+        else:
+            modes = routed.part.modes
+            wanted = {key: vshard for key, vshard in places if modes.get(key, 0) < mode}
+            work = routed.at_leaders.try_all(wanted, mode, in_order=True)
+        done: Waiter[None] = Waiter()
+
+        def ended(error: BaseException | None) -> None:
+            if error is None:
+                done.set_result(None)
+            else:
+                done.set_error(error)
+
+        Runner(work, ended).step()
+        return None if done.done and done.error is None else done
+
+    def places_to_write(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> list[ShardedKey]:
+        """Return what has to be locked as rows go and come."""
         assert self._routed is not None
-        return await self._routed.lock_unseen(codec, clustering, mode, is_alone=True) is not None
+        return self._routed.places_to_write(codec, makers, gone, come)
 
     def is_being_committed(self, key: bytes) -> bool:
         """Tell whether a row that is not at hand is about to be changed by who has its lock."""
@@ -173,18 +216,18 @@ class RowLocks:
         return False
 
     async def lock_free(self, places: Sequence[ShardedKey], mode: int) -> int:
-        """Lock keys up to the first that somebody else of this node has; returns how many."""
+        """Lock keys up to the first that somebody else has; returns how many."""
         if self._routed is not None:
             return len(places) - len(await self._routed.lock_keys(places, mode))
         taken = (n for n, (key, _) in enumerate(places) if not self.try_lock(key, mode))
         return next(taken, len(places))
 
     async def acquire(self, key: bytes, mode: int, purpose: str = "locking") -> None:
-        """Lock a key: in line with those of this node, then at its leader if that is elsewhere."""
-        if not self._manager.locks.try_acquire(self._transaction, key, mode):
-            await self._manager.wait_for_lock(self._transaction, key, mode, purpose)
+        """Lock a key, in line with all others."""
         if self._routed is not None:
-            await self._routed.lock_keys([(key, self._routed.vshard_of(key))], mode)
+            await self._routed.acquire(key, mode, purpose)
+        elif not self._manager.locks.try_acquire(self._transaction, key, mode):
+            await self._manager.wait_for_lock(self._transaction, key, mode, purpose)
 
     def _reads_beside(self, key: bytes) -> ReadSet | None:
         """Return where a serializable transaction takes down that it has read a key."""
@@ -201,12 +244,15 @@ class RowLocks:
         """Lock rows by their clustering key and tell which changed since they were read."""
         codec = codec_of(table)
         mode = STRENGTHS[strength]
-        if self._routed is not None:
-            places = [self._routed.row_place(codec, codec.clustering_of(row)) for row in rows]
-            await self._routed.lock_keys(places, mode, wait)
+        moves: Sized = self._manager.moves
+        if (routed := self._routed) is not None:
+            places = [routed.row_place(codec, codec.clustering_of(row)) for row in rows]
+            if len(rows) > 1 or wait != "wait":
+                await routed.lock_keys(places, mode, wait)
+            if routed.at_leaders is not None:
+                moves = routed.part.left
         try_acquire = self._locks.try_acquire
         locked: list[LockedRow] = []
-        moves = self._manager.moves
         for row in rows:
             key = codec.key_of(row)
             if not try_acquire(self._transaction, key, mode) and not await self._wait_for_row(
@@ -240,7 +286,10 @@ class RowLocks:
         """
         if key in self._transaction.writes or not self._manager.checks.looks_again:
             return key
-        current = self._manager.moves.follow(key, self.timestamp)
+        if self._routed is not None and self._routed.at_leaders is not None:
+            current = follow(self._routed.part.left, key, self.timestamp, TIMESTAMP_MAX)
+        else:
+            current = self._manager.moves.follow(key, self.timestamp)
         if (
             current != key
             and self._transaction.is_snapshot
@@ -250,6 +299,13 @@ class RowLocks:
             raise _not_serializable("delete" if is_gone else "update")
         return current
 
+    def has_left(self, key: bytes, purpose: str) -> bool:
+        """Tell whether a statement's one row has left its key while ``acquire`` waited for it."""
+        routed = self._routed
+        if routed is None or routed.at_leaders is None or self._transaction.is_snapshot:
+            return self.where_now(key, purpose) != key
+        return routed.has_left(key)  # Such a statement has taken no timestamp.
+
     def successor(self, table: Table, key: Values, since: int, undo: int) -> Values | None:
         """Return the key that a cursor's row has for this statement; None: it is deleted.
 
@@ -257,8 +313,11 @@ class RowLocks:
         list was ``undo`` long.
         """
         codec = codec_of(table)
-        encoded = codec.rows.key(key)
-        current = self._manager.moves.follow(encoded, since, self.timestamp)
+        encoded = self._row_key(codec, key)
+        if self._routed is not None and self._routed.at_leaders is not None:
+            current = _on_own_fiber(self._routed.successor(encoded, since))
+        else:
+            current = self._manager.moves.follow(encoded, since, self.timestamp)
         if current is not None:
             current = follow_own(self._transaction.moves, current, undo)
         if current is None or current == encoded:
@@ -280,6 +339,9 @@ class RowLocks:
             current = following
             if current is None:
                 return gone
+            if self._routed is not None and wait != "wait":
+                place = current, self._routed.part.vshard_of(current)
+                await self._routed.lock_keys([place], mode, wait)
             if not locks.try_acquire(transaction, current, mode) and not await self._wait_for_row(
                 table, current, mode, wait, purpose
             ):
@@ -316,16 +378,18 @@ class RowLocks:
                 raise _not_serializable("delete" if is_gone else "update")
         elif not checks.looks_again:
             return LockedRow(row, changed=False)
-        if timestamp <= self.timestamp:
+        # A foreign key's check has read the row through an earlier view than this one.
+        is_same_view = self._routed is None or self.before_command != COMMAND_MAX
+        if timestamp <= self.timestamp and is_same_view:
             return LockedRow(row if payload is not None else None, changed=payload is None)
         return LockedRow(None if payload is None else codec.decode(payload), changed=True)
 
     # Keys in use
 
-    async def _look_up(self, key: bytes) -> None:
+    async def _look_up(self, key: bytes, *, to_insert: bool = False) -> None:
         """Have the newest payload of a key at hand, locked or not."""
         if self._routed is not None:
-            await self._routed.look([(key, self._routed.vshard_of(key))])
+            await self._routed.look([(key, self._routed.part.vshard_of(key))], to_insert=to_insert)
 
     def _row_key(self, codec: TableCodec, clustering: Values) -> bytes:
         """Return the key of a row that is about to be locked, or looked at."""
@@ -341,6 +405,8 @@ class RowLocks:
         """
         if key in self._transaction.writes or self._versions.newest(key) is None:
             return False
+        if self._routed is not None and self._routed.at_leaders is not None:
+            return key in self._routed.part.known or key in self._routed.settled
         return not any(
             _writes(owner, key) for owner in self._manager.locks.holders(key, ROW_UPDATE)
         )
@@ -377,7 +443,7 @@ class RowLocks:
         """
         locks, transaction = self._locks, self._transaction
         while True:
-            await self._look_up(key)
+            await self._look_up(key, to_insert=mode is None)
             is_there = self.newest_payload(key) is not None
             if mode is None and self._is_settled(key):
                 break
@@ -397,6 +463,20 @@ class RowLocks:
         payload = self.newest_payload(key)
         assert payload is not None, "an index entry without its row"
         return codec.decode(payload)
+
+
+def _on_own_fiber(work: Coroutine[Any, None, bytes | None]) -> bytes | None:
+    """Await something amid a plain function of a statement. Raises TakesLong on the fast path."""
+    fiber = own_fiber()
+    if fiber is None:
+        work.close()
+        raise TakesLong
+    try:
+        while True:
+            fiber.block(work.send(None))
+    except StopIteration as end:
+        key: bytes | None = end.value
+        return key
 
 
 def _not_serializable(what: str) -> SerializationFailure:

@@ -1,0 +1,258 @@
+"""How a transaction locks rows where every process coordinates: at their leaders and nowhere else.
+
+A leader in this process is called, others are sent requests (``nodedb.kv.lock_grants``). Many keys
+are tried at all their groups at once, but only one is waited for at a time, and nothing that comes
+after it is kept meanwhile: transactions that lock in one order do not deadlock.
+
+Whatever ends a request early, a timeout, a cancel or a deadlock, takes it back at the leader.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.errors import LeaderChanged
+from nodedb.kv import request as r
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
+from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, TakeLocks
+from nodedb.txn.distributed import (
+    PAUSE_SECONDS_MAX,
+    PAUSE_SECONDS_MIN,
+    REQUEST_SECONDS,
+    refusal_error,
+    unreachable,
+)
+from nodedb.txn.part import RowWait, StrongerLock, interruptible
+from sql.errors import LockNotAvailable, SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from nodedb.txn.part import Part
+    from nodedb.txn.router import Router
+    from nodedb.txn.transaction import Transaction
+
+POLL_MS: Final = 1000
+"""How long one request waits in line: asking again also tells the leader that the asker lives."""
+Version = tuple[int, bytes | None]
+
+
+class LeaderLocks:
+    """One transaction's way to its row locks; what it holds is noted in its part."""
+
+    __slots__ = ("_part", "_pause", "_router", "_transaction", "_unserved_until")
+
+    def __init__(self, router: Router, transaction: Transaction, part: Part) -> None:
+        self._router = router
+        self._transaction = transaction
+        self._part = part
+        self._pause = self._unserved_until = 0.0
+
+    def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
+        """Lock a key whose leader is here, if nothing stands in the way."""
+        group_id, vshards = self._route(key, vshard)
+        leader = self._router.local.leaders.get(group_id)
+        if leader is None or not leader.is_leading:
+            return False
+        granted = leader.take_at_once(self._request(group_id, [key], vshards, mode))
+        if granted is None:
+            return False
+        self._part.note_granted(group_id, granted)
+        self._hold(group_id, key, vshard, mode, granted.versions[0])
+        return True
+
+    async def try_all(
+        self, places: Mapping[bytes, int], mode: int, *, in_order: bool, present_at: int = 0
+    ) -> None:
+        """Lock those of some keys that are free; ``in_order``: up to the first that is not."""
+        part = self._part
+        taken: dict[bytes, tuple[int, Version]] = {}
+        asked: list[tuple[int, list[bytes]]] = []
+        keys, self._pause = list(places), 0.0
+        try:
+            while keys:
+                calls = []
+                for group_id, (some, vshards) in self._by_group(keys, places).items():
+                    asked.append((group_id, some))
+                    request = self._request(group_id, some, vshards, mode, 0, present_at)
+                    calls.append((group_id, some, part.send(group_id, request)))
+                keys = []
+                for group_id, some, call in calls:
+                    answer = await self._transaction.interrupts.wait(call)
+                    if not isinstance(answer, Granted):
+                        await self._before_next_try(group_id, answer)
+                        keys += some
+                    elif answer.lock_lease and any(answer.versions):
+                        part.note_granted(group_id, answer)
+                        versions = zip(some, answer.versions, strict=True)
+                        taken.update({key: (group_id, each) for key, each in versions if each})
+        except SqlError:
+            part.take_back((group_id, key) for group_id, some in asked for key in some)
+            raise
+        for key, vshard in places.items():
+            if key in taken:
+                group_id, version = taken.pop(key)
+                self._hold(group_id, key, vshard, mode, version)
+            elif in_order:
+                part.take_back((group_id, later) for later, (group_id, _) in taken.items())
+                break
+
+    async def wait_for(
+        self, key: bytes, vshard: int, mode: int, purpose: str, present_at: int = 0
+    ) -> Granted:
+        """Lock a key, in line with all others; see ``TakeLocks`` for ``present_at``.
+
+        Raises what cancels the statement, DeadlockDetected (40P01), LockNotAvailable (55P03).
+        """
+        part, transaction = self._part, self._transaction
+        part.lock_count += 1
+        wait = part.wait = RowWait(key, purpose, part.lock_count, self._router.coordinator.now())
+        group_id, vshards = self._route(key, vshard)
+        self._pause = 0.0
+        try:
+            while True:
+                request = TakeLocks(
+                    part.id,
+                    transaction.life,
+                    part.lock_lease_for(group_id),
+                    wait.number,
+                    [key],
+                    vshards,
+                    mode,
+                    self._poll_ms(wait),
+                    present_at,
+                )
+                answer = await transaction.interrupts.wait(part.send(group_id, request))
+                if not isinstance(answer, Granted):
+                    await self._before_next_try(group_id, answer)
+                    group_id, vshards = self._route(key, vshard)
+                elif answer.versions[0] is None:
+                    await self._go_on_waiting(wait)
+                else:
+                    break
+        except SqlError as error:
+            part.take_back([(group_id, key)])
+            error.where = error.where or self._context_of(wait)
+            raise
+        finally:
+            part.wait = None
+        if answer.lock_lease:
+            part.note_granted(group_id, answer)
+            self._hold(group_id, key, vshard, mode, answer.versions[0])
+        if wait.logged:
+            self._router.running.lock_waits.log_acquired(transaction, wait.logged, self._ms(wait))
+        return answer
+
+    async def inspect(self, places: Mapping[bytes, int]) -> list[tuple[bytes, int, int]]:
+        """Have the newest versions of keys in ``Part.seen``; returns ``Inspected.lockers``."""
+        part, keys = self._part, list(places)
+        lockers: list[tuple[bytes, int, int]] = []
+        self._pause = 0.0
+        while keys:
+            calls = [
+                (group_id, some, part.send(group_id, InspectKeys(part.id, some, vshards)))
+                for group_id, (some, vshards) in self._by_group(keys, places).items()
+            ]
+            keys = []
+            for group_id, some, call in calls:
+                answer = await self._transaction.interrupts.wait(call)
+                if isinstance(answer, Inspected):
+                    part.seen.update(zip(some, answer.versions, strict=True))
+                    part.note_left(answer.left)
+                    lockers += answer.lockers
+                else:
+                    await self._before_next_try(group_id, answer)
+                    keys += some
+        return lockers
+
+    def _route(self, key: bytes, vshard: int) -> tuple[int, list[int]]:
+        """Return a key's group, and what that has to have: the system's rows never move."""
+        if key < FIRST_TABLE_STORAGE_ID:
+            return FIRST_DATA_GROUP, []
+        return self._router.routing.group_at(vshard), [vshard]
+
+    def _by_group(
+        self, keys: Iterable[bytes], places: Mapping[bytes, int]
+    ) -> dict[int, tuple[list[bytes], list[int]]]:
+        found: dict[int, tuple[list[bytes], list[int]]] = {}
+        for key in keys:
+            group_id, vshards = self._route(key, places[key])
+            if (known := found.get(group_id)) is None:
+                found[group_id] = [key], vshards
+            else:
+                known[0].append(key)
+                known[1].extend(vshards)
+        return found
+
+    def _request(
+        self, group_id: int, keys: list[bytes], vshards: list[int], mode: int, *how: int
+    ) -> TakeLocks:
+        part, life = self._part, self._transaction.life
+        part.lock_count += 1
+        lock_lease = part.lock_lease_for(group_id)
+        return TakeLocks(part.id, life, lock_lease, part.lock_count, keys, vshards, mode, *how)
+
+    def _hold(
+        self, group_id: int, key: bytes, vshard: int, mode: int, version: Version | None
+    ) -> None:
+        assert version is not None
+        part, transaction = self._part, self._transaction
+        if (
+            transaction.is_snapshot
+            and version[1] is None
+            and self._router.routing.group_of(key, vshard, part.snapshot) != group_id
+        ):
+            # A deletion since its snapshot would have stayed behind in the vshard's old group.
+            version = part.snapshot + 1, None
+        before = part.modes.get(key)
+        transaction.held.append(StrongerLock(key, before) if before else key)
+        part.known[key], part.modes[key], part.places[key] = version, mode, group_id
+
+    async def _before_next_try(self, group_id: int, answer: r.Answer | None) -> None:
+        """Pause after a request that was not served; raises where another try is of no use."""
+        assert answer is None or isinstance(answer, r.Refused)
+        coordinator = self._router.coordinator
+        if answer is not None and answer.reason not in (r.NOT_SERVED, r.MOVED):
+            raise refusal_error(answer)
+        is_busy = answer is not None and (answer.reason == r.MOVED or answer.blockers)
+        if is_busy or not self._pause:
+            self._unserved_until = coordinator.now() + REQUEST_SECONDS
+        if coordinator.now() > self._unserved_until:
+            reason = "its leader does not answer" if answer is None else answer.detail
+            raise unreachable(group_id, reason or "it has no leader")
+        self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX) or PAUSE_SECONDS_MIN
+        await interruptible(coordinator.pause(self._pause), self._transaction.interrupts)
+        if self._transaction.part is not self._part:
+            raise LeaderChanged
+
+    def _ms(self, wait: RowWait) -> float:
+        return (self._router.coordinator.now() - wait.since) * 1000
+
+    def _poll_ms(self, wait: RowWait) -> int:
+        """Return how long the leader may keep a request: until something is due here."""
+        transaction = self._transaction
+        if not (transaction.lock_timeout_ms or transaction.log_waits_ms):
+            return POLL_MS
+        limits = [transaction.lock_timeout_ms]
+        if wait.logged is None:
+            limits.append(transaction.log_waits_ms)
+        due = [math.ceil(limit - self._ms(wait)) for limit in limits if limit]
+        return max(min([POLL_MS, *due]), 1)
+
+    async def _go_on_waiting(self, wait: RowWait) -> None:
+        transaction, waited_ms = self._transaction, self._ms(wait)
+        self._pause = 0.0
+        if transaction.part is not self._part:
+            raise LeaderChanged
+        if 0 < transaction.lock_timeout_ms <= waited_ms:
+            raise LockNotAvailable("canceling statement due to lock timeout")
+        if wait.logged is None and 0 < transaction.log_waits_ms <= waited_ms:
+            logging = self._router.running.lock_waits.log_row_wait(transaction, waited_ms)
+            wait.logged = await interruptible(logging, transaction.interrupts)
+
+    def _context_of(self, wait: RowWait) -> str:
+        # Who inserts has looked at the key before waiting for it.
+        is_there = self._part.seen.get(wait.key, (0, b""))[1] is not None
+        return self._router.running.lock_waits.row_context(wait, is_there=is_there)
