@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.kv.locks import ROW_SHARE_LOCK
 from nodedb.kv.lock_grants import LockGrants
+from nodedb.kv.locks import ROW_SHARE_LOCK
 from nodedb.kv.pending import Pending
 from nodedb.kv.served_group import NewestTimestamp, Refusal
 

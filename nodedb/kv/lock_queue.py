@@ -45,7 +45,7 @@ class LockNames(Protocol):
     def database_id(self, owner: LockOwner) -> int:
         """Return the database of the owner's session, 0 when the session is gone."""
 
-    def relation(self, key: bytes) -> tuple[int, str]:
+    def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
         """Return (table's OID, table's or unique index's name) of a key; (0, "") if unknown."""
 
     def is_row(self, key: bytes) -> bool:

@@ -137,7 +137,7 @@ def described(request: LockRequest, names: LockNames, blocker: LockOwner | None 
         holds = blocker is not None and blocker in request.lock.holders
         if wait.locktype == "tuple" and not holds:
             page, number = tuple_place(resource)
-            relation_id = names.relation(resource)[0]
+            relation_id = names.relation(resource, is_row=True)[0]
             place = f"tuple ({page},{number}) of relation {relation_id} of database {database_id}"
             return f"{wait.mode} on {place}"
     if wait.locktype == "advisory":
@@ -154,11 +154,16 @@ def context_of(request: LockRequest, names: LockNames) -> str:
     key = request.lock.resource
     if not isinstance(key, bytes) or wait_of(request, names).locktype != "transactionid":
         return ""
+    return key_context(key, request.purpose, names, is_row=names.is_row(key))
+
+
+def key_context(key: bytes, purpose: str, names: LockNames, *, is_row: bool) -> str:
+    """Return that of who waits for the transaction that has a key."""
     page, number = tuple_place(key)
-    relation = names.relation(key)[1]
+    relation = names.relation(key, is_row=is_row)[1]
     if not relation:
         return ""
-    doing = f"{request.purpose} tuple" if names.is_row(key) else "inserting index tuple"
+    doing = f"{purpose} tuple" if is_row else "inserting index tuple"
     return f'while {doing} ({page},{number}) in relation "{relation}"'
 
 

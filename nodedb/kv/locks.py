@@ -90,8 +90,8 @@ class _NoNames:
         del owner
         return 0
 
-    def relation(self, key: bytes) -> tuple[int, str]:
-        del key
+    def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
+        del key, is_row
         return 0, ""
 
     def is_row(self, key: bytes) -> bool:
@@ -341,6 +341,55 @@ class LockTable:
             return
         self._leave(request)
         self._grant_waiters(request.lock)
+
+    def impose(self, owner: LockOwner, resource: Hashable, mode: int) -> None:
+        """Record a lock that the book has granted, whoever waits here. Not for rows."""
+        if not self.holds(owner, resource, mode):
+            self._grant(self._queued_lock(resource), owner, mode)
+
+    def keep_place(
+        self, owner: LockOwner, resource: Hashable, mode: int, *, is_first: bool
+    ) -> LockRequest:
+        """Stand in a table's queue, in the way of later ones, without being granted anything."""
+        lock = self._queued[resource] = self._queued_lock(resource)
+        place = LockRequest(owner, lock, mode, 0, is_upgrade=False)
+        place.waiter.set_result(None)
+        lock.queue.insert(0 if is_first else len(lock.queue), place)
+        lock.waiting_modes |= mode
+        return place
+
+    def take_place(self, place: LockRequest) -> Waiter[None]:
+        """Wait from a kept place, and before all others that are kept; may be done at once."""
+        owner, lock = place.owner, place.lock
+        earlier = self._waiting.get(owner.deadlock_name)
+        if earlier is not None:  # See ``enqueue``.
+            self.forget(earlier.owner)
+            earlier.waiter.set_error(QueryCanceled("canceling statement due to lost connection"))
+        first_kept = next(at for at, each in enumerate(lock.queue) if not each.ticket)
+        place.is_upgrade = lock.is_held_by(owner.deadlock_name)
+        lock.queue.remove(place)
+        lock.queue.insert(0 if place.is_upgrade else first_kept, place)
+        place.waiter, place.ticket = Waiter(), self._next_ticket
+        self._next_ticket += 1
+        owner.waiting = self._waiting[owner.deadlock_name] = place
+        self._grant_waiters(lock)
+        if owner.waiting is place and self.on_wait is not None:
+            self.on_wait()
+        return place.waiter
+
+    def leave_place(self, place: LockRequest) -> None:
+        """Give a kept place up."""
+        lock = place.lock
+        lock.queue.remove(place)
+        if not lock.queue:
+            lock.waiting_modes = 0
+            del self._queued[lock.resource]
+        self._grant_waiters(lock)
+
+    def _queued_lock(self, resource: Hashable) -> QueuedLock:
+        lock = self._locks.setdefault(resource, QueuedLock(resource))
+        assert isinstance(lock, QueuedLock), resource
+        return lock
 
     def release_all(self, owner: LockOwner) -> None:
         """Release everything the owner holds and wake whoever can go on."""

@@ -21,8 +21,8 @@ from nodedb.txn.distributed import (
     PAUSE_SECONDS_MAX,
     PAUSE_SECONDS_MIN,
     REQUEST_SECONDS,
+    _nobody,
     refusal_error,
-    unreachable,
 )
 from nodedb.txn.part import RowWait, StrongerLock, interruptible
 from sql.errors import LockNotAvailable, SqlError
@@ -108,7 +108,7 @@ class LeaderLocks:
         """
         part, transaction = self._part, self._transaction
         part.lock_count += 1
-        wait = part.wait = RowWait(key, purpose, part.lock_count, self._router.coordinator.now())
+        wait = part.wait = RowWait(key, purpose, part.lock_count, self._now())
         group_id, vshards = self._route(key, vshard)
         self._pause = 0.0
         try:
@@ -221,14 +221,17 @@ class LeaderLocks:
             self._unserved_until = coordinator.now() + REQUEST_SECONDS
         if coordinator.now() > self._unserved_until:
             reason = "its leader does not answer" if answer is None else answer.detail
-            raise unreachable(group_id, reason or "it has no leader")
+            raise _nobody(group_id, reason or "it has no leader")
         self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX) or PAUSE_SECONDS_MIN
         await interruptible(coordinator.pause(self._pause), self._transaction.interrupts)
         if self._transaction.part is not self._part:
             raise LeaderChanged
 
+    def _now(self) -> float:
+        return self._router.running.lock_waits.clock.monotonic()
+
     def _ms(self, wait: RowWait) -> float:
-        return (self._router.coordinator.now() - wait.since) * 1000
+        return (self._now() - wait.since) * 1000
 
     def _poll_ms(self, wait: RowWait) -> int:
         """Return how long the leader may keep a request: until something is due here."""

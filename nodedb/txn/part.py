@@ -14,6 +14,7 @@ from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.locks import ROW_MODES
+from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, LeftKey, NoteLeftKeys
 from nodedb.txn.distributed import (
     Coordinator,
     DistributedTransaction,
@@ -23,7 +24,6 @@ from nodedb.txn.distributed import (
     keys_by_group,
     refusal_error,
 )
-from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, LeftKey, NoteLeftKeys
 from nodedb.txn.moves import RowMove, net_moves
 from nodedb.waiter import Runner, Waiter
 from sql.errors import ConfigurationLimitExceeded
@@ -345,11 +345,7 @@ class Part(DistributedTransaction):
         False: it takes a request. 40001 when what it had locked there is lost.
         """
         leader = self._local.leaders.get(group_id)
-        if (
-            leader is None
-            or not (term := leader.term_for(life))
-            or not leader.is_free(key, mode)
-        ):
+        if leader is None or not (term := leader.term_for(life)) or not leader.is_free(key, mode):
             return False
         if self.terms.setdefault(group_id, term) != term:
             raise LeaderChanged

@@ -20,8 +20,8 @@ from nodedb.kv.keys import TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.txn.distributed import gather, keys_by_group
 from nodedb.txn.leader_locks import LeaderLocks
-from nodedb.txn.moves import follow
 from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.moves import follow
 from nodedb.txn.part import interruptible
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
 from nodedb.txn.transaction import PAYLOAD, Transaction
@@ -44,7 +44,19 @@ _NO_KEYS: Final[frozenset[bytes]] = frozenset()
 class RoutedKeys:
     """One statement's: as of ``timestamp``, with what commands before ``before_command`` wrote."""
 
-    __slots__ = ("_absent", "_ahead", "_found", "_locks", "at_leaders", "settled", "before_command", "part", "router", "timestamp", "transaction")
+    __slots__ = (
+        "_absent",
+        "_ahead",
+        "_found",
+        "_locks",
+        "at_leaders",
+        "before_command",
+        "part",
+        "router",
+        "settled",
+        "timestamp",
+        "transaction",
+    )
 
     def __init__(
         self, router: Router, transaction: Transaction, timestamp: int, before_command: int

@@ -13,17 +13,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from nodedb.fibers import own_fiber
 from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
 from nodedb.txn.moves import follow, follow_own
-from nodedb.waiter import Runner, Waiter
-from nodedb.fibers import own_fiber
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, Transaction
+from nodedb.waiter import Runner, Waiter
 from sql.catalog.keys import key_positions
 from sql.errors import LockNotAvailable, SerializationFailure
-from sql.functions.long_calls import TakesLong
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
+from sql.functions.long_calls import TakesLong
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Sequence, Sized

@@ -2,37 +2,89 @@
 
 The queue itself is ``nodedb.kv.locks``. Here are the timers around it: ``lock_timeout``, and
 ``log_lock_waits``, which tells of waits longer than ``deadlock_timeout``. (Deadlocks are not looked
-for by that timer, as in PostgreSQL, but at once.)
+for by that timer, as in PostgreSQL, but at once, or by ``nodedb.txn.deadlocks``.)
 """
 
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
-from nodedb.kv.lock_waits import context_of, described
+from nodedb.kv.lock_waits import context_of, described, key_context
+from nodedb.txn.wait_graph import WaitGraph, is_row_key
 from sql.errors import LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Callable, Hashable, Iterable
 
     from nodedb.clock import Clock
-    from nodedb.kv.locks import LockOwner, LockRequest, LockTable
+    from nodedb.kv.locks import LockNames, LockOwner, LockRequest, LockTable
     from nodedb.schedule import Schedule, Timer
+    from nodedb.txn.part import RowWait
     from nodedb.txn.transaction import Transaction
     from nodedb.waiter import Waiter
 
 _LOGGER: Final = logging.getLogger("nodedb.locks")
 
 
+class ClusterWaits(Protocol):
+    """What all processes know of locks together, where each one coordinates."""
+
+    def note_wait(self) -> None:
+        """See to it that a deadlock is found which somebody in a table here may have closed."""
+
+    async def graph(self) -> WaitGraph:
+        """Return who waits for whom, as far as processes answer."""
+
+    async def written(self, lockers: list[tuple[bytes, int, int]]) -> set[bytes]:
+        """Return the keys of (key, life, transaction) that may be written, and not only locked."""
+
+
 class LockWaits:
     """Waits for the locks of one table."""
 
     def __init__(self, locks: LockTable, schedule: Schedule, clock: Clock) -> None:
-        self._locks = locks
-        self._schedule = schedule
-        self._clock = clock
+        self.locks = locks
+        self.schedule = schedule
+        self.clock = clock
+        self.cluster: ClusterWaits | None = None
+        self.tables: list[Callable[[], Iterable[LockTable]]] = [lambda: (locks,)]
+        """Give the tables of this process in which sessions wait, but for those of rows."""
+        self.releasing: Counter[int] = Counter()
+        """The sessions that have let go of something which the book may still show."""
+
+    def join(self, cluster: ClusterWaits) -> None:
+        """Leave the search for deadlocks to the cluster."""
+        self.cluster = cluster
+        self.locks.on_wait = self.note_wait
+
+    def note_wait(self) -> None:
+        """Note that somebody has begun to wait in a table of this process."""
+        if self.cluster is not None:
+            self.cluster.note_wait()
+
+    async def who_waits_for(self, process_id: int) -> set[int]:
+        """Return the sessions of the cluster that wait for one, directly or behind others."""
+        assert self.cluster is not None
+        return (await self.cluster.graph()).waiting_for(process_id)
+
+    def row_context(self, wait: RowWait, *, is_there: bool) -> str:
+        """Return the CONTEXT of an error that ends a wait at a row's leader."""
+        is_row = is_there and is_row_key(wait.key)
+        return key_context(wait.key, wait.purpose, self.locks.names, is_row=is_row)
+
+    async def log_row_wait(self, transaction: Transaction, waited_ms: float) -> str:
+        """Log a wait at a row's leader; returns what it is for, "" if it is over."""
+        assert self.cluster is not None
+        graph = await self.cluster.graph()
+        requests = graph.requests.get(transaction.process_id)
+        return _log_waiting(requests[0], graph, waited_ms) if requests else ""
+
+    def log_acquired(self, owner: LockOwner, what: str, waited_ms: float) -> None:
+        """Log the end of a long wait."""
+        _LOGGER.info("process %s acquired %s after %.3f ms", owner.deadlock_name, what, waited_ms)
 
     def queue(
         self, transaction: Transaction, resource: Hashable, mode: int, purpose: str
@@ -44,8 +96,8 @@ class LockWaits:
         """
         if transaction.lock_timeout_ms or transaction.log_waits_ms:
             return None
-        now_us = self._clock.wall_us()
-        waiter = self._locks.enqueue(transaction, resource, mode, purpose=purpose, now_us=now_us)
+        now_us = self.clock.wall_us()
+        waiter = self.locks.enqueue(transaction, resource, mode, purpose=purpose, now_us=now_us)
         transaction.interrupts.watch(waiter)
         return waiter
 
@@ -60,8 +112,8 @@ class LockWaits:
         """Leave the queue for an error, which learns what was waited for."""
         request = owner.waiting
         if request is not None and isinstance(error, SqlError) and not error.where:
-            error.where = context_of(request, self._locks.names)
-        self._locks.forget(owner)
+            error.where = context_of(request, self.locks.names)
+        self.locks.forget(owner)
 
     async def wait(
         self,
@@ -77,13 +129,13 @@ class LockWaits:
         to a row that way, for the error's context. Raises what cancels the statement,
         DeadlockDetected (40P01), LockNotAvailable (55P03).
         """
-        locks = self._locks
-        waiter = locks.enqueue(owner, resource, mode, purpose=purpose, now_us=self._clock.wall_us())
+        locks = self.locks
+        waiter = locks.enqueue(owner, resource, mode, purpose=purpose, now_us=self.clock.wall_us())
         request = owner.waiting
         if request is None:
             return  # Somebody else was the victim of the deadlock, and has let go of it already.
         timers: list[Timer] = []
-        later = self._schedule.later
+        later = self.schedule.later
         if running.lock_timeout_ms:
             timers.append(later(running.lock_timeout_ms / 1000, partial(_expire, waiter)))
         log_ms = running.log_waits_ms
@@ -101,32 +153,30 @@ class LockWaits:
                 timer.cancel()
 
     def _waited_ms(self, request: LockRequest) -> float:
-        return (self._clock.wall_us() - request.since_us) / 1000
+        return (self.clock.wall_us() - request.since_us) / 1000
 
     def _log_wait(self, request: LockRequest) -> None:
-        lock = request.lock
-        if request.owner.waiting is not request:
-            return
-        holders = [holder.deadlock_name for holder in lock.holders]
-        _LOGGER.info(
-            "process %s still waiting for %s after %.3f ms; process holding the lock: %s; "
-            "wait queue: %s",
-            request.owner.deadlock_name,
-            described(request, self._locks.names),
-            self._waited_ms(request),
-            ", ".join(holders),
-            ", ".join(waiting.owner.deadlock_name for waiting in lock.queue),
-        )
+        if request.owner.waiting is request:
+            _log_waiting(request, self.locks.names, self._waited_ms(request))
 
     def _log_end(self, request: LockRequest, log_ms: int) -> None:
         waited = self._waited_ms(request)
         if waited >= log_ms:
-            _LOGGER.info(
-                "process %s acquired %s after %.3f ms",
-                request.owner.deadlock_name,
-                described(request, self._locks.names),
-                waited,
-            )
+            self.log_acquired(request.owner, described(request, self.locks.names), waited)
+
+
+def _log_waiting(request: LockRequest, names: LockNames, waited_ms: float) -> str:
+    what = described(request, names)
+    _LOGGER.info(
+        "process %s still waiting for %s after %.3f ms; process holding the lock: %s; "
+        "wait queue: %s",
+        request.owner.deadlock_name,
+        what,
+        waited_ms,
+        ", ".join(holder.deadlock_name for holder in request.lock.holders),
+        ", ".join(waiting.owner.deadlock_name for waiting in request.lock.queue),
+    )
+    return what
 
 
 def _expire(waiter: Waiter[None]) -> None:

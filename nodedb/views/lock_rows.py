@@ -18,6 +18,7 @@ from nodedb.clock import sql_timestamp
 from nodedb.kv.keys import PREFIX
 from nodedb.kv.lock_waits import LOCKTYPES, advisory_place, tuple_place, wait_of
 from nodedb.kv.locks import MODE_NAMES, CatalogResource
+from nodedb.txn.wait_graph import is_row_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
@@ -55,7 +56,7 @@ class SessionLockNames:
         session = self._node.find_session(int(owner.deadlock_name))
         return 0 if session is None else session.database_id
 
-    def relation(self, key: bytes) -> tuple[int, str]:
+    def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
         """Return the table of a key, and the name of the index or table that has it."""
         storage_id, index_id = PREFIX.unpack_from(key)
         tables = derived(self._node.metadata.catalog, "tables by storage", _tables_by_storage)
@@ -65,12 +66,11 @@ class SessionLockNames:
         if index_id != PRIMARY_INDEX_ID:
             found = next((i.name for i in table.indexes if i.index_id == index_id), "")
             return table.id, found
-        return table.id, table.name if self.is_row(key) else table.primary_name or table.name
+        return table.id, table.name if is_row else table.primary_name or table.name
 
     def is_row(self, key: bytes) -> bool:
         """Tell whether a key is that of a committed row."""
-        is_primary: bool = PREFIX.unpack_from(key)[1] == PRIMARY_INDEX_ID
-        return is_primary and self._node.transactions.has_row(key)
+        return is_row_key(key) and self._node.transactions.has_row(key)
 
 
 def _tables_by_storage(snapshot: CatalogSnapshot) -> dict[int, Table]:
@@ -164,7 +164,10 @@ def _waiting_rows(node: NodeContext, request: LockRequest) -> Iterator[Row]:
     row_place = None
     if isinstance(resource, bytes):
         row_place = _Place(
-            "tuple", database_id, names.relation(resource)[0] or None, *tuple_place(resource)
+            "tuple",
+            database_id,
+            names.relation(resource, is_row=True)[0] or None,
+            *tuple_place(resource),
         )
     place = _place(resource, database_id)
     if wait.locktype == "tuple":

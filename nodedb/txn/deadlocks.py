@@ -1,0 +1,250 @@
+"""Deadlocks between processes, over rows, tables and the book (PROTOCOL rule 79).
+
+A process in one of whose tables a wait lasts asks the metadata leader for a search. That one has
+all report (``nodedb.txn.wait_graph``), and once more if there is a cycle. The youngest of one that
+is confirmed gets 40P01 from its own process, if it is in the same wait still.
+
+Nothing is remembered between searches, so a lost message or leader only delays the next one.
+Searches that find nothing become rarer, and one who does not answer is left out.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Protocol, assert_never
+
+import msgspec
+
+from nodedb.kv.lock_waits import deadlock_error
+from nodedb.lives.calls import in_background
+from nodedb.txn.distributed import gather
+from nodedb.txn.wait_graph import ReportedTransaction, WaitGraph, WaitReport, reported_line
+from sql.errors import DeadlockDetected
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping
+
+    from nodedb.kv.lock_grants import LockGrants
+    from nodedb.kv.locks import LockRequest, LockTable
+    from nodedb.txn.transaction import Transaction
+    from nodedb.txn.waiting import LockWaits
+
+PAUSE_SECONDS_MIN: Final = 0.01
+PAUSE_SECONDS_MAX: Final = 0.4
+"""Between two looks at a process's tables; a wait that both have seen is worth a search."""
+
+
+class SearchCycles(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
+    """To the leader; the answer is how many victims it has named in all."""
+
+
+class ReportWaits(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
+    """The answer is a ``WaitReport``."""
+
+
+class FailWait(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
+    """A transaction is the victim, if it is in this wait still."""
+
+    transaction_id: int
+    wait_number: int
+    detail: str
+    hint: str
+    where: str
+
+
+class AskUnwritten(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
+    """Of (key, transaction's name); the answer is the keys that they have only locked."""
+
+    locks: list[tuple[bytes, int]]
+
+
+WaitQuestion = SearchCycles | ReportWaits | FailWait | AskUnwritten
+_questions: Final[msgspec.msgpack.Decoder[WaitQuestion]] = msgspec.msgpack.Decoder(WaitQuestion)
+_reports: Final = msgspec.msgpack.Decoder(WaitReport)
+_encode: Final = msgspec.msgpack.encode
+
+
+class WaitPeers(Protocol):
+    """The way to the processes, this one included."""
+
+    def living(self) -> dict[int, int]:
+        """Return the lives by node."""
+
+    def leader_id(self) -> int:
+        """Return who is taken to lead the metadata group, 0 for nobody."""
+
+    async def call(self, node_id: int, payload: bytes) -> bytes | None:
+        """Ask once; None if no answer comes soon."""
+
+
+class Deadlocks:
+    """One process's part. Implements ``nodedb.txn.waiting.ClusterWaits``."""
+
+    def __init__(
+        self,
+        waits: LockWaits,
+        running: Callable[[], list[Transaction]],
+        leaders: Mapping[int, LockGrants],
+        peers: WaitPeers,
+    ) -> None:
+        self._waits = waits
+        self._running = running
+        self._leaders = leaders
+        self._peers = peers
+        self._is_watching = self._is_searching = False
+        self._pause = PAUSE_SECONDS_MIN
+        self._seen: set[LockRequest] = set()
+        self._victim_count = 0
+        self._told_count = b""
+        self._numbers: dict[object, int] = {}
+        """Of the waits in the last report."""
+        self._wait_count = 0
+
+    # Where somebody waits
+
+    def note_wait(self) -> None:
+        """Watch this process's tables until nobody waits in them."""
+        if not self._is_watching:
+            self._is_watching = True
+            self._waits.schedule.later(self._pause, self._look)
+
+    def _look(self) -> None:
+        tables = [*self._own_tables(), *(leader.locks for leader in self._led())]
+        before, self._seen = self._seen, {each for table in tables for each in table.waiting()}
+        if not before.isdisjoint(self._seen):
+            in_background(self._ask_for_search())
+        self._is_watching = False
+        if self._seen:
+            self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX)
+            self.note_wait()
+        else:
+            self._pause = max(self._pause / 4, PAUSE_SECONDS_MIN)
+
+    async def _ask_for_search(self) -> None:
+        count = await self._peers.call(self._peers.leader_id(), _encode(SearchCycles()))
+        if count is not None and count != self._told_count:
+            self._told_count, self._pause = count, PAUSE_SECONDS_MIN  # More may follow.
+
+    def _own_tables(self) -> list[LockTable]:
+        return [table for tables in self._waits.tables for table in tables()]
+
+    def _led(self) -> list[LockGrants]:
+        return [leader for leader in self._leaders.values() if leader.is_leading]
+
+    # Asking
+
+    async def graph(self) -> WaitGraph:
+        """Have all who live report."""
+        return await self._round(self._peers.living())
+
+    async def _round(self, node_ids: Iterable[int]) -> WaitGraph:
+        question, asked = _encode(ReportWaits()), list(node_ids)
+        answers = await gather([self._peers.call(node_id, question) for node_id in asked])
+        reports = {n: _reports.decode(each) for n, each in zip(asked, answers, strict=True) if each}
+        return WaitGraph(reports, self._waits.locks.names)
+
+    async def written(self, lockers: list[tuple[bytes, int, int]]) -> set[bytes]:
+        """Return the keys of (key, life, transaction) that may be written, and not only locked."""
+        found = {key for key, _, _ in lockers}
+        for node_id, life in self._peers.living().items():
+            locks = [(key, name) for key, its_life, name in lockers if its_life == life]
+            if locks and (answer := await self._peers.call(node_id, _encode(AskUnwritten(locks)))):
+                found -= msgspec.msgpack.decode(answer, type=set[bytes])
+        return found
+
+    async def _search(self) -> None:
+        first = await self.graph()
+        if next(first.cycles(first.waits()), None) is None:
+            return
+        graph, waiting = await self._confirmed(first)
+        failing = []
+        for cycle in graph.cycles(waiting):
+            owner = graph.sessions[int(cycle[0].owner.deadlock_name)]
+            error, number = deadlock_error(cycle, cycle[0], graph), owner.transaction.wait_number
+            fail = FailWait(owner.started, number, error.detail, error.hint, error.where)
+            failing.append(self._peers.call(owner.node_id, _encode(fail)))
+        self._victim_count += len(failing)
+        await gather(failing)
+
+    async def _confirmed(self, first: WaitGraph) -> tuple[WaitGraph, set[int]]:
+        """Return a second round, and who has waited throughout."""
+        second = await self._round(first.node_ids)
+        return second, second.waiting_since(first)
+
+    # Answering
+
+    async def answer(self, payload: bytes) -> bytes:
+        """Answer a process's question."""
+        match question := _questions.decode(payload):
+            case SearchCycles():
+                if not self._is_searching:
+                    self._is_searching = True
+                    try:
+                        await self._search()
+                    finally:
+                        self._is_searching = False
+                return _encode(self._victim_count)
+            case ReportWaits():
+                return _encode(self._report())
+            case FailWait():
+                self._fail(question)
+                return b""
+            case AskUnwritten():
+                named = {t.part.id: t for t in self._running() if t.part and t.is_active}
+                locks = question.locks
+                return _encode([k for k, n in locks if n in named and k not in named[n].writes])
+            case _ as unreachable:
+                assert_never(unreachable)
+
+    def _report(self) -> WaitReport:
+        lines = [reported_line(lock) for table in self._own_tables() for lock in table.contended()]
+        for leader in self._led():
+            for lock in leader.locks.contended():
+                assert isinstance(lock.resource, bytes)
+                is_there = leader.group.newest(lock.resource) is not None
+                lines.append(reported_line(lock, is_there=is_there))
+        running, before = self._running(), self._numbers
+        self._numbers = {}
+        for wait in filter(None, map(self._wait_of, running)):
+            self._wait_count += 1
+            self._numbers[wait] = before.get(wait, self._wait_count)
+        clock = self._waits.clock
+        origin_us = clock.wall_us() - int(clock.monotonic() * 1e6)
+        return WaitReport([self._reported(each, origin_us) for each in running], lines)
+
+    def _wait_of(self, transaction: Transaction) -> object | None:
+        """Return what stands for a transaction's wait; None too while it gives locks back."""
+        part, waiter = transaction.part, transaction.interrupts.waiter
+        is_releasing = transaction.process_id in self._waits.releasing
+        if waiter is None or waiter.done or is_releasing or (part and part.unlocking_count):
+            return None
+        return waiter if part is None or part.wait is None else part.wait
+
+    def _reported(self, transaction: Transaction, origin_us: int) -> ReportedTransaction:
+        part = transaction.part
+        wait = None if part is None else part.wait
+        return ReportedTransaction(
+            transaction.process_id,
+            transaction.id,
+            0 if part is None else part.id,
+            self._waits.locks.names.database_id(transaction),
+            origin_us + int(transaction.began * 1e6),
+            transaction.is_expendable,
+            self._numbers.get(self._wait_of(transaction), 0),
+            0 if wait is None else wait.number,
+            0 if wait is None else origin_us + int(wait.since * 1e6),
+            "" if wait is None else wait.purpose,
+        )
+
+    def _fail(self, fail: FailWait) -> None:
+        victim = next((each for each in self._running() if each.id == fail.transaction_id), None)
+        if victim is None or self._numbers.get(self._wait_of(victim)) != fail.wait_number:
+            return
+        locks, waiter = self._waits.locks, victim.interrupts.waiter
+        assert waiter is not None
+        database_id = locks.names.database_id(victim)
+        locks.deadlocks[database_id] = locks.deadlocks.get(database_id, 0) + 1
+        waiter.set_error(
+            DeadlockDetected(
+                "deadlock detected", detail=fail.detail, hint=fail.hint, where=fail.where
+            )
+        )
