@@ -23,7 +23,7 @@ from nodedb.catalog import acl
 from nodedb.context.reports import SESSIONS_MAX, SLICE_SESSIONS, ActivityRow, SessionsReport
 from nodedb.kv.lock_waits import blockers_of, wait_of
 from nodedb.statement_text import without_passwords
-from nodedb.views.lock_rows import has_transaction_id
+from nodedb.views.lock_rows import has_transaction_id, waits_of
 from sql.catalog.descriptor import Database, Role
 from sql.types.network import socket_inet
 
@@ -49,11 +49,27 @@ async def activity_rows(session: SessionContext) -> list[ActivityRow]:
                 f"{report.left_out} more sessions of node {report.node_id} are not shown",
             )
     found = merged(told)
+    if session.node.transactions.lock_waits.cluster is not None:
+        found = await _with_lock_waits(session, found)
     catalog = session.catalog()
     roles = acl.roles_of(session.node.metadata.catalog, session.user_id, session.database_id)
     if catalog.is_superuser or READ_ALL_STATS in roles:
         return found
     return [each if each.usesysid in roles else _hidden(each) for each in found]
+
+
+async def _with_lock_waits(session: SessionContext, rows: list[ActivityRow]) -> list[ActivityRow]:
+    """Add the waits that only a row's leader, or the book, knows of."""
+    if not any(each.state == "active" and each.pid != session.process_id for each in rows):
+        return rows
+    waits, names = await waits_of(session)
+    events = {pid: wait_of(requests[0], names).locktype for pid, requests in waits.items()}
+    return [
+        each._replace(wait_event_type="Lock", wait_event=events[each.pid])
+        if each.state == "active" and each.pid in events
+        else each
+        for each in rows
+    ]
 
 
 def merged(found: Iterable[SessionsReport]) -> list[ActivityRow]:

@@ -11,13 +11,16 @@ never ``fastpath``.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from nodedb.admin.gathering import reports
 from nodedb.catalog.derived import derived
 from nodedb.clock import sql_timestamp
 from nodedb.kv.keys import PREFIX
-from nodedb.kv.lock_waits import LOCKTYPES, advisory_place, tuple_place, wait_of
+from nodedb.kv.lock_waits import LOCKTYPES, advisory_place, blockers_of, tuple_place, wait_of
 from nodedb.kv.locks import MODE_NAMES, CatalogResource
+from nodedb.txn.part import interruptible
 from nodedb.txn.wait_graph import is_row_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
@@ -25,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator
 
     from nodedb.context.context import NodeContext, SessionContext
-    from nodedb.kv.locks import LockOwner, LockRequest
+    from nodedb.kv.locks import LockNames, LockOwner, LockRequest
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import Row
 
@@ -96,6 +99,7 @@ def has_transaction_id(session: SessionContext) -> bool:
         or (
             transaction.waiting is not None and isinstance(transaction.waiting.lock.resource, bytes)
         )
+        or (transaction.part is not None and transaction.part.wait is not None)
         or any(isinstance(resource, bytes) for resource in transaction.held)
     )
 
@@ -110,9 +114,57 @@ def virtual_transaction(session: SessionContext) -> str:
     return f"{session.process_id}/{number}"
 
 
-def lock_rows(session: SessionContext) -> list[Row]:
+async def lock_rows(session: SessionContext) -> list[Row]:
     """Return the rows of pg_locks."""
     node = session.node
+    if node.transactions.lock_waits.cluster is None:
+        return own_lock_rows(session)
+    rows = [row for report in await reports(session, "locks", report_locks) for row in report]
+    waits, names = await waits_of(session)
+    for requests in waits.values():
+        rows += _waiting_rows(node, requests[0], names)
+    return rows
+
+
+def own_lock_rows(session: SessionContext) -> list[Row]:
+    """Return the same where one process has all locks."""
+    node = session.node
+    locks, rows = node.transactions.locks, _held_rows(node)
+    for request in locks.waiting():
+        rows += _waiting_rows(node, request, locks.names)
+    return rows
+
+
+async def waits_of(session: SessionContext) -> tuple[dict[int, list[LockRequest]], LockNames]:
+    """Return what sessions wait for, by their process ids, and what that is called."""
+    waits = session.node.transactions.lock_waits
+    if waits.cluster is None:
+        requests = waits.locks.waiting()
+        return {int(each.owner.deadlock_name): [each] for each in requests}, waits.locks.names
+    graph = await interruptible(waits.cluster.graph(), session.interrupts)
+    return graph.requests, graph
+
+
+async def blocker_rows(session: SessionContext) -> list[Row]:
+    """Return each waiting session's process id, and a function that gives those in its way.
+
+    These are who has the lock and who is in line before it: of all at once that is too much.
+    """
+    waits, names = await waits_of(session)
+
+    def blockers(requests: list[LockRequest]) -> list[int]:
+        found = [int(o.deadlock_name) for each in requests for o in blockers_of(each, names)]
+        return list(dict.fromkeys(found))
+
+    return [(process_id, partial(blockers, requests)) for process_id, requests in waits.items()]
+
+
+async def report_locks(node: NodeContext) -> list[Row]:
+    """Return the rows of what the sessions of a process hold."""
+    return _held_rows(node)
+
+
+def _held_rows(node: NodeContext) -> list[Row]:
     rows: list[Row] = []
     for other in node.all_sessions():
         rows += _own_rows(other)
@@ -127,8 +179,6 @@ def lock_rows(session: SessionContext) -> list[Row]:
                 for bit, name in MODE_NAMES.items()
                 if modes & bit
             ]
-    for request in locks.waiting():
-        rows += _waiting_rows(node, request)
     return rows
 
 
@@ -156,8 +206,7 @@ def _place(resource: Hashable, database_id: int) -> _Place | None:
     return None  # A name: in PostgreSQL that is a row of a catalog.
 
 
-def _waiting_rows(node: NodeContext, request: LockRequest) -> Iterator[Row]:
-    names = node.transactions.locks.names
+def _waiting_rows(node: NodeContext, request: LockRequest, names: LockNames) -> Iterator[Row]:
     wait = wait_of(request, names)
     resource, owner = request.lock.resource, request.owner
     database_id = names.database_id(owner)
@@ -192,6 +241,6 @@ def _row(
 ) -> Row:
     process_id = int(owner.deadlock_name)
     session = node.find_session(process_id)
-    # Without a session: what the node does on its own.
+    # Without a session: one of another process, or what the node does on its own.
     virtual = f"{process_id}/{owner.started}" if session is None else virtual_transaction(session)
     return (*place, virtual, process_id, mode, is_granted, False, since)

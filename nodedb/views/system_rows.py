@@ -21,7 +21,7 @@ from nodedb.execution.preparing import plan_restored
 from nodedb.variables.settings import BY_NAME
 from nodedb.views.activity_rows import activity_rows
 from nodedb.views.cluster_rows import SYSTEM_ROWS, view_rows
-from nodedb.views.lock_rows import lock_rows
+from nodedb.views.lock_rows import blocker_rows, lock_rows, own_lock_rows
 from nodedb.views.tls_rows import tls_rows
 from sql.catalog.descriptor import Database
 from sql.errors import InsufficientPrivilege, SqlError
@@ -227,7 +227,7 @@ def _ddl_audit(session: SessionContext) -> list[Row]:
 
 
 _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
-    "pg_locks": lock_rows,
+    "pg_locks": own_lock_rows,
     "pg_settings": _settings,
     "pg_prepared_statements": _prepared,
     "pg_cursors": _cursors,
@@ -240,6 +240,8 @@ _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "written rows": _written_rows,
 }
 _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
+    "pg_locks": lock_rows,
+    "blockers": blocker_rows,
     "pg_stat_activity": activity_rows,
     "pg_stat_database": _databases,
     **{name: partial(view_rows, view=view) for name, view in SYSTEM_ROWS},

@@ -41,7 +41,7 @@ class Names:
         del owner
         return 5
 
-    def relation(self, key: bytes) -> tuple[int, str]:
+    def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
         return (16400, "t" if self.is_row(key) else "t_pkey") if key != b"unknown" else (0, "")
 
     def is_row(self, key: bytes) -> bool:
