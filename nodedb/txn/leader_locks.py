@@ -17,14 +17,9 @@ from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, TakeLocks
-from nodedb.txn.distributed import (
-    PAUSE_SECONDS_MAX,
-    PAUSE_SECONDS_MIN,
-    REQUEST_SECONDS,
-    _nobody,
-    refusal_error,
-)
+from nodedb.txn.leader_requests import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.part import RowWait, StrongerLock, interruptible
+from nodedb.txn.refusals import refusal_error, unreachable
 from sql.errors import LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
@@ -221,7 +216,7 @@ class LeaderLocks:
             self._unserved_until = coordinator.now() + REQUEST_SECONDS
         if coordinator.now() > self._unserved_until:
             reason = "its leader does not answer" if answer is None else answer.detail
-            raise _nobody(group_id, reason or "it has no leader")
+            raise unreachable(group_id, reason or "it has no leader")
         self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX) or PAUSE_SECONDS_MIN
         await interruptible(coordinator.pause(self._pause), self._transaction.interrupts)
         if self._transaction.part is not self._part:
