@@ -19,7 +19,7 @@ SESSIONS_MAX: Final = 10_000
 TEXTS_BYTES_MAX: Final = 16 * 1024 * 1024
 SLICE_SESSIONS: Final = 200
 """Described in one turn of the loop: a few milliseconds."""
-Subject = Literal["sessions", "databases", "load", "written"]
+Subject = Literal["sessions", "locks", "databases", "load", "written"]
 
 
 class ActivityRow(NamedTuple):
@@ -120,6 +120,7 @@ def type_of(subject: Subject) -> Any:
 
 _TYPES: Final[dict[Subject, Any]] = {
     "sessions": SessionsReport,
+    "locks": list[tuple[Any, ...]],
     "databases": list[DatabaseCounts],
     "load": LoadReport,
     "written": dict[int, Written],

@@ -24,7 +24,7 @@ def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
     elif count:
         goal = GroupGoal(count, FIRST_DATA_GROUP)
     else:
-        machine_count = max(len(config.join), 1)
+        machine_count = max(len(config.seeds.addresses), 1)
         factor = config.replication_factor or int(value_of("replication_factor", None))
         goal = goal_for(
             0,
