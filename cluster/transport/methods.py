@@ -21,7 +21,8 @@ DATA_GROUP: Final = 9
 READ_POINT: Final = 10
 STATEMENT_ENTRY: Final = 11
 LIFE: Final = 12
-RECORDED_ANSWER: Final = 13
+SYSTEM_ROWS: Final = 13
+SCHEDULER_REST: Final = 14
 UPKEEP: Final = 14
 CATALOG: Final = 15
 WAITS: Final = 16
@@ -30,6 +31,7 @@ SEQUENCE: Final = 18
 NOTIFY: Final = 19
 GROUP_LEADERS: Final = 20
 GROUP_LOAD: Final = 21
+WRITTEN_ROWS: Final = 25
 
 # Streams.
 EXECUTE: Final = 1
@@ -48,7 +50,9 @@ METHOD_NAMES: Final = {
     READ_POINT: "read point",
     STATEMENT_ENTRY: "statement entry",
     LIFE: "life",
-    RECORDED_ANSWER: "recorded answer",
+    SYSTEM_ROWS: "system rows",
+    SCHEDULER_REST: "scheduler rest",
+    WRITTEN_ROWS: "written rows",
     UPKEEP: "upkeep",
     CATALOG: "catalog",
     WAITS: "waits",
