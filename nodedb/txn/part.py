@@ -272,6 +272,8 @@ class Part(DistributedTransaction):
 
     def lock_lease_for(self, group_id: int) -> int:
         """Return its lock lease in a group that it is about to ask for locks."""
+        if not self.id:
+            raise LeaderChanged  # No name was to be had, and 0 would be that of others too.
         self._asked.add(group_id)
         return self.lock_leases.get(group_id, 0)
 

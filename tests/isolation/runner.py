@@ -3,17 +3,23 @@
 The server is asked, through a connection of the runner's own, which of the sessions wait
 (``pg_locks`` without grant). A session that is done or waits has come to rest; after each step
 everybody is brought to rest before the next one starts, so a transcript does not depend on speed.
+
+Where locks are freed and deadlocks are found by messages, a session may be shown as waiting for a
+moment. So one that goes on in the recording is given time to, and other waits are looked at again.
 """
 
 import select
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 from typing import Final
 
 from tests.isolation.script import Case, Step
 from tests.isolation.session import Answer, Protocol, Session
 
 STEP_SECONDS_MAX: Final = 30.0
+_GOING_ON_SECONDS_MAX: Final = 5.0
 # A statement that waits for nobody is done by then.
 _POLL_SECONDS_MIN: Final = 0.004
 _POLL_SECONDS_MAX: Final = 0.05
@@ -67,8 +73,11 @@ class Outcome:
 class Runner:
     """One server, and the cases run on it one after the other, in its schema ``public``."""
 
-    def __init__(self, dsn: str, protocol: Protocol = "simple") -> None:
-        self._dsn = dsn
+    def __init__(self, dsn: str, protocol: Protocol = "simple", others: Sequence[str] = ()) -> None:
+        """Sessions take turns at ``others``, further nodes of the cluster, and ``dsn``."""
+        self._dsns = [*others, dsn]
+        self._recorded: Sequence[str] = ()
+        self._look_count = 1
         self._protocol = protocol
         self._running: list[tuple[Session, Step]] = []
         self._sessions: dict[str, Session] = {}
@@ -82,14 +91,17 @@ class Runner:
         for session in (self._control, *self._sessions.values()):
             session.close()
 
-    def run(self, case: Case) -> list[str]:
+    def run(self, case: Case, recorded: Sequence[str] = ()) -> list[str]:
         """Run a case; returns its transcript, or its outcome if that is what it compares."""
         self._lines, self._outcome, self._running = [], Outcome(), []
+        self._recorded = recorded
+        self._look_count = 4 if case.compares_outcome else min(len(self._dsns), 2)
         # One transaction: a commit for each statement is most of what a short case costs.
         self._command("; ".join([*_CLEAN, *case.setup]))
         for name in case.sessions:
             if name not in self._sessions:
-                self._sessions[name] = Session(name, self._dsn, self._protocol)
+                dsn = self._dsns[len(self._sessions) % len(self._dsns)]
+                self._sessions[name] = Session(name, dsn, self._protocol)
         try:
             for step in case.steps:
                 self._take(step)
@@ -138,7 +150,8 @@ class Runner:
         if session.is_running:
             raise self._failure(f"session {step.session} still waits")
         session.send(step.text)
-        answer = self._rest(session, until_done=step.ends_by_itself)
+        goes_on = self._recorded_next()[:1] not in ([], [f"{_INDENT}waits"])
+        answer = self._rest(session, until_done=step.ends_by_itself, goes_on=goes_on)
         if answer is None:
             self._lines.append(f"{_INDENT}waits")
             self._running.append((session, step))
@@ -153,7 +166,8 @@ class Runner:
         while more:
             more = False
             for entry in list(self._running):
-                answer = self._rest(entry[0], until_done=False)
+                goes_on = f"{entry[0].name} goes on" in self._recorded_next()
+                answer = self._rest(entry[0], until_done=False, goes_on=goes_on)
                 if answer is not None:
                     # What it held until now may have kept others: look at them once more.
                     more = True
@@ -167,16 +181,27 @@ class Runner:
         self._lines += [f"{_INDENT}{line}" for line in answer.lines]
         self._outcome.note(session.name, answer)
 
-    def _rest(self, session: Session, *, until_done: bool) -> Answer | None:
+    def _recorded_next(self) -> list[str]:
+        """Return the recording from here to the next step; nothing if it has differed."""
+        count = len(self._lines)
+        if list(self._recorded[:count]) != self._lines:
+            return []
+        rest = self._recorded[count:]
+        return list(takewhile(lambda line: line[0] == " " or line.endswith(" goes on"), rest))
+
+    def _rest(self, session: Session, *, until_done: bool, goes_on: bool) -> Answer | None:
         """Return the session's answer, None when it waits for somebody."""
         deadline = time.monotonic() + STEP_SECONDS_MAX
-        pause = _POLL_SECONDS_MIN
+        looks_from = time.monotonic() + (_GOING_ON_SECONDS_MAX if goes_on else 0)
+        pause, seen_count = _POLL_SECONDS_MIN, 0
         while True:
             select.select([session.socket], [], [], pause)
             answer = session.take_answer()
             if answer is not None:
                 return answer
-            if not until_done and self._is_waiting(session):
+            if not until_done and time.monotonic() >= looks_from:
+                seen_count = seen_count + 1 if self._is_waiting(session) else 0
+            if seen_count == self._look_count:
                 return None
             if time.monotonic() > deadline:
                 raise self._failure(f"session {session.name} neither ends nor waits")

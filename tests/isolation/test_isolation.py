@@ -3,7 +3,6 @@
 One test per script and protocol. ``python tests/isolation/record.py`` records them again.
 """
 
-import difflib
 from collections.abc import Iterator
 from typing import Any
 
@@ -13,7 +12,7 @@ from tests.e2e.node_process import NodeProcess, running
 from tests.isolation.runner import Runner
 from tests.isolation.script import RECORDED, Script, all_scripts
 from tests.isolation.session import Protocol
-from tests.isolation.transcripts import path_of, recorded, run_script
+from tests.isolation.transcripts import check_script, path_of, recorded
 
 SCRIPTS = all_scripts()
 CASES_FAST_MAX = 12
@@ -41,21 +40,7 @@ def _runs() -> Iterator[Any]:
 
 @pytest.mark.parametrize(("script", "protocol"), list(_runs()))
 def test_transcript_is_postgresqls(script: Script, protocol: Protocol, node: NodeProcess) -> None:
-    expected = recorded(script)
-    runner = Runner(node.dsn(), protocol)
-    try:
-        found = run_script(runner, script)
-    finally:
-        runner.close()
-    differences = [
-        f"== {title}\n"
-        + "\n".join(
-            difflib.unified_diff(lines, found[title], "PostgreSQL", "nodedb", n=4, lineterm="")
-        )
-        for title, lines in expected.items()
-        if lines != found.get(title)
-    ]
-    assert not differences, f"{len(differences)} of {len(found)} cases\n" + "\n".join(differences)
+    check_script(Runner(node.dsn(), protocol), script)
 
 
 def test_recordings_belong_to_the_scripts() -> None:

@@ -3,6 +3,7 @@
 A part begins with ``== title``; a script without variables has one part with an empty title.
 """
 
+import difflib
 from pathlib import Path
 from typing import Final
 
@@ -20,6 +21,24 @@ def path_of(script: Script) -> Path:
 def run_script(runner: Runner, script: Script) -> dict[str, list[str]]:
     """Run all cases; returns the transcripts by title."""
     return {case.title: runner.run(case) for case in script.cases()}
+
+
+def check_script(runner: Runner, script: Script) -> None:
+    """Run all cases, close the runner, and compare with the recording."""
+    expected = recorded(script)
+    try:
+        found = {case.title: runner.run(case, expected[case.title]) for case in script.cases()}
+    finally:
+        runner.close()
+    differences = [
+        f"== {title}\n"
+        + "\n".join(
+            difflib.unified_diff(lines, found[title], "PostgreSQL", "nodedb", n=4, lineterm="")
+        )
+        for title, lines in expected.items()
+        if lines != found.get(title)
+    ]
+    assert not differences, f"{len(differences)} of {len(found)} cases\n" + "\n".join(differences)
 
 
 def render(transcripts: dict[str, list[str]]) -> str:
