@@ -67,6 +67,17 @@ def copies_wanted(cluster: ClusterState) -> int:
     return max(min(replication_factor(cluster), len(machines)), 1)
 
 
+def lack_of_machines(cluster: ClusterState) -> str:
+    """Say that a cluster has too few machines for its replication factor; "" if it has enough."""
+    factor, copies = replication_factor(cluster), copies_wanted(cluster)
+    if not cluster.nodes or copies == factor:
+        return ""
+    return (
+        f"replication_factor is {factor}, but there are machines for {copies} of the replicas "
+        f"only: add {factor - copies} more"
+    )
+
+
 def groups_with_rows(cluster: ClusterState) -> set[int]:
     """Return the groups that will have vshards when those that are to move have."""
     if not cluster.wanted:

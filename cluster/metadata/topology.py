@@ -131,6 +131,11 @@ def start_decommission(data: ClusterData, command: StartDecommission, index: int
     return APPLIED if known.state == "draining" else _become(data, known, "draining", index)
 
 
+def processes_of(data: ClusterData, node_id: int) -> list[int]:
+    """Return whom an operator means by an id: a machine's processes, the first one first."""
+    return [node_id, *(n for n in sorted(data.nodes) if n != node_id == data.machine_of(n))]
+
+
 def check_decommission(data: ClusterData, command: StartDecommission) -> CommandRefused | None:
     """Say why a node cannot go now, naming every group that needs it; None if it can."""
     known = data.nodes.get(command.node_id)
@@ -141,7 +146,9 @@ def check_decommission(data: ClusterData, command: StartDecommission) -> Command
     if known.state == "decommissioned":
         return CommandRefused(f"node {known.node_id} is already decommissioned", "state")
     others = sum(
-        node.state == "active" for node in data.nodes.values() if node.node_id != known.node_id
+        node.state == "active"
+        for node in data.nodes.values()
+        if known.node_id not in (node.node_id, data.machine_of(node.node_id))
     )
     if not others:
         return CommandRefused(f"node {known.node_id} is the only active node", "replicas")
@@ -169,11 +176,15 @@ def _short_groups(data: ClusterData, leaving: NodeRecord) -> list[str]:
             for _, group in sorted(data.groups.items())
             if leaving.node_id in group.voters and others < len(group.voters)
         ]
-    if leaving.role == "replica":
+    if leaving.role == "replica" or data.machine_of(leaving.node_id) != leaving.node_id:
         return []
-    others = sum(
-        node.state == "active" and node.role != "replica" and node is not leaving
-        for node in data.nodes.values()
+    others = len(
+        {
+            data.machine_of(node.node_id)
+            for node in data.nodes.values()
+            if node.state == "active" and node.role != "replica"
+        }
+        - {leaving.node_id}
     )
     return [
         f"group {group.group_id} with {others} of {len(group.voters)} replicas"

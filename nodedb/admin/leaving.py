@@ -5,6 +5,8 @@ the groups give the node's replicas to others, one safe step at a time, and the 
 leader ends it (``nodedb.member.placing``): so whoever said it may go away, and a statement that is
 cut short is simply run again.
 
+A machine's id stands for all its processes.
+
 A node that is forgotten is lost for good: its id and store stay barred, for nobody knows what it
 has promised as a voter.
 """
@@ -13,8 +15,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.command import NodeLeave, Recommission, StartDecommission
-from cluster.metadata.topology import check_decommission
+from cluster.metadata.command import Batch, NodeLeave, Recommission, StartDecommission
+from cluster.metadata.topology import check_decommission, processes_of
 from nodedb.context.api import Result
 from sql.errors import (
     ActiveSqlTransaction,
@@ -24,6 +26,8 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
+    from cluster.metadata.command import Command
+    from cluster.metadata.state import ClusterState
     from nodedb.context.context import NodeContext, SessionContext
     from sql.ast.utility import MoveNode
 
@@ -63,17 +67,17 @@ async def go_or_stay(node: NodeContext, statement: MoveNode) -> str:
         raise ObjectNotInPrerequisiteState(f"node {node_id} is the only one")
     if node_id not in cluster.nodes:
         raise UndefinedObject(f"node {node_id} does not exist")
+    meant = _still_there(cluster, node_id) or [node_id]
     if statement.word == "recommission":
-        await _order(node, Recommission(node_id))
+        await _order(node, [Recommission(each) for each in meant])
         return ""
-    command = StartDecommission(node_id)
     if not statement.is_dry_run:
-        await _order(node, command)
+        await _order(node, [StartDecommission(each) for each in meant])
         return ""
-    refused = check_decommission(cluster, command)
+    refused = check_decommission(cluster, StartDecommission(node_id))
     if refused is not None:
         raise ObjectNotInPrerequisiteState(refused.reason)
-    names = ", ".join(str(group_id) for group_id in cluster.groups_of_node(node_id))
+    names = ", ".join(str(group_id) for group_id in _groups_of(cluster, node_id))
     return f"node {node_id} can go: it has replicas of groups {names or 'none'}"
 
 
@@ -85,22 +89,44 @@ async def _forget(session: SessionContext, node_id: int) -> None:
     status = next((each for each in node.cluster.nodes() if each.node_id == node_id), None)
     if status is None:
         raise UndefinedObject(f"node {node_id} does not exist")
+    meant = processes_of(node.metadata.cluster, node_id)
+    running = [n for n in node.cluster.nodes() if n.node_id in meant and n.liveness == "alive"]
+    status = running[0] if running else status
     if status.liveness not in _GONE:
         raise ObjectNotInPrerequisiteState(
             f"node {node_id} is {status.liveness or 'not known to be dead'}",
             hint="Only a node that is lost is forgotten: stop it, and wait until it is dead"
             " in SHOW NODES.",
         )
-    if status.state != "decommissioned":
-        await _order(node, StartDecommission(node_id, lost=True))
+    _refuse_loss_of_rows(node, meant)
+    if there := _still_there(node.metadata.cluster, node_id):
+        await _order(node, [StartDecommission(each, lost=True) for each in there])
     deadline = node.clock.monotonic() + GROUPS_SECONDS
-    while node.clock.monotonic() < deadline and node.metadata.cluster.groups_of_node(node_id):
+    while node.clock.monotonic() < deadline and _groups_of(node.metadata.cluster, node_id):
         await node.transactions.pause(PAUSE_SECONDS)
         session.interrupts.check()
-    await _order(node, NodeLeave(node_id, lost=True))
+    await _order(node, [NodeLeave(each, lost=True) for each in meant])
 
 
-async def _order(node: NodeContext, command: StartDecommission | Recommission | NodeLeave) -> None:
+def _refuse_loss_of_rows(node: NodeContext, lost: list[int]) -> None:
+    for group_id, group in sorted(node.metadata.cluster.groups.items()):
+        if set(group.voters) <= set(lost):
+            raise ObjectNotInPrerequisiteState(
+                f"node {lost[0]} has the only vote in group {group_id}",
+                hint="Start it again, or restore a backup into a new cluster.",
+            )
+
+
+def _still_there(cluster: ClusterState, node_id: int) -> list[int]:
+    return [n for n in processes_of(cluster, node_id) if cluster.nodes[n].state != "decommissioned"]
+
+
+def _groups_of(cluster: ClusterState, node_id: int) -> list[int]:
+    return sorted({g for n in processes_of(cluster, node_id) for g in cluster.groups_of_node(n)})
+
+
+async def _order(node: NodeContext, commands: list[Command]) -> None:
+    command = commands[0] if len(commands) == 1 else Batch(tuple(commands))
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
     if refusal:

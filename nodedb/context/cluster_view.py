@@ -30,6 +30,23 @@ class NodeStatus(NamedTuple):
     locality: tuple[str, ...]
     role: str
     last_error: str
+    machine_id: int = 0
+    """Of a further process, the id of its machine's first one."""
+
+
+def machines_of(nodes: list[NodeStatus]) -> list[NodeStatus]:
+    """Return one status for each machine: its first process's, with what the others add to it."""
+    machines = {node.node_id: node for node in nodes if not node.machine_id}
+    for node in nodes:
+        machine = machines.get(node.machine_id)
+        if machine is None or node.state == "decommissioned":
+            continue
+        trouble = node.last_error if node.liveness in ("alive", "") else node.liveness
+        machines[node.machine_id] = machine._replace(
+            groups=tuple(sorted({*machine.groups, *node.groups})),
+            last_error=machine.last_error or (trouble and f"process {node.node_id}: {trouble}"),
+        )
+    return list(machines.values())
 
 
 class GroupStatus(NamedTuple):
@@ -75,7 +92,7 @@ class ClusterView(Protocol):
         """Metadata index of the last change of the topology."""
 
     def nodes(self) -> list[NodeStatus]:
-        """Return all nodes, by id."""
+        """Return all processes, by id."""
 
     def groups(self) -> list[GroupStatus]:
         """Return the groups with a replica on this node, by id."""

@@ -23,7 +23,7 @@ from cluster.membership.placement import (
     nodes_to_activate,
     odd,
 )
-from cluster.membership.spreading import replication_factor
+from cluster.membership.spreading import lack_of_machines, replication_factor
 from cluster.metadata.command import (
     FinishDecommission,
     GroupReplicas,
@@ -32,6 +32,7 @@ from cluster.metadata.command import (
     encode_command,
 )
 from cluster.metadata.settings import YIELDS_BECAUSE, value_of
+from cluster.metadata.topology import processes_of
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.member.directory import GroupDirectory
 from nodedb.member.planning import PlacementPlanner
@@ -52,6 +53,7 @@ _LOGGER: Final = logging.getLogger("nodedb.placing")
 PERIOD_SECONDS: Final = 0.1
 REST_SECONDS: Final = 1.0
 """So long a node whose groups all sleep leaves them alone, unless it hears news of a node."""
+WARN_SECONDS: Final = 60.0
 _SAFE_VOTERS: Final = 3
 REPEAT_SECONDS: Final = 2.0
 TRANSFER_SECONDS: Final = 0.5
@@ -88,6 +90,8 @@ class Placing:
         self._settled: dict[int, object] = {}
         """What the groups in which nothing was to be done looked like."""
         self._looked_at: object = None
+        self._lack = ""
+        self._warn_at = replicator.now() + WARN_SECONDS
         self._look_at = 0.0
         """When the groups are looked at next, though they sleep."""
         self.pass_step: Callable[[OperationStep], None] = pass_no_step
@@ -123,6 +127,15 @@ class Placing:
             self._spread_leaders(nodes)
         if self._replicator.replicas[METADATA_GROUP].core.is_leader:
             self._record(nodes)
+            self._warn_of_lack(now)
+
+    def _warn_of_lack(self, now: float) -> None:
+        """Say once that machines are missing, when they have had time to join."""
+        if now >= self._warn_at:
+            self._warn_at = now + WARN_SECONDS
+            before, self._lack = self._lack, lack_of_machines(self._metadata.cluster)
+            if self._lack not in ("", before):
+                _LOGGER.warning("%s", self._lack)
 
     def has_its_votes(self) -> bool:
         """Tell whether this node votes in all groups in which it is meant to."""
@@ -158,14 +171,25 @@ class Placing:
                 record.locality,
                 is_live=node_id in live,
                 is_lost=now - self._silent_since.get(node_id, now) > lost_after,
-                has_data=record.state == "draining"
-                and any(g != METADATA_GROUP for g in cluster.groups_of_node(node_id)),
+                has_data=record.state == "draining" and self._is_needed(node_id),
                 is_metadata_voter=node_id in metadata_voters,
                 machine_id=cluster.machine_of(node_id),
                 yields=yields(cluster, node_id),
                 lacks_room=(node_id, YIELDS_BECAUSE) in cluster.settings,
             )
             for node_id, record in sorted(cluster.nodes.items())
+        )
+
+    def _is_needed(self, node_id: int) -> bool:
+        """Tell whether a process that leaves has rows still, or others of its machine have.
+
+        The first process goes last: its end is that of the machine.
+        """
+        cluster = self._metadata.cluster
+        return any(
+            group_id != METADATA_GROUP or process != node_id
+            for process in processes_of(cluster, node_id)
+            for group_id in cluster.groups_of_node(process)
         )
 
     def _view(self, group_id: int, replica: Replica) -> GroupView:

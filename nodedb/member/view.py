@@ -84,6 +84,7 @@ class LiveClusterView:
             for group_id in sorted({*self._replicator.replicas, *self._metadata.cluster.groups})
             if record.node_id in self._members(group_id)
         )
+        machine_id = self._metadata.cluster.machine_of(record.node_id)
         is_reached = record.node_id == self.node_id or health is None or not health.failures
         liveness = self._liveness_of(record.node_id)
         is_draining = (
@@ -111,6 +112,7 @@ class LiveClusterView:
             (self._metadata.cluster.setting(LACKS_PROCESSOR, record.node_id) or "")
             if is_reached or health is None
             else health.last_error,
+            0 if machine_id == record.node_id else machine_id,
         )
 
     def _members(self, group_id: int) -> tuple[int, ...]:

@@ -33,7 +33,8 @@ REPEAT_SECONDS: Final = 2.0
 
 def yields(cluster: ClusterState, node_id: int) -> bool:
     """Tell whether a node would rather have others lead."""
-    may_lead = value_of("may_lead", cluster.setting("may_lead", node_id))
+    said_of = node_id if (node_id, "may_lead") in cluster.settings else cluster.machine_of(node_id)
+    may_lead = value_of("may_lead", cluster.setting("may_lead", said_of))
     return not may_lead or bool(cluster.setting(YIELDS_BECAUSE, node_id))
 
 

@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Protocol
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
+from nodedb.kv.group import DataGroup
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -25,9 +27,11 @@ def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
     )
     for name, help_text, value in counters:
         yield CounterMetricFamily(name, help_text, value=value)
-    keys = sum(transactions.group.vshard_keys)
-    size = sum(transactions.group.vshard_bytes)
-    yield GaugeMetricFamily("nodedb_group_keys", "Live keys of the data group", value=keys)
+    machines = (replica.machine for replica in replicator.replicas.values())
+    groups = [machine for machine in machines if isinstance(machine, DataGroup)]
+    keys = sum(sum(group.vshard_keys) for group in groups)
+    size = sum(sum(group.vshard_bytes) for group in groups)
+    yield GaugeMetricFamily("nodedb_group_keys", "Live keys of the replicas here", value=keys)
     yield GaugeMetricFamily("nodedb_group_bytes", "Bytes of live keys and values", value=size)
 
 

@@ -10,6 +10,7 @@ from nodedb.context.api import Result
 from nodedb.context.roles import acting_as
 from nodedb.ddl.ddl import locked_table
 from nodedb.execution import admission
+from nodedb.statements.upkeep import vacuum_everywhere
 from sql.ast import utility as u
 from sql.catalog.descriptor import StatisticsObject, Table, View
 from sql.errors import (
@@ -214,9 +215,7 @@ async def vacuum(
     if session.block.state == "open" or in_multi_statement or session.is_pipelined:
         raise ActiveSqlTransaction("VACUUM cannot run inside a transaction block")
     tables = _tables(session, statement)
-    await session.node.collect_garbage()
-    if chosen.get("full") and session.node.room is not None:
-        await session.interrupts.wait(session.node.room.begin_rewrite())
+    await vacuum_everywhere(session.node, session.interrupts, is_full=bool(chosen.get("full")))
     if chosen.get("analyze"):
         for table in tables:
             await _analyze_table(session, table)

@@ -12,11 +12,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import METADATA_GROUP, VSHARD_COUNT
+from cluster.membership.spreading import lack_of_machines
 from cluster.metadata.settings import SETTINGS, bounds_text
 from nodedb.admin.range_rows import range_rows
 from nodedb.admin.rebalancing import migration_rows
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS, PROPERTIES
 from nodedb.context.api import Result, ResultColumn
+from nodedb.context.cluster_view import machines_of
 from nodedb.views import object_rows
 from nodedb.views.routing_key import vshard_of_key
 from sql.ast.utility import INTERNAL_SCHEMA, SHOW_SOURCES
@@ -43,6 +45,7 @@ _FOR_EVERYBODY: Final = (
     "schedule_history",
     "collections",
 )
+_NO_REPLICA: Final = "none"
 _COLUMNS: Final = {
     name: tuple(ResultColumn(*column) for column in columns)
     for name, columns in INTERNAL_VIEWS.items()
@@ -145,7 +148,7 @@ def _addresses(view: ClusterView) -> dict[int, str]:
 
 
 def _nodes(session: SessionContext) -> list[Row]:
-    """List the members, then who was refused lately, with the sentence that said why."""
+    """List the machines, then who was refused lately, with the sentence that said why."""
     view = session.node.cluster
     rows: list[Row] = [
         (
@@ -160,7 +163,7 @@ def _nodes(session: SessionContext) -> list[Row]:
             node.role,
             node.last_error,
         )
-        for node in view.nodes()
+        for node in machines_of(view.nodes())
     ]
     for address, sentence in view.refusals():
         rows.append((None, address, "refused", "", "", "", "", "", "", sentence))
@@ -168,7 +171,9 @@ def _nodes(session: SessionContext) -> list[Row]:
 
 
 def _node(session: SessionContext, node_id: int) -> list[Row]:
-    node = _find_node(session.node.cluster, node_id)
+    view = session.node.cluster
+    node = _find_node(view, node_id)
+    further = [each.node_id for each in view.nodes() if each.machine_id == node_id]
     return [
         ("node_id", str(node.node_id)),
         ("address", node.rpc_address),
@@ -180,11 +185,13 @@ def _node(session: SessionContext, node_id: int) -> list[Row]:
         ("locality", ",".join(node.locality)),
         ("role", node.role),
         ("last_error", node.last_error),
+        *([("processes", _joined([node_id, *reversed(further)]))] if further else ()),
     ]
 
 
 def _find_node(view: ClusterView, node_id: int) -> NodeStatus:
-    for node in view.nodes():
+    nodes = view.nodes()
+    for node in (*machines_of(nodes), *nodes):
         if node.node_id == node_id:
             return node
     raise UndefinedObject(f"node {node_id} does not exist")
@@ -212,22 +219,33 @@ def _peer_health(session: SessionContext) -> list[Row]:
 
 def _cluster(session: SessionContext) -> list[Row]:
     view = session.node.cluster
-    nodes, groups = view.nodes(), view.groups()
+    nodes, groups = machines_of(view.nodes()), view.groups()
+    cluster = session.node.metadata.cluster
+    elsewhere = _groups_elsewhere(session)
+    is_led = all(map(view.leader_of_group, _vshard_counts(view).keys() & elsewhere))
+    lack = lack_of_machines(cluster)
     leading = sum(group.role == "leader" for group in groups)
     return [
         ("node_id", str(view.node_id)),
         ("nodes_total", str(len(nodes))),
         ("nodes_active", str(sum(map(_is_active, nodes)))),
         ("topology_version", str(view.topology_version)),
-        ("raft_groups", str(len(groups))),
+        ("raft_groups", str(len(groups) + len(elsewhere))),
         ("vshards", str(VSHARD_COUNT)),
         ("groups_leading", str(leading)),
         ("groups_following", str(len(groups) - leading)),
         ("cluster_id", view.cluster_id),
-        ("cluster_version", str(session.node.metadata.cluster.cluster_version)),
-        ("quorum", "yes" if view.has_quorum() else "no"),
+        ("cluster_version", str(cluster.cluster_version)),
+        ("quorum", "yes" if view.has_quorum() and is_led else "no"),
         ("store_room", "" if session.node.room is None else session.node.room.describe()),
+        *([("warning", lack)] if lack else ()),
     ]
+
+
+def _groups_elsewhere(session: SessionContext) -> list[int]:
+    """Return the groups of which the answering process has no replica."""
+    here = {group.group_id for group in session.node.cluster.groups()}
+    return sorted(session.node.metadata.cluster.groups.keys() - here)
 
 
 def _is_active(node: NodeStatus) -> bool:
@@ -249,7 +267,7 @@ def _schema_version(session: SessionContext) -> list[Row]:
 def _raft_groups(session: SessionContext) -> list[Row]:
     view = session.node.cluster
     counts = _vshard_counts(view)
-    return [
+    rows: list[Row] = [
         (
             group.group_id,
             group.role,
@@ -266,6 +284,12 @@ def _raft_groups(session: SessionContext) -> list[Row]:
         )
         for group in view.groups()
     ]
+    for group_id in _groups_elsewhere(session):
+        record = session.node.metadata.cluster.groups[group_id]
+        lead = view.leader_of_group(group_id), view.term_of_group(group_id)
+        sizes = len(record.voters), counts.get(group_id, 0), len(record.learners)
+        rows.append((group_id, _NO_REPLICA, *lead, None, None, *sizes, None, None, None))
+    return sorted(rows)
 
 
 def _vshard_counts(view: ClusterView) -> dict[int, int]:
@@ -277,15 +301,36 @@ def _vshard_counts(view: ClusterView) -> dict[int, int]:
 
 def _raft_group(session: SessionContext, group_id: int) -> list[Row]:
     view = session.node.cluster
+    vshards = [v for v, owner in enumerate(_groups_of_vshards(view)) if owner == group_id]
     for group in view.groups():
         if group.group_id == group_id:
-            vshards = [v for v, owner in enumerate(_groups_of_vshards(view)) if owner == group_id]
             return _group_properties(group, vshards)
-    raise UndefinedObject(f"raft group {group_id} does not exist on this node")
+    record = session.node.metadata.cluster.groups.get(group_id)
+    if record is None:
+        raise UndefinedObject(f"raft group {group_id} does not exist on this node")
+    return [
+        ("group_id", str(group_id)),
+        ("role", _NO_REPLICA),
+        ("leader_id", str(view.leader_of_group(group_id))),
+        ("term", str(view.term_of_group(group_id))),
+        *_place_properties(record.voters, record.learners, vshards),
+    ]
+
+
+def _place_properties(
+    voters: tuple[int, ...], learners: tuple[int, ...], vshards: list[int]
+) -> list[Row]:
+    span = f"{vshards[0]}..{vshards[-1]} " if vshards else ""
+    return [
+        ("member_count", str(len(voters))),
+        ("vshard_count", str(len(vshards))),
+        ("members", _joined(voters)),
+        ("vshards", f"{span}({len(vshards)} total)"),
+        ("learners", _joined(learners)),
+    ]
 
 
 def _group_properties(group: GroupStatus, vshards: list[int]) -> list[Row]:
-    span = f"{vshards[0]}..{vshards[-1]} " if vshards else ""
     rows: list[Row] = [
         ("group_id", str(group.group_id)),
         ("role", group.role),
@@ -293,11 +338,7 @@ def _group_properties(group: GroupStatus, vshards: list[int]) -> list[Row]:
         ("term", str(group.term)),
         ("commit_index", str(group.commit_index)),
         ("last_applied", str(group.applied_index)),
-        ("member_count", str(len(group.voters))),
-        ("vshard_count", str(len(vshards))),
-        ("members", _joined(group.voters)),
-        ("vshards", f"{span}({len(vshards)} total)"),
-        ("learners", _joined(group.learners)),
+        *_place_properties(group.voters, group.learners, vshards),
         ("first_index", str(group.first_index)),
         ("last_index", str(group.last_index)),
         ("quiescent", "yes" if group.is_quiescent else "no"),

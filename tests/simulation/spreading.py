@@ -1,0 +1,242 @@
+"""Groups spread over machines that come and go: replicas are opened, moved, removed and opened again.
+
+On top of ``PlacementWorld`` four more registers are founded, so the product plans, exchanges
+bulletins, and keeps replicas only where they belong. The operator also changes the replication
+factor back and forth, and the clients' load shifts. Raft's properties are watched in every group.
+At the end each is on as many machines as it should be, all hold and lead their share and know who
+leads, and nothing is left of a replica that was removed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from types import SimpleNamespace
+from typing import Any
+
+import msgspec
+
+from cluster.ids import METADATA_GROUP, VSHARD_COUNT
+from cluster.membership.spreading import copies_wanted
+from cluster.metadata.command import (
+    Batch,
+    FoundGroup,
+    ReassignVshards,
+    Setting,
+    StartDecommission,
+    VshardRange,
+)
+from cluster.metadata.machines import MACHINE
+from cluster.metadata.topology import processes_of
+from cluster.raft.core import RaftCore
+from cluster.raft.message import NO_ENTRY, Configuration
+from nodedb.kv.removal import floor_of
+from nodedb.kv.replicator import Replicator
+from nodedb.member.local_replicas import LocalReplicas
+from tests.lib.raft_checks import History, Violation
+from tests.simulation.node import Machine, make_replicator
+from tests.simulation.placement import PlacementMember, PlacementWorld, _applied, _join
+from tests.simulation.snapshots import Snapshots
+from tests.simulation.world import World
+
+SPREAD = (2, 3, 4, 5)
+FURTHER = {6: 1, 7: 4}
+"""Processes that share a machine, and its first one."""
+WRITES = 120
+
+
+class SpreadingMember(PlacementMember):
+    """A process with the product's ``LocalReplicas``; implements its ``StoredGroups``."""
+
+    world: SpreadingWorld
+
+    def start(self) -> None:
+        super().start()
+        self.groups: dict[int, Any] = {}
+        self.statement_count = 0
+        if self.world.keeps_logs:  # So that a replica which comes back reads all of its past.
+            self.replicator.log_room.kept_entries = 10_000
+        nothing = SimpleNamespace(forget=lambda _: None)
+        member: Any = SimpleNamespace(
+            directory=self.placing.directory,
+            placing=self.placing,
+            incarnation=self.incarnation,
+            schedule=self,
+            transport=SimpleNamespace(on_call=self._on_call, call=self._call),
+            address_of=str,
+            follower_reads=nothing,
+            snapshots=nothing,
+        )
+        router: Any = SimpleNamespace(local=SimpleNamespace(leaders={}))
+        self.replicas = LocalReplicas(
+            member,
+            self,
+            self.metadata,
+            router,
+            self,
+            lambda _: SimpleNamespace(is_handing_over=False, is_in_use=False),
+            lambda: self.statement_count,
+        )
+        self.replicas.attach()
+
+    def _on_call(self, method: int, handler: Any) -> None:
+        self.calls.handlers[str(method)] = lambda n, data: handler(SimpleNamespace(node_id=n), data)
+
+    def _call(self, address: str, method: int, payload: bytes, _seconds: float) -> Any:
+        return self.calls.call(int(address), str(method), payload)
+
+    def _place(self) -> None:
+        self.statement_count += 100 * (self.world.busy == self.node_id)
+        super()._place()
+        self.replicas.tick()
+
+    def has_log(self, group_id: int) -> bool:
+        return bool(self.wal.last_index(group_id) or self.engine.applied(group_id)[0])
+
+    def open_group(self, group_id: int) -> Any:
+        founders = self.metadata.cluster.groups[group_id].founders
+        was_here = floor_of(self.engine, group_id) != NO_ENTRY
+        self.world.counts["opened again"] += was_here
+        voters = founders if self.node_id in founders and not was_here else ()
+        machine = self.machines[group_id] = Machine(group_id, self.engine, self._on_apply)
+        self.replicator.start_group(group_id, machine, Configuration(voters, ()))
+        self.world.histories[group_id].on_restart(self.node_id)
+        self.cores.append((group_id, self.core(group_id)))
+        return machine
+
+    def collect_in(self, leader: Any) -> None:
+        pass
+
+    def close_group(self, group_id: int) -> None:
+        del self.machines[group_id]
+        self.cores = [each for each in self.cores if each[0] != group_id]
+        world = self.world
+        world.counts["removed"] += 1
+        if not world.is_healed and self.random.random() < 0.2:
+            self.freeze(0.002)  # Between the engine's commit and the log's flush.
+            world.time.later(0.001, lambda: world.crash(self, power_loss=True, down_seconds=0.5))
+
+    def leads(self, group_id: int) -> bool:
+        return self.is_running and group_id in self.machines and super().leads(group_id)
+
+
+class _SnapshotsOfThoseHere(Snapshots):
+    def receive(self, node: Any, sender: int, kind: str, payload: bytes) -> None:
+        if msgspec.msgpack.decode(payload)[0] in node.machines:
+            super().receive(node, sender, kind, payload)
+
+
+class SpreadingWorld(PlacementWorld):
+    """One run."""
+
+    member_type = SpreadingMember
+    name = " WORLD=spreading"
+    change_count = 16
+
+    def __init__(self, seed: int, size: int = 0) -> None:
+        super().__init__(seed, size)
+        self.snapshots = _SnapshotsOfThoseHere(self)
+        self.keeps_logs = self.random.random() < 0.5
+        self.counts: Counter[str] = Counter()
+        self.busy = 0
+        self.is_healed = False
+        for group_id in SPREAD:
+            self.histories[group_id] = History()
+            self.acknowledged[group_id], self.refused[group_id] = {}, set()
+            self.acknowledged_max[group_id] = 0
+
+    def _plan(self) -> None:
+        super()._plan()
+        self._found_groups()
+        for _ in range(WRITES):
+            self.time.later(self.random.uniform(1, self.safety_seconds - 1), self._write_some)
+
+    def _cluster(self) -> Any:
+        return max((node.metadata.cluster for node in self.nodes.values()), key=_applied)
+
+    def _found_groups(self) -> None:
+        if self._cluster().has_lives:
+            return
+        width = VSHARD_COUNT // len(SPREAD)
+        ranges = tuple(VshardRange(n * width, (n + 1) * width, g) for n, g in enumerate(SPREAD))
+        self._order(Batch((*(FoundGroup(g, (1,)) for g in SPREAD), ReassignVshards(ranges))))
+        self.time.later(0.5, self._found_groups)
+
+    def _write_some(self) -> None:
+        group_id = self.random.choice(SPREAD)
+        for _ in range(self.random.choice((1, 1, 10))):
+            self.write(group_id, 100)
+
+    def change_members(self) -> None:
+        chance, cluster = self.random, self._cluster()
+        if not cluster.has_lives:
+            return
+        node_id = chance.choice(list(self.nodes))
+        self.busy = chance.choice((0, node_id))
+        machine = cluster.nodes.get(FURTHER.get(node_id))
+        command: Any = Setting(0, "replication_factor", chance.choice("11233"))
+        if node_id in cluster.nodes:
+            if chance.random() < 0.2 and not self._has_joiners(cluster, node_id):
+                command = Batch(tuple(map(StartDecommission, processes_of(cluster, node_id))))
+        elif node_id not in FURTHER:
+            command = _join(node_id)
+        elif machine is not None and machine.state == "active":
+            command = Batch((_join(node_id), Setting(node_id, MACHINE, str(machine.node_id))))
+        self.note(f"operator: {command}")
+        self._order(command)
+
+    @staticmethod
+    def _has_joiners(cluster: Any, node_id: int) -> bool:
+        return any(first == node_id and n not in cluster.nodes for n, first in FURTHER.items())
+
+    # Watching
+
+    on_turn = World.on_turn
+
+    def _check_server(self, node: Any, group_id: int, core: RaftCore) -> None:
+        if core.may_serve(node.now()) and core.applied_index < self.acknowledged_max[group_id]:
+            raise Violation(f"group {group_id}: node {node.node_id} may serve, and is behind")
+
+    def _heal(self) -> None:
+        self.is_healed, self.busy = True, 0
+        super()._heal()
+
+    def _compare(self) -> None:
+        self.groups = (*self.groups, *SPREAD)
+        super()._compare()
+
+    def _unplaced(self) -> str:
+        why = super()._unplaced()
+        if why:
+            return why
+        cluster = self.newest_leader(METADATA_GROUP).metadata.cluster
+        active = [self.nodes[n] for n, record in cluster.nodes.items() if record.state == "active"]
+        for group_id in SPREAD:
+            leader = self.newest_leader(group_id)
+            holders = {node.node_id for node in self._members(group_id)}
+            if (
+                not len(holders)
+                == len(set(map(cluster.machine_of, holders)))
+                == copies_wanted(cluster)
+            ):
+                return f"group {group_id} is on {sorted(holders)}"
+            for node in active:
+                has_rows = node.engine.space(f"group{group_id}.rows").count()
+                if bool(has_rows or node.has_log(group_id)) != (node.node_id in holders):
+                    return f"node {node.node_id} disagrees that {holders} have group {group_id}"
+                if node.placing.directory.leader_of(group_id) != leader.node_id:
+                    return f"node {node.node_id} does not know who leads group {group_id}"
+        leads = Counter(self.newest_leader(group_id).node_id for group_id in SPREAD)
+        return f"the leads are {leads}" if max(leads.values()) > 2 else ""
+
+
+class _ForgetsItsPast(Replicator):
+    """A replica that comes back begins like one that never was."""
+
+    @staticmethod
+    def core_type(**arguments: Any) -> RaftCore:
+        return RaftCore(**{**arguments, "floor": NO_ENTRY})
+
+
+class WithoutFloorWorld(SpreadingWorld):
+    def make_replicator(self, node: Any) -> Replicator:
+        return make_replicator(node, _ForgetsItsPast)
