@@ -15,7 +15,7 @@ from cluster.ids import METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import lack_of_machines
 from cluster.metadata.settings import SETTINGS, bounds_text
 from nodedb.admin.range_rows import range_rows
-from nodedb.admin.rebalancing import migration_rows
+from nodedb.admin.rebalancing import moving_rows
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS, PROPERTIES
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_view import machines_of
@@ -90,6 +90,8 @@ async def view_rows(session: SessionContext, view: str, what: str = "") -> list[
     """Return the rows of a view of ``nodedb_internal``; 42501 where a superuser is needed."""
     if view not in _FOR_EVERYBODY:
         _require_superuser(session, what or view.replace("_", " "))
+    if view == "migrations":
+        return await moving_rows(session)
     if view == "ranges":
         return await range_rows(session)
     if view == "schedules":
@@ -412,9 +414,10 @@ _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "raft_groups": _raft_groups,
     "peer_health": _peer_health,
     "settings": _settings,
-    "migrations": migration_rows,
     "connections": _connections,
 }
-assert {*_ROWS, "ranges", "schedules", "schedule_history"} == set(INTERNAL_VIEWS), "no rows"
+assert {*_ROWS, "migrations", "ranges", "schedules", "schedule_history"} == set(INTERNAL_VIEWS), (
+    "no rows"
+)
 SYSTEM_ROWS: Final = tuple((f"{INTERNAL_SCHEMA}.{name}", name) for name in INTERNAL_VIEWS)
 """(name the view asks by, view)."""
