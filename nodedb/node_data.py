@@ -15,7 +15,7 @@ from nodedb.clock import (
     LineClock,
     boot_seconds,
 )
-from nodedb.collecting import REPLICATED_TTL_SECONDS_MIN, Collection, LeaderVersions
+from nodedb.collecting import REPLICATED_TTL_SECONDS_MIN, Collection, Horizon, LeaderVersions
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.removal import floor_of
@@ -116,8 +116,16 @@ class NodeData:
         self.line_clock = LineClock(clock)
         self.transactions.timestamps.follow(self.line_clock)
         ttl_seconds = config.gc_ttl_seconds
+        self.horizon = Horizon()
         self.collections = [
-            Collection(self.transactions, clock, schedule, ttl_seconds, line_at=self._line_at)
+            Collection(
+                self.transactions,
+                clock,
+                schedule,
+                ttl_seconds,
+                line_at=self._line_at,
+                horizon=self.horizon,
+            )
         ]
 
     def _groups_at_start(self, started: Started) -> set[int]:
@@ -173,6 +181,7 @@ class NodeData:
             self._schedule,
             max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),
             line_at=self._line_at,
+            horizon=self.horizon,
         )
         self.collections.append(collection)
         collection.schedule_rounds()

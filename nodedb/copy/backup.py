@@ -16,6 +16,7 @@ import hashlib
 from importlib.metadata import version
 from typing import TYPE_CHECKING, Final
 
+from nodedb.book.message import CATALOG_COMMIT
 from nodedb.catalog.restored_catalog import staged_tables
 from nodedb.catalog.saved import SequenceValue, encode_saved, kept
 from nodedb.context.api import Result
@@ -63,12 +64,14 @@ async def send_backup(session: SessionContext) -> Result:
     catalog = kept(snapshot)
     transaction = session.block.transaction
     assert transaction is not None
-    store = session.node.transactions.statement_store(transaction)
-    values = [
-        SequenceValue(sequence.id, *session.node.sequences.state(sequence))
-        for sequence in catalog.all(Sequence)
-    ]
-    # Nobody else has run since the catalog was read.
+    manager = session.node.transactions
+    await manager.catch_up(session.interrupts)
+    store = manager.statement_store(transaction)
+    manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+    # After the snapshot, so that none is behind a value that a row of it has.
+    sequences = list(catalog.all(Sequence))
+    states = await session.node.sequences.read_all(sequences)
+    values = [SequenceValue(each.id, *state) for each, state in zip(sequences, states, strict=True)]
     header = Header(
         format=FORMAT_VERSION,
         release=version("nodedb"),
@@ -99,13 +102,18 @@ def _result(session: SessionContext, out: _TablesOut) -> Result:
 
 
 async def _lock_all(session: SessionContext) -> CatalogSnapshot:
-    """Lock all tables; returns the newest catalog in a turn in which nobody is changing them."""
+    """Lock all tables; returns the newest catalog in a turn in which nobody is changing them.
+
+    Where every process coordinates, it stays the newest until ``CATALOG_COMMIT`` is released.
+    """
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
     while True:
         if not session.leadership.may_serve:
             await admission.wait_until_served(session)
-        if manager.change_count:
+        if manager.has_lives:
+            await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+        elif manager.change_count:
             await manager.pause(_PAUSE_SECONDS)
             continue
         snapshot = session.node.metadata.catalog
@@ -122,7 +130,8 @@ async def _lock_all(session: SessionContext) -> CatalogSnapshot:
             return snapshot
         # Who waits with nothing in hand is in nobody's way, and part of no deadlock.
         manager.locks.release_since(transaction, 0)
-        await manager.wait_for_lock(transaction, held, ACCESS_SHARE)
+        manager.table_locks.follow(transaction)
+        await manager.table_locks.take(transaction, held, ACCESS_SHARE)
 
 
 def _name(catalog: CatalogSnapshot, table: Table) -> TableName:

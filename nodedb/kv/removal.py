@@ -16,14 +16,13 @@ import struct
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import FIRST_DATA_GROUP
-from cluster.raft.message import NOBODY, EntryId
+from cluster.raft.message import NO_ENTRY, NOBODY, EntryId
 from nodedb.storage.snapshot_format import group_space_prefix
 
 if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
     from nodedb.storage.wal import Wal
 
-NO_ENTRY: Final = EntryId(0, 0)
 _FLOORS: Final = "replicas.floors"
 """group:4 -> term:8 | index:8. The process's own: no snapshot has it."""
 _FLOOR: Final = struct.Struct(">QQ")

@@ -76,7 +76,8 @@ class FollowerReads:
         directory: GroupDirectory | None = None,
     ) -> None:
         self._directory = directory or GroupDirectory(replicator, metadata)
-        self._closed_elsewhere: dict[int, int] = {}
+        self.newest_pairs: dict[int, Pair] = {}
+        """What each group's leaders have closed, whether or not a replica here has got so far."""
         self.ask_count = 0
         self.answer_count = 0
         self._replicator = replicator
@@ -134,9 +135,14 @@ class FollowerReads:
         return [self.closed_in(g) or self._closed_by_leader(g) for g in self._groups()]
 
     def _closed_by_leader(self, group_id: int) -> int:
-        if self._directory.is_everywhere(group_id):
-            return 0
-        return self._closed_elsewhere.get(group_id, 0)
+        pair = self.newest_pairs.get(group_id)
+        return 0 if pair is None or self._directory.is_everywhere(group_id) else pair.timestamp
+
+    def take_pair(self, pair: Pair) -> None:
+        """Note what a leader has closed."""
+        self._closed.add(pair)
+        if pair.timestamp >= self.newest_pairs.get(pair.group_id, pair).timestamp:
+            self.newest_pairs[pair.group_id] = pair
 
     def forget(self, group_id: int) -> None:
         """Take it that a replica is removed: the next one has yet to get that far."""
@@ -205,9 +211,7 @@ class FollowerReads:
             self._samples.answer(message.number, message.oracle_timestamp)
             self._ask_others(message)
         for pair in message.pairs:
-            self._closed.add(pair)
-            known = self._closed_elsewhere.get(pair.group_id, 0)
-            self._closed_elsewhere[pair.group_id] = max(known, pair.timestamp)
+            self.take_pair(pair)
             self._heard.add(pair.group_id)
 
     # Answering

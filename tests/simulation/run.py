@@ -25,6 +25,7 @@ from typing import Final, NamedTuple
 from tests.simulation import ledger
 from tests.simulation.moves import LoneWorld, MovingWorld
 from tests.simulation.placement import PlacementWorld
+from tests.simulation.spreading import SpreadingWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
 from tests.simulation.world import World
 
@@ -34,6 +35,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "transactions": TransactionWorld,
     "hasty": HastyWorld,
     "placement": PlacementWorld,
+    "spreading": SpreadingWorld,
     "moves": MovingWorld,
     "lone": LoneWorld,
 }
