@@ -73,7 +73,7 @@ def _options(statement: u.Explain) -> ExplainOptions:
 def _replica_line(session: SessionContext) -> str:
     """Tell whose rows were read, where that may differ from statement to statement."""
     timestamp, node_id = session.block.read_timestamp, session.node.node_id
-    is_leader = session.leadership.may_serve
+    is_leader = bool(session.node.transactions.leader_term)
     if timestamp:
         at_us = sql_timestamp(physical_ms(timestamp) * 1000)
         at = text_output(TIMESTAMPTZ, session.settings.format)(at_us)
