@@ -183,6 +183,9 @@ class FastPath(Protocol):
         ``failure`` is what awaiting the waiter has raised: that takes the error out of it.
         """
 
+    def is_outdated(self) -> bool:
+        """Tell whether it goes on declining what one that is made anew would run."""
+
 
 class FrontEndSession(Protocol):
     """One connection's session after authentication."""

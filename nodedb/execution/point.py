@@ -13,9 +13,11 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.context.api import Result
 from nodedb.execution import admission
+from nodedb.kv import request as r
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_UPDATE
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import TableCodec, codec_of
+from nodedb.waiter import Waiter
 from sql.errors import SqlError
 from sql.functions.long_calls import TakesLong, gives_up
 
@@ -65,13 +67,51 @@ def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any
     return context
 
 
-def _store(session: Session) -> StatementStore:
-    """Return the rows as the statement sees them, in a transaction of its own if there is none."""
+def _store(session: Session) -> StatementStore | None:
+    """Return the rows as the statement sees them, in a transaction of its own if there is none.
+
+    None: that takes a timestamp which is not at hand.
+    """
     transaction = session.block.ensure_transaction(session.query_start)
-    store = session.node.transactions.statement_store(transaction)
+    try:
+        store = session.node.transactions.point_store(transaction)
+    except NotAtHand:
+        return None
     if session.trace is not None:
         session.trace_transaction()
     return store
+
+
+async def _fresh_store(session: Session) -> StatementStore:
+    """Return the same as of a timestamp, which is fetched unless the transaction has its one."""
+    manager = session.node.transactions
+    transaction = session.block.ensure_transaction(session.query_start)
+    if not session.block.is_placed:
+        await manager.catch_up(session.interrupts)
+    store = manager.statement_store(transaction)
+    if session.trace is not None:
+        session.trace_transaction()
+    return store
+
+
+async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
+    """Read a row that is not at hand, of a table that is locked."""
+    manager, transaction = session.node.transactions, session.block.transaction
+    assert manager.router is not None
+    assert transaction is not None
+    if manager.has_lives and not transaction.is_snapshot and session.trace is None:
+        routing, encoded = manager.router.routing, codec.rows.key(key)
+        version, vshard = routing.version, codec.vshard(encoded, key)
+        asked: Waiter[r.Answer | None] = Waiter()
+        send = manager.router.coordinator.send
+        send(routing.group_at(vshard), r.Get(encoded, vshard), asked.set_result)
+        answer = await session.interrupts.wait(asked)
+        is_sure = version == routing.version and session.leadership.may_serve
+        if isinstance(answer, r.Payloads) and is_sure:
+            (payload,) = answer.payloads
+            return None if payload is None else codec.decode(payload)
+    store = _store(session) if transaction.is_snapshot else None
+    return await (store or await _fresh_store(session)).get(codec.table, key)
 
 
 @gives_up()
@@ -88,8 +128,10 @@ async def _get(
     if transaction is not None and not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
         await manager.wait_for_lock(transaction, table_id, ACCESS_SHARE)
         return None
-    is_snapshot = transaction is not None and transaction.is_snapshot
-    context = _context(session, parameters, _store(session) if is_snapshot else None)
+    store = None
+    if transaction is not None and transaction.is_snapshot:
+        store = _store(session) or await _fresh_store(session)
+    context = _context(session, parameters, store)
     result = Result("SELECT 0", session.result_columns(plan))
     key, row = point.make_key(context), None
     if key is not None:
@@ -100,11 +142,10 @@ async def _get(
             payload = manager.read_row(transaction, codec, encoded, key)
             row = None if payload is None else codec.decode(payload)
         except NotAtHand:
-            store = _store(session)
-            assert session.block.transaction is not None
-            if not locks.try_acquire(session.block.transaction, table_id, ACCESS_SHARE):
+            transaction = session.block.ensure_transaction(session.query_start)
+            if not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
                 return None
-            row = await store.get(point.table, key)
+            row = await _fetch(session, codec, key)
     if session.block.transaction is None:
         session.block.outcomes.commits += 1
     if row is None:
@@ -128,7 +169,7 @@ async def _write(
     if not locks.try_acquire(transaction, point.table.id, ROW_EXCLUSIVE):
         await manager.wait_for_lock(transaction, point.table.id, ROW_EXCLUSIVE)
         return None
-    store = _store(session)
+    store = _store(session) or await _fresh_store(session)
     context = _context(session, parameters, store)
     kind: str = point.kind
     undo = len(transaction.undo)
@@ -229,7 +270,7 @@ def lock_row(
     try:
         payload = store.read_now(codec, encoded, key)
     except NotAtHand:
-        mode = _blind_mode(point)
+        mode = blind_mode(point)
         if mode and store.is_being_committed(encoded) and not store.try_lock(encoded, mode):
             return None
         raise
@@ -244,7 +285,7 @@ def lock_row(
     return old
 
 
-def _blind_mode(point: Any) -> int:
+def blind_mode(point: Any) -> int:
     """Return how a row is locked whatever it holds; 0: it has to be looked at first."""
     if point.condition is not None or point.key_columns:
         return 0
@@ -264,7 +305,7 @@ async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> 
         try:
             old = lock_row(store, point, codec, encoded, key, context)
         except NotAtHand:
-            mode = _blind_mode(point)
+            mode = blind_mode(point)
             if not mode or not await store.fetch_locked(codec, key, mode):
                 raise
             continue
@@ -272,7 +313,7 @@ async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> 
             await store.acquire(*store.contended, purpose)
             if not store.checks.looks_again and (seen := await store.get(point.table, key)):
                 old = seen
-            if store.where_now(encoded, purpose) != encoded:
+            if store.has_left(encoded, purpose):
                 return None
     if not old:
         return None

@@ -111,7 +111,7 @@ class DirectAnswers(ResultWriter):
             self._fail_directly(error)
             return True
         if outcome is None:
-            self._has_declined = True
+            self._has_declined = template is None or not fast_path.is_outdated()
             return False
         if outcome is True:
             self._send_answer(session, fast_path, template)

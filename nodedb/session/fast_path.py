@@ -3,11 +3,11 @@
 A client in a steady state sends the same few prepared statements over and over: a row read or
 written by its key, BEGIN, COMMIT. Each has a ``FastStatement``, bound to its session, that does all
 of it in one plain call. Two things are to be waited for: a commit, whose entry must be durable, and
-a row that another transaction has locked. ``run`` returns a waiter then, and ``finish`` goes on
-once that is complete.
+a row that another transaction has locked or another process leads. ``run`` returns a waiter then,
+and ``finish`` goes on once that is complete.
 
 The fast path declines (``run`` returns None) whenever something is out of the ordinary: a table
-that is locked, a timeout that must be armed, a changed catalog, rows that another node serves
+that is locked, a timeout that must be armed, a changed catalog, a lease that has run out
 (asked in the turn that reads them: PROTOCOL rule 37), and almost everything that would raise. Then
 nothing has happened that the ordinary path would not do as well, which runs the statement again
 from the start and words its errors: there is one place that does. The exception is 40001 in a
@@ -18,11 +18,12 @@ Source: PostgreSQL docs, "Extended Query".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from nodedb.execution import as_of
 from nodedb.session.fast_path_base import FastBegin, FastCommit, FastRollback, FastStatement
-from nodedb.session.fast_path_rows import FastChange, FastInsert, FastRead
+from nodedb.session.fast_path_routed import RoutedChange, RoutedInsert, RoutedRead
+from nodedb.session.fast_path_rows import FastChange, FastInsert, FastPoint, FastRead
 from sql.ast.utility import Begin, CommitStatement, Rollback
 
 if TYPE_CHECKING:
@@ -30,6 +31,12 @@ if TYPE_CHECKING:
     from nodedb.context.prepared import PreparedStatement
 
 __all__ = ["FastStatement", "fast_path_of"]
+_POINT_CLASSES: Final[dict[str, tuple[type[FastPoint], type[FastPoint]]]] = {
+    "get": (FastRead, RoutedRead),
+    "insert": (FastInsert, RoutedInsert),
+    "update": (FastChange, RoutedChange),
+    "delete": (FastChange, RoutedChange),
+}
 
 
 def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement | None:
@@ -56,9 +63,9 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     point = plan.plan.point
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
-    if point.kind == "get":
-        return FastRead(session, prepared, plan, point) if plan.is_point_read else None
-    if point.kind == "insert":
-        is_possible = point.make_row is not None and point.make_row_async is None
-        return FastInsert(session, prepared, plan, point) if is_possible else None
-    return FastChange(session, prepared, plan, point)
+    if point.kind == "get" and not plan.is_point_read:
+        return None
+    if point.kind == "insert" and (point.make_row is None or point.make_row_async is not None):
+        return None
+    at_hand, routed = _POINT_CLASSES[point.kind]
+    return (routed if node.transactions.has_lives else at_hand)(session, prepared, plan, point)

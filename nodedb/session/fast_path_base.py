@@ -38,6 +38,7 @@ class FastStatement(OwnMethods):
         "_epoch",
         "_format",
         "_formats",
+        "_has_lives",
         "_key",
         "_latency",
         "_leadership",
@@ -68,6 +69,7 @@ class FastStatement(OwnMethods):
         self._plan = plan
         self._snapshot = session.node.metadata.catalog
         self._epoch = session.settings.search_path_version
+        self._has_lives = session.node.transactions.has_lives
         self._started = 0.0
         self._row_count = 0
         self._key: tuple[Datum, ...] | None = None
@@ -111,6 +113,15 @@ class FastStatement(OwnMethods):
         session.block.finish_commit(failure)
         self._note(self._row_count)
         return True
+
+    def is_outdated(self) -> bool:
+        """Tell whether it goes on declining what one that is made anew would run."""
+        return self._plan is not None and not (
+            self._snapshot is self._node.metadata.catalog
+            and self._epoch == self._session.settings.search_path_version
+            and self._prepared.plan is self._plan
+            and self._has_lives == self._node.transactions.has_lives
+        )
 
     def _stands(self) -> bool:
         """Tell whether this is still what its statement means, and nothing has to be timed."""
@@ -221,6 +232,7 @@ class FastBegin(_FastControl):
         self._is_plain = statement.modes == _PLAIN_MODES
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Open the block."""
         session = self._session
         block = session.block
         if block.state != "idle" or not self._is_free(parameters):
@@ -240,6 +252,7 @@ class FastRollback(_FastControl):
     __slots__ = ()
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """End the block."""
         session = self._session
         if session.block.state not in _BLOCK_STATES or not self._is_free(parameters):
             return None
@@ -255,6 +268,7 @@ class FastCommit(_FastControl):
     __slots__ = ()
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Begin the commit."""
         session = self._session
         block = session.block
         if (

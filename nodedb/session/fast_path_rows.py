@@ -66,6 +66,7 @@ class FastRead(FastPoint):
     __slots__ = ()
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Read the row."""
         if not self._stands() or not self._leadership.may_serve:
             return None
         block = self._session.block
@@ -143,6 +144,7 @@ class FastWrite(FastPoint):
             self.columns = None
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Write the row; outside a block, begin the commit."""
         if not self._stands() or not self._leadership.may_serve:
             return None
         session = self._session
@@ -162,10 +164,6 @@ class FastWrite(FastPoint):
         block.has_snapshot = True
         count = self._write(transaction, parameters, now)
         if count is None:
-            if is_alone:
-                transaction.is_active = False  # It is not counted: the statement runs again.
-                block.abandon()
-                return None
             return self._queue(transaction, parameters)
         transaction.command += COMMAND_STEP
         self.tag = self._tags[count]
@@ -175,9 +173,18 @@ class FastWrite(FastPoint):
         self._note(count)
         return True
 
+    def _decline(self, transaction: Transaction) -> None:
+        """Leave no transaction of the statement's own behind."""
+        if self._session.block.state == "implicit":
+            transaction.is_active = False  # It is not counted: the statement runs again.
+            self._session.block.abandon()
+
     def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Wait for a row that another transaction has locked; ``finish`` goes on with it."""
         taken, manager = self._taken, self._manager
+        if self._session.block.state == "implicit" or manager.has_lives:
+            self._decline(transaction)
+            return None
         # Who sees an old snapshot mostly fails then, which the ordinary path words.
         if taken is None or transaction.is_snapshot or not manager.checks.looks_again:
             return None
@@ -228,7 +235,10 @@ class FastWrite(FastPoint):
         store = block.point_store
         if store is None:
             block.follow_isolation()
-            store = block.point_store = self._manager.statement_store(transaction)
+            try:
+                store = block.point_store = self._manager.point_store(transaction)
+            except NotAtHand:
+                return None
         context = self._context(parameters, now, block.started_at)
         before = len(transaction.undo)
         try:
@@ -255,6 +265,8 @@ class FastWrite(FastPoint):
 
 
 class FastInsert(FastWrite):
+    """INSERT."""
+
     __slots__ = ()
 
     @gives_up()

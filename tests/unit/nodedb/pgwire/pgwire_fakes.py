@@ -136,6 +136,9 @@ class FakeFastPath:
             return None
         return self._session.gate if self._answer.commits else True
 
+    def is_outdated(self) -> bool:
+        return False
+
     def finish(self, failure: BaseException | None = None) -> bool:
         self._session.log.append("finish")
         error = failure or self._session.gate.error
