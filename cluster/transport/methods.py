@@ -22,7 +22,6 @@ READ_POINT: Final = 10
 STATEMENT_ENTRY: Final = 11
 LIFE: Final = 12
 SYSTEM_ROWS: Final = 13
-SCHEDULER_REST: Final = 14
 UPKEEP: Final = 14
 CATALOG: Final = 15
 WAITS: Final = 16
@@ -31,7 +30,9 @@ SEQUENCE: Final = 18
 NOTIFY: Final = 19
 GROUP_LEADERS: Final = 20
 GROUP_LOAD: Final = 21
-WRITTEN_ROWS: Final = 25
+WRITTEN_ROWS: Final = 22
+SCHEDULER_REST: Final = 23
+NOTIFY_DELIVER: Final = 24
 
 # Streams.
 EXECUTE: Final = 1
@@ -61,5 +62,6 @@ METHOD_NAMES: Final = {
     NOTIFY: "notify",
     GROUP_LEADERS: "group leaders",
     GROUP_LOAD: "group load",
+    NOTIFY_DELIVER: "notify deliver",
 }
 STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot"}
