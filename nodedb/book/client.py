@@ -158,7 +158,7 @@ class BookClient:
         self._leave_keeper()
         self.granted.clear()
         self._fail_requests(LeaderChanged)
-        self._proxies.end_listing()
+        self._schedule.soon(self._proxies.end_listing)  # When those behind them have been told.
         self.read.set_error(LeaderChanged())
 
     def _leave_keeper(self) -> None:

@@ -75,6 +75,15 @@ class BookKeeper:
         self._next_id = 0
         self._wanted_ids: list[tuple[int, m.WantIds]] = []
 
+    @property
+    def may_be_changing(self) -> bool:
+        """Tell whether a catalog change may have a timestamp, and not be applied here yet."""
+        return (
+            not self.is_open
+            or self._heard_index > self._applied_index()
+            or bool(self.locks.holders(m.CATALOG_COMMIT, m.COMMIT_MODE))
+        )
+
     def follow_lives(self, lives: Collection[int]) -> None:
         """Take note of who lives now."""
         for life in sorted(set(lives) - self._channels.keys()):

@@ -106,26 +106,44 @@ def apply_change(snapshot: CatalogSnapshot, change: CatalogChange, index: int) -
     )
 
 
+class OutOfIds(Exception):
+    """The process's range of ids is used up: the statement asks for more, and begins again."""
+
+
 class IdAllocator:
     """Gives out object ids to all sessions of a node.
 
-    An id given out is never given again while the node runs.
+    An id given out is never given again while the node runs. Where every process runs DDL, each
+    draws from a range that the book has given it.
     """
 
-    __slots__ = ("_next",)
+    __slots__ = ("_committed", "_end", "_next")
 
     def __init__(self, snapshot: CatalogSnapshot) -> None:
-        self._next = snapshot.next_id
+        self._next = self._committed = snapshot.next_id
+        self._end: int | None = None
 
     def __call__(self) -> int:
-        """Return a fresh id."""
+        """Return a fresh id. Raises OutOfIds."""
         result = self._next
+        if result == self._end:
+            raise OutOfIds
         self._next += 1
         return result
 
     def observe(self, snapshot: CatalogSnapshot) -> None:
         """Skip the ids that other nodes have used, as seen in a newly applied snapshot."""
-        self._next = max(self._next, snapshot.next_id)
+        self._committed = snapshot.next_id
+        if self._end is None:
+            self._next = max(self._next, snapshot.next_id)
+
+    def use_range(self, first: int, count: int) -> None:
+        """Give out these ids from now on, and no others."""
+        self._next, self._end = first, first + count
+
+    def has_left(self, count: int) -> bool:
+        """Tell whether there are so many, above all committed ones: later objects sort later."""
+        return self._end is None or self._committed <= self._next <= self._end - count
 
 
 class Author(NamedTuple):

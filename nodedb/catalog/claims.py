@@ -48,7 +48,7 @@ from sql.catalog.descriptor import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable
+    from collections.abc import Iterable
 
 CatalogPair = tuple[AnyDescriptor | None, AnyDescriptor | None]
 """A descriptor before and after a statement: None for what was made, or is dropped."""
@@ -57,7 +57,7 @@ CatalogPair = tuple[AnyDescriptor | None, AnyDescriptor | None]
 class Claim(NamedTuple):
     """One lock to take."""
 
-    resource: Hashable
+    resource: int | CatalogResource
     mode: int
 
 

@@ -8,10 +8,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.kv.locks import ADVISORY_EXCLUSIVE, ADVISORY_SHARE, LockRequest
+from nodedb.txn.table_locks import Taken
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
+    from nodedb.book.message import BookResource
     from nodedb.kv.locks import LockOwner
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
@@ -57,12 +59,12 @@ class AdvisoryLocks:
         owner: LockOwner = running if transaction else self._owner
         # The session's two owners never conflict with each other.
         is_held = transaction and bool(self._counts.get((resource, mode)))
-        if not is_held and not self._manager.locks.try_acquire(owner, resource, mode):
-            if not wait:
-                return False
+        if not is_held:
             # As old as the transaction it waits in, should there be a deadlock.
-            self._owner.started = running.id
-            await self._manager.lock_waits.wait(owner, resource, mode, running)
+            self._owner.started = running.started
+            locks = self._manager.table_locks
+            if await locks.take(running, resource, mode, owner=owner, waits=wait) is Taken.NOT:
+                return False
         if not transaction:
             running.has_other_effects = True
             self._counts[resource, mode] = self._counts.get((resource, mode), 0) + 1
@@ -78,7 +80,7 @@ class AdvisoryLocks:
         if not count:
             return False
         del self._counts[resource, mode]
-        return self._manager.locks.release(self._owner, resource, mode)
+        return self._manager.table_locks.release(self._owner, resource, mode)
 
     @property
     def are_held(self) -> bool:
@@ -88,13 +90,13 @@ class AdvisoryLocks:
     def release_all(self) -> None:
         """Give all of the session's own back."""
         self._counts.clear()
-        self._manager.locks.release_all(self._owner)
+        self._manager.table_locks.release_all(self._owner)
 
     def end(self) -> None:
         """Release them for a session that is over, which may still be in line for one."""
         self._manager.locks.forget(self._owner)
         self.release_all()
 
-    def _place(self, key: tuple[int, ...], *, shared: bool) -> tuple[Hashable, int]:
+    def _place(self, key: tuple[int, ...], *, shared: bool) -> tuple[BookResource, int]:
         mode = ADVISORY_SHARE if shared else ADVISORY_EXCLUSIVE
         return ("advisory", self._database_id, *key), mode

@@ -15,7 +15,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
+from nodedb.book.message import COMMIT_MODE, NOTIFY_COMMIT
 from nodedb.catalog.changes import Author, CatalogOverlay, IdAllocator, OverlayMark
+from nodedb.context.advisory_locks import SessionLockOwner
 from nodedb.context.portals import Portals
 from nodedb.errors import LeaderChanged
 from nodedb.txn.prepared_rows import LONG_BYTES
@@ -23,7 +25,7 @@ from sql.errors import InFailedSqlTransaction, InvalidSavepointSpecification, No
 from sql.executor.foreign_keys import DeferredChecks, DeferredMark
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.completions import CompletionRecord
@@ -86,6 +88,7 @@ class TransactionBlock:
         "_process_id",
         "_savepoints",
         "_settings",
+        "announce",
         "author",
         "before_commit",
         "catalog_index",
@@ -152,6 +155,8 @@ class TransactionBlock:
         self.before_commit: list[Callable[[], None]] = []
         """What adds to the transaction's writes at its end."""
         self.on_commit: list[Callable[[], None]] = []
+        self.announce: Callable[[], Awaitable[None]] | None = None
+        """Awaited after the commit, before the next transaction that has one may commit."""
         self.on_each_commit: Callable[[Transaction], None] | None = None
         """Adds to every transaction that ``commit`` ends: a schedule's run records itself."""
         self.on_rollback: list[Callable[[], None]] = []
@@ -188,8 +193,8 @@ class TransactionBlock:
             self.has_snapshot = False
             if self.state == "idle":
                 self.state = "implicit"
-        elif transaction.leader_term != self._manager.leader_term:
-            self._follow_leader_term(transaction)
+        elif transaction.life != self._manager.life:
+            self._follow_life(transaction)
         transaction.lock_timeout_ms = settings.lock_timeout_ms
         transaction.log_waits_ms = settings.log_waits_ms
         if transaction.bytes_max != settings.transaction_bytes_max:
@@ -244,14 +249,14 @@ class TransactionBlock:
         """Tell whether the transaction has a timestamp that another node has given."""
         return self.read_timestamp > 0 or self.gateway_timestamp > 0
 
-    def _follow_leader_term(self, transaction: Transaction) -> None:
-        """Let a transaction that has done nothing go on in another term; 40001 for others.
+    def _follow_life(self, transaction: Transaction) -> None:
+        """Let a transaction that has done nothing go on in another life; 40001 for others.
 
         What reads in the past needs no leader.
         """
         if self.is_touched and not self.read_timestamp:
-            self._manager.check_leader_term(transaction)
-        transaction.leader_term = self._manager.leader_term
+            self._manager.check_life(transaction)
+        transaction.life = self._manager.life
         self.point_store = None
 
     @property
@@ -265,7 +270,7 @@ class TransactionBlock:
     def is_touched(self) -> bool:
         """Tell whether the transaction has done more than set variables and compute expressions.
 
-        Then it belongs to this node, and to the leader's term in which it began.
+        Then it belongs to this node, and to the life in which it began.
         """
         transaction = self.transaction
         return transaction is not None and bool(
@@ -367,6 +372,7 @@ class TransactionBlock:
             return 0
         transaction, overlay = self.transaction, self.overlay
         index = 0
+        announcer: SessionLockOwner | None = None
         if transaction is not None:
             try:
                 for callback in self.before_commit:
@@ -381,12 +387,20 @@ class TransactionBlock:
                 is_numbered_here = (has_rows or change is not None) and not transaction.is_gateway
                 if is_numbered_here and self._manager.timestamps.is_ahead:
                     await self._manager.timestamps.ready(self._interrupts)
-                if transaction.leader_term != self._manager.leader_term:
-                    self._follow_leader_term(transaction)
+                if transaction.life != self._manager.life:
+                    self._follow_life(transaction)
                 if self.completes is not None:
                     transaction.completion = self.completes()
+                if self.announce is not None:
+                    announcer = SessionLockOwner(self._process_id)
+                    await self._manager.table_locks.take(
+                        transaction, NOTIFY_COMMIT, COMMIT_MODE, owner=announcer
+                    )
                 index = await self._manager.commit(transaction, change)
             except BaseException:
+                self.announce = None
+                if announcer is not None:
+                    self._manager.table_locks.release_all(announcer)
                 self.rollback()
                 raise
         callbacks = self.on_commit
@@ -395,7 +409,17 @@ class TransactionBlock:
             callback()
         if index:
             self.catalog_index = index
+        if announcer is not None:
+            await self._announce(announcer)
         return index
+
+    async def _announce(self, announcer: SessionLockOwner) -> None:
+        announce, self.announce = self.announce, None
+        assert announce is not None
+        try:
+            await announce()
+        finally:
+            self._manager.table_locks.release_all(announcer)
 
     def is_plain(self) -> bool:
         """Tell whether committing it means rows alone: nothing to check, to call or to publish."""
@@ -456,7 +480,7 @@ class TransactionBlock:
             raise error
         overlay.rebase(self._metadata.catalog)
         change = overlay.changes(self.author())
-        return None if change is None else change.encode(self._manager.allocate_timestamp())
+        return None if change is None else change.encode(self._manager.recent_timestamp())
 
     def rollback(self) -> None:
         """Forget everything and go idle."""

@@ -128,9 +128,9 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         table = staged.get(request.table_id)
         if table is None:
             raise _not_begun()
-        if manager.locks.try_acquire(transaction, table.id, ACCESS_EXCLUSIVE):
+        if manager.locks.holds(transaction, table.id, ACCESS_EXCLUSIVE):
             break
-        await manager.wait_for_lock(transaction, table.id, ACCESS_EXCLUSIVE)
+        await manager.table_locks.take(transaction, table.id, ACCESS_EXCLUSIVE)
     await admission.new_context(session, (), None)  # In a turn in which this node may serve.
     access = table_access(session.catalog(), table)
     try:

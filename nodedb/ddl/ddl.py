@@ -16,6 +16,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from nodedb.catalog.changes import OutOfIds
 from nodedb.catalog.claims import claims
 from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.event_triggers import is_watched
@@ -34,7 +35,7 @@ from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
 from nodedb.ddl.events import WatchedCommand
 from nodedb.execution import constraints
 from nodedb.kv.locks import ROW_EXCLUSIVE
-from sql.ast.ddl import CreateIndex
+from sql.ast.ddl import CreateIndex, Drop, Rename
 from sql.catalog.descriptor import Sequence, Table
 from sql.catalog.routines import EventTrigger
 from sql.errors import InternalError, SerializationFailure
@@ -47,6 +48,8 @@ if TYPE_CHECKING:
 
 ATTEMPTS_MAX: Final = 100
 """Attempts of one statement before it gives up with 40001."""
+STATEMENT_IDS: Final = 16
+"""Descriptor ids that a statement begins with; one that needs more begins again."""
 
 
 async def run_ddl(
@@ -62,10 +65,19 @@ async def run_ddl(
     if session.catalog().snapshot.has_any(EventTrigger) and is_watched(statement):
         tag = await _run_watched(session, statement, in_block=in_block)
     else:
-        tag = await change_catalog(session, partial(execute_ddl, statement), in_block=in_block)
+        tag = await change_catalog(session, partial(_plan, session, statement), in_block=in_block)
     session.has_on_commit_tables |= bool(getattr(statement, "on_commit", ""))
     session.node.transactions.end_statement(transaction)
     return tag
+
+
+async def _plan(
+    session: SessionContext, statement: DdlStatement, environment: SessionDdlEnvironment
+) -> str:
+    is_on_database = isinstance(statement, Drop | Rename) and statement.kind == "database"
+    if is_on_database and session.node.transactions.has_lives:
+        await environment.count_sessions()
+    return await execute_ddl(statement, environment)
 
 
 async def _run_watched(session: SessionContext, statement: DdlStatement, *, in_block: bool) -> str:
@@ -98,7 +110,9 @@ async def change_catalog(
     await constraints.forget_settled(session)
     notice_count = len(session.notices)
     before, rows, callbacks = overlay.mark(), transaction.mark(), block.mark_callbacks()
+    id_count = STATEMENT_IDS
     for _ in range(ATTEMPTS_MAX):
+        await reserve_ids(session, id_count)
         environment.begin_attempt()
         try:
             tag = await plan(environment)
@@ -115,6 +129,7 @@ async def change_catalog(
                     require_version(session.node, STATISTICS_VERSION, "a statistics object")
             for claim in claims(changed):
                 await environment.lock(claim)
+            overlay = block.ensure_overlay()
             if overlay.conflict(overlay.base) is None:
                 environment.release_unclaimed()
                 if environment.pending_build is not None:
@@ -122,11 +137,23 @@ async def change_catalog(
                 return tag
         except LookAgain:
             pass
+        except OutOfIds:
+            id_count *= 8
         overlay.rollback(before)
         session.node.transactions.rollback_to(transaction, rows, release_locks=False)
         block.undo_callbacks(callbacks)
         del session.notices[notice_count:]
     raise SerializationFailure("could not serialize access due to concurrent update")
+
+
+async def reserve_ids(session: SessionContext, count: int) -> None:
+    """See to it that this process has so many descriptor ids to give out."""
+    allocator = session.node.allocate_id
+    if not allocator.has_left(count):
+        locks = session.node.transactions.table_locks
+        transaction = session.block.ensure_transaction(session.query_start)
+        first = await session.interrupts.wait(locks.book_of(transaction).ask_ids(2 * count))
+        allocator.use_range(first, 2 * count)
 
 
 async def locked_table(session: SessionContext, table: Table) -> Table | None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from nodedb.book.questions import CountSessions
 from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.ddl.relabel import UTC_ZONES
 from nodedb.context.assignment import check_stored
@@ -22,6 +23,7 @@ from nodedb.kv.keys import index_prefix, storage_prefix
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.txn import run_records
 from nodedb.txn.sequences import sequence_key
+from nodedb.txn.table_locks import Taken
 from nodedb.variables.settings import BY_NAME
 from nodedb.variables.variable_values import join_values
 from sql.catalog.descriptor import Sequence
@@ -54,6 +56,9 @@ class SessionDdlEnvironment:
         self._session = session
         self._in_block = in_block
         self._first_schema = ""
+        self._seen = session.node.metadata.catalog
+        """The catalog when the attempt began."""
+        self._session_counts: list[dict[int, int]] | None = None
         self._claimed: set[Claim] = set()
         self._taken: set[Claim] = set()
         self.pending_build: PendingBuild | None = None
@@ -157,8 +162,17 @@ class SessionDdlEnvironment:
         """Have its language check a routine that was just put."""
         self._session.services.programs.validate(routine_id)
 
+    async def count_sessions(self) -> None:
+        """Have ``connections_to`` know of those at other processes."""
+        self._session_counts = await self._session.node.transactions.table_locks.ask_everybody(
+            CountSessions(), dict[int, int], self._session.interrupts
+        )
+
     def connections_to(self, database_id: int) -> int:
         """Return the number of other sessions in a database."""
+        if self._session_counts is not None:
+            count = sum(counts.get(database_id, 0) for counts in self._session_counts)
+            return count - (database_id == self._session.database_id)
         return sum(
             s.database_id == database_id and s.process_id != self._session.process_id
             for s in self._session.node.all_sessions()
@@ -194,16 +208,26 @@ class SessionDdlEnvironment:
         self._claimed.add(claim)
         if locks.holds(transaction, *claim):
             return
-        has_waited = not locks.try_acquire(transaction, *claim)
-        if has_waited:
-            await manager.wait_for_lock(transaction, *claim)
+        taken = await manager.table_locks.take(
+            transaction, *claim, seen_index=self._seen.schema_version
+        )
         self._taken.add(claim)
-        if has_waited:
+        if taken is Taken.AFTER_OTHERS or self._has_changed(claim):
             raise LookAgain
+
+    def _has_changed(self, claim: Claim) -> bool:
+        """Tell whether a relation was changed while the attempt waited for the book."""
+        node, resource = self._session.node, claim.resource
+        return (
+            node.transactions.has_lives
+            and isinstance(resource, int)
+            and node.metadata.catalog.get(resource) is not self._seen.get(resource)
+        )
 
     def begin_attempt(self) -> None:
         """Forget what the last attempt has asked for; what it has locked stays locked."""
         self.pending_build = None
+        self._seen = self._session.node.metadata.catalog
         self._claimed.clear()
         self.dropped.clear()
 
@@ -212,7 +236,7 @@ class SessionDdlEnvironment:
         transaction = self._session.block.transaction
         assert transaction is not None
         for claim in self._taken - self._claimed:
-            self._session.node.transactions.locks.release(transaction, *claim)
+            self._session.node.transactions.table_locks.release(transaction, *claim)
 
     def require_unused(self, table: Table, command: str) -> None:
         """Refuse a command on a table while deferred checks of its rows wait (55006)."""
@@ -340,4 +364,4 @@ class SessionDdlEnvironment:
 
     async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
         """Return (last_value, is_called)."""
-        return self._session.node.sequences.state(sequence)
+        return await self._session.node.sequences.read(sequence)

@@ -4,7 +4,7 @@ The statement has planned the index, ``delete_only``, into its transaction. Here
 together with the record of the build, and the build followed to its end by
 ``nodedb.schema_change``. What cancels the statement cancels the build, which then undoes itself
 (CONCURRENTLY leaves the invalid index, as PostgreSQL does); the statement's error is the build's.
-When another node takes over the lead, it also takes over the build.
+When this process no longer coordinates, the leader takes over the build.
 """
 
 from __future__ import annotations
@@ -46,6 +46,7 @@ async def build(session: SessionContext, pending: PendingBuild) -> None:
         pending.index_oid, record, session.process_id, lock_timeout_ms
     )
     try:
+        await started.take_lock()
         await block.commit()
     except BaseException as error:
         started.finish(error)

@@ -13,7 +13,7 @@ import msgspec
 
 from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.context.roles import acting_as
-from nodedb.ddl.ddl import change_catalog
+from nodedb.ddl.ddl import change_catalog, reserve_ids
 from nodedb.kv.keys import storage_prefix
 from sql.ast.ddl import Drop
 from sql.ast.query import QualifiedName
@@ -40,6 +40,7 @@ async def before_commit(session: SessionContext) -> None:
             prefix = storage_prefix(table.storage_id)
             if not any(key.startswith(prefix) for key in transaction.writes):
                 continue
+            await reserve_ids(session, 1)
             overlay = block.ensure_overlay()
             overlay.put(
                 msgspec.structs.replace(table, storage_id=overlay.allocate_id(), statistics=None)
@@ -64,6 +65,11 @@ async def drop_temporary(session: SessionContext) -> None:
         return
     schema = catalog.snapshot.get(catalog.temp_schema_id)
     assert isinstance(schema, Schema)
+    await drop_schema(session, schema)
+
+
+async def drop_schema(session: SessionContext, schema: Schema) -> None:
+    """Do the same with the temporary schema of any session in this one's database."""
     drop = Drop("schema", (QualifiedName(schema.name),), if_exists=True, behavior="cascade")
     notice_count = len(session.notices)
     with acting_as(session, SUPERUSER_ID):

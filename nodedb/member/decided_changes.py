@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.command import AbortChange
+from nodedb.book.questions import IsDeciding, ask_everybody, propose_by_leader
 from nodedb.kv import request as r
 from nodedb.member.background import heard
+from nodedb.txn.ordered_changes import OrderedChanges
 from nodedb.waiter import Runner
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
@@ -18,7 +22,7 @@ FINISH_SECONDS: Final = 60.0
 
 
 class DecidedChanges:
-    """A new leader finishes what its predecessor had decided (PROTOCOL rule 20)."""
+    """The leader finishes what its predecessor, or a barred process, had decided (rule 20)."""
 
     def __init__(
         self, member: ClusterMember, transactions: TransactionManager, metadata: MetadataState
@@ -26,12 +30,20 @@ class DecidedChanges:
         self._member = member
         self._transactions = transactions
         self._metadata = metadata
-        self._replicator = transactions.replicator
 
     def attach(self, router: Router) -> None:
         """Begin: there are several groups."""
         self._router = router
         self._member.leadership.on_begin.append(self._finish_changes)
+        lives, transactions = self._member.lives, self._transactions
+        lives.on_barred.append(lambda _node_id, _life: self._finish_changes())
+        router.decisions.ordered = OrderedChanges(
+            transactions,
+            router.coordinator,
+            lives,
+            lambda: self._metadata.cluster,
+            transactions.catch_up,
+        )
 
     async def status(self, request: r.Status) -> r.Answer:
         """Tell a group what has become of a transaction."""
@@ -39,15 +51,38 @@ class DecidedChanges:
             return r.Refused(r.NOT_SERVED)
         decisions = self._metadata.cluster.decisions
         outcome = self._router.decisions.outcome_of_change(request.transaction_id, decisions)
-        return r.Ended(outcome)
+        if outcome == r.UNDECIDED or not self._transactions.has_lives:
+            return r.Ended(outcome)
+        try:
+            return r.Ended(await self._settle(request.transaction_id))
+        except SqlError as error:
+            return r.Refused(r.NOT_SERVED, detail=error.message)
+
+    async def _settle(self, transaction_id: int) -> int:
+        """Return the outcome of what any process may be deciding (PROTOCOL rule 77)."""
+        lives = self._member.lives
+        if transaction_id not in self._metadata.cluster.decisions:
+            if any(await ask_everybody(lives, IsDeciding(transaction_id), bool)):
+                return r.UNDECIDED
+            await propose_by_leader(lives, AbortChange(transaction_id))
+        outcome = self._metadata.cluster.decisions.get(transaction_id, 0)
+        if outcome:
+            await self._await_definitions()
+        return outcome
+
+    async def _await_definitions(self) -> None:
+        """Let no rows show to a process that lacks the definitions which came with them."""
+        if self._transactions.has_lives:
+            await self._member.lives.all_applied(self._metadata.cluster.catalog_order.index)
 
     def _finish_changes(self) -> None:
         """Tell all groups what earlier leaders have decided with a change of the catalog."""
-        if self._metadata.cluster.decisions:
+        if self._metadata.cluster.decisions and self._transactions.leader_term:
             Runner(self._finish_all(dict(self._metadata.cluster.decisions)), heard).step()
 
     async def _finish_all(self, decisions: dict[int, int]) -> None:
         ask = self._router.coordinator.until_served
+        await self._await_definitions()
         confirmed = []
         for transaction_id, timestamp in decisions.items():
             request = r.Finish(transaction_id, timestamp)

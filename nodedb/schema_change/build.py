@@ -21,7 +21,7 @@ import msgspec
 
 from nodedb.catalog.changes import Author, CatalogOverlay
 from nodedb.catalog.claims import object_resource
-from nodedb.errors import LeaderChanged
+from nodedb.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.kv.locks import SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change import progress as phases
 from nodedb.schema_change.backfill import BackfillBatch, fill_batch, is_duplicated
@@ -37,6 +37,8 @@ from nodedb.schema_change.records import (
     write_record,
 )
 from nodedb.schema_change.steps import BuildStep, Observed, next_step
+from nodedb.txn.table_locks import Taken
+from nodedb.txn.transaction import Transaction
 from nodedb.waiter import Interrupts, Waiter
 from sql.catalog.descriptor import Index, Schema, Table
 from sql.errors import DiskFull, SqlError, StatementCompletionUnknown, UniqueViolation
@@ -49,12 +51,14 @@ if TYPE_CHECKING:
     from nodedb.kv.locks import LockRequest
     from nodedb.schedule import Schedule
     from nodedb.txn.manager import TransactionManager
-    from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import IndexState
     from sql.executor.store import TableAccess
 
 BATCH_ROWS: Final = 512
 """Rows of one batch: a few milliseconds, in which they stay locked against change."""
+AGAIN_SECONDS: Final = 0.1
+"""After a build has lost a leader."""
+_LEADER_LOST: Final = SurelyNotCommitted, StatementCompletionUnknown
 
 
 class BuildServices(NamedTuple):
@@ -122,6 +126,7 @@ class IndexBuild:
         self.progress.row_count = record.row_count
         self._services = services
         self._manager = services.transactions
+        self._life = services.transactions.life
         self._process_id = process_id
         self._lock_timeout_ms = lock_timeout_ms
         self.routines = services.routines and services.routines(process_id, self.interrupts)
@@ -132,9 +137,16 @@ class IndexBuild:
 
     # For whoever asked for it
 
-    def take_lock(self) -> bool:
-        """Lock the table for the whole build; False if it is not free."""
-        return self._manager.locks.try_acquire(self.owner, self.table_id, SHARE_UPDATE_EXCLUSIVE)
+    async def take_lock(self, *, waits: bool = True) -> bool:
+        """Lock the table for the whole build; False if it is not free, and not waited for."""
+        manager, mode = self._manager, SHARE_UPDATE_EXCLUSIVE
+        # It only carries the life and the interrupts: nothing runs in it.
+        asker = Transaction(0, self._process_id, self.interrupts, 0)
+        asker.life = self._life
+        taken = await manager.table_locks.take(
+            asker, self.table_id, mode, owner=self.owner, waits=waits
+        )
+        return taken is not Taken.NOT
 
     def follow(self) -> Waiter[None]:
         """Return what completes when the build has ended, with its error if it failed."""
@@ -149,7 +161,7 @@ class IndexBuild:
     def finish(self, error: BaseException | None) -> None:
         """Release the table and tell those who follow how it ended."""
         self._manager.locks.forget(self.owner)
-        self._manager.locks.release_all(self.owner)
+        self._manager.table_locks.release_all(self.owner)
         if self.routines is not None:
             self.routines.close()
         followers, self._followers = self._followers, []
@@ -167,17 +179,29 @@ class IndexBuild:
         Raises the SqlError that ended the build, once it is undone; CleanupFailed; Stopped.
         """
         self.is_unattended = not self._followers
-        is_done = False
+        is_done = is_disturbed = False
         while not is_done:
             try:
+                if is_disturbed:
+                    is_disturbed = False
+                    await pause_for(self._services.schedule, self.interrupts, AGAIN_SECONDS)
                 step = next_step(await self._observe())
                 is_done = step is BuildStep.DONE
                 if not is_done:
                     await self._take(step)
             except SqlError as error:
-                self._on_failure(error)
+                self._check_life()
+                # A group has changed its leader: the table's lock stands, and the record tells.
+                is_disturbed = self._manager.has_lives and isinstance(error, _LEADER_LOST)
+                if not is_disturbed:
+                    self._on_failure(error)
         if self.failure is not None:
             raise self.failure
+
+    def _check_life(self) -> None:
+        """Raise Stopped if the table's lock has gone with the life that had it."""
+        if self._manager.has_lives and self._manager.life != self._life:
+            raise Stopped
 
     def _on_failure(self, error: SqlError) -> None:
         """Remember why the build failed, and go on, uninterrupted, with undoing it.
@@ -245,8 +269,8 @@ class IndexBuild:
             phases.WAITING_FOR_WRITERS if is_first else phases.WAITING_FOR_VALIDATION
         )
         await wait_for_lockers(
-            self._manager.locks,
-            self._services.schedule,
+            self._manager,
+            self._services.metadata.catalog.schema_version,
             self.interrupts,
             self.progress,
             self._lock_timeout_ms,
@@ -256,6 +280,7 @@ class IndexBuild:
     # Transactions
 
     def _begin(self) -> Transaction:
+        self._check_life()
         transaction = self._manager.begin(self._process_id, self.interrupts)
         transaction.is_expendable = True
         return transaction
@@ -284,7 +309,9 @@ class IndexBuild:
         """
         transaction = self._begin()
         try:
-            await self._lock(transaction, object_resource(self.table_id), SHARE_UPDATE_EXCLUSIVE)
+            await self._manager.table_locks.take(
+                transaction, object_resource(self.table_id), SHARE_UPDATE_EXCLUSIVE
+            )
             found = self._find()
             if found is None:
                 await self._manager.commit(transaction)
@@ -301,7 +328,7 @@ class IndexBuild:
             changes = overlay.changes(author)
             assert changes is not None
             await self._manager.commit(
-                transaction, lambda: changes.encode(self._manager.allocate_timestamp())
+                transaction, lambda: changes.encode(self._manager.recent_timestamp())
             )
         except BaseException:
             self._manager.rollback(transaction)
@@ -337,8 +364,10 @@ class IndexBuild:
             self._manager.rollback(holding)
 
     async def _fill(self, transaction: Transaction, position: bytes) -> BackfillBatch:
+        await self._manager.catch_up(self.interrupts)
+        self._check_life()
         found = self._find()
-        assert found is not None, "looked at in this turn of the loop"
+        assert found is not None, "the table is locked"
         table, index = found
         if self._access is None or self._access.table is not table:
             self._access = self._services.access_of(table)

@@ -15,10 +15,12 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from nodedb.book.questions import ListBuilds
+from nodedb.errors import LeaderChanged
 from nodedb.fibers import FiberRunner
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.locks import SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change.build import (
+    AGAIN_SECONDS,
     BuildServices,
     CleanupFailed,
     IndexBuild,
@@ -28,6 +30,7 @@ from nodedb.schema_change.build import (
 from nodedb.schema_change.lockers import pause_for, wait_for_lockers
 from nodedb.schema_change.progress import BuildCounters
 from nodedb.schema_change.records import (
+    RECORDS,
     BuildRecord,
     all_builds,
     all_clears,
@@ -36,17 +39,19 @@ from nodedb.schema_change.records import (
     write_record,
 )
 from nodedb.waiter import Interrupts, Runner
-from sql.errors import InternalError, SqlError
+from sql.errors import CannotConnectNow, InternalError, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
     from typing import Any
 
+    from nodedb.schedule import Timer
     from sql.types.base import Row
 
 RETRY_SECONDS: Final = 10.0
-AGAIN_SECONDS: Final = 0.1
-"""After a build has lost its leader."""
+ADOPT_SECONDS: Final = 1.0
+"""How often a build is looked at that another process may be running."""
+_ProgressRow = tuple[int | str | None, ...]
 _LOGGER: Final = logging.getLogger("nodedb.schema_change")
 
 
@@ -61,19 +66,17 @@ class SchemaChanges:
         self._clearing: dict[tuple[int, int], Interrupts] = {}
         self._shown: list[BuildCounters] = []
         self._is_stopping = False
+        self._adopting: Timer | None = None
 
     # Builds
 
     def prepare(
         self, index_oid: int, record: BuildRecord, process_id: int, lock_timeout_ms: int
     ) -> IndexBuild:
-        """Make a session's build and lock its table; the session's transaction has locked it."""
-        build = IndexBuild(
+        """Make a session's build, which takes its lock before the session's transaction ends."""
+        return IndexBuild(
             self._services, index_oid, record, process_id, lock_timeout_ms=lock_timeout_ms
         )
-        is_locked = build.take_lock()
-        assert is_locked, "a session is not in its own way"
-        return build
 
     def start(self, build: IndexBuild) -> None:
         """Run a build whose index and record are committed."""
@@ -134,16 +137,48 @@ class SchemaChanges:
     def _resume_all(self) -> None:
         if self._is_stopping:
             return
+        if self._services.transactions.has_lives:
+            self._run(self._adopt_all(), self._on_adopted)
+            return
         for index_oid, record in all_builds(self._services.transactions.group).items():
-            _LOGGER.info(
-                "resuming %s on table %d: index %d after %d rows",
-                record.command,
-                record.table_id,
-                index_oid,
-                record.row_count,
-            )
+            _log_resuming(index_oid, record)
             self._resume_build(index_oid, record, None)
         self._clear_what_is_left()
+
+    async def _adopt_all(self) -> None:
+        """Go on with the builds whose table nobody has locked: they have lost their process."""
+        manager = self._services.transactions
+        if not manager.life:
+            return  # The next one begins with this.
+        await manager.settle(*RECORDS)
+        self._clear_what_is_left()
+        for index_oid, record in all_builds(manager.group).items():
+            if index_oid not in self._builds and not await self._adopt(index_oid, record):
+                self._adopt_later()
+
+    async def _adopt(self, index_oid: int, record: BuildRecord) -> bool:
+        build = IndexBuild(self._services, index_oid, record, self._next_process_id())
+        is_free = False
+        try:
+            is_free = await build.take_lock(waits=False) and index_oid not in self._builds
+        finally:
+            if not is_free:
+                build.finish(None)
+        if is_free:
+            _log_resuming(index_oid, record)
+            self.start(build)
+        return is_free
+
+    def _on_adopted(self, error: BaseException | None) -> None:
+        if isinstance(error, SqlError):
+            self._adopt_later()
+        elif error is not None:
+            _LOGGER.error("index builds could not be resumed", exc_info=error)
+
+    def _adopt_later(self) -> None:
+        if self._adopting is not None:
+            self._adopting.cancel()
+        self._adopting = self._services.schedule.later(ADOPT_SECONDS, self._resume_all)
 
     def _resume_build(self, index_oid: int, record: BuildRecord, failure: SqlError | None) -> None:
         if self._is_stopping or index_oid in self._builds:
@@ -158,11 +193,10 @@ class SchemaChanges:
 
     async def _run_locked(self, build: IndexBuild) -> None:
         """Run a build of no session, once it has the table's lock."""
-        if not build.take_lock():
-            waiter = self._services.transactions.locks.enqueue(
-                build.owner, build.table_id, SHARE_UPDATE_EXCLUSIVE
-            )
-            await build.interrupts.wait(waiter)
+        try:
+            await build.take_lock()
+        except (LeaderChanged, CannotConnectNow) as error:
+            raise Stopped from error
         await build.run()
 
     # What removed indexes leave
@@ -183,7 +217,9 @@ class SchemaChanges:
         manager = self._services.transactions
         process_id = self._next_process_id()
         progress = BuildCounters(process_id, table_id, 0, "")
-        await wait_for_lockers(manager.locks, self._services.schedule, interrupts, progress)
+        await manager.catch_up(interrupts)  # With the entry that has removed the index.
+        schema_version = self._services.metadata.catalog.schema_version
+        await wait_for_lockers(manager, schema_version, interrupts, progress)
         transaction = manager.begin(process_id, interrupts)
         transaction.cleared.append(index_prefix(*place))
         write_record(transaction, clear_key(*place), None)
@@ -227,3 +263,23 @@ class SchemaChanges:
         """Return the rows of ``pg_stat_progress_create_index``."""
         snapshot = self._services.metadata.catalog
         return [progress.row(snapshot) for progress in self._shown]
+
+    async def all_rows(self, interrupts: Interrupts) -> list[Row]:
+        """Return those of all processes."""
+        manager = self._services.transactions
+        if not manager.has_lives:
+            return self.rows()
+        answers = await manager.table_locks.ask_everybody(
+            ListBuilds(), list[_ProgressRow], interrupts
+        )
+        return [row for answer in answers for row in answer]
+
+
+def _log_resuming(index_oid: int, record: BuildRecord) -> None:
+    _LOGGER.info(
+        "resuming %s on table %d: index %d after %d rows",
+        record.command,
+        record.table_id,
+        index_oid,
+        record.row_count,
+    )

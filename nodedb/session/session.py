@@ -453,7 +453,8 @@ class Session:
         for waiter in session.on_end:
             waiter.set_result(True)
         session.node.forget(session)
-        if session.leadership.may_serve:
+        transactions = session.node.transactions
+        if transactions.life if transactions.has_lives else session.leadership.may_serve:
             # What it made elsewhere is dropped by its executor there.
             await drop_temporary(session)
             await session.block.commit()

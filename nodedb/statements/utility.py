@@ -25,6 +25,7 @@ from nodedb.statements import maintenance
 from nodedb.statements.arguments import evaluate_arguments, explain_columns, filled_in
 from nodedb.statements.explaining import explain
 from nodedb.transaction_control import transactions
+from nodedb.txn.table_locks import Taken
 from nodedb.variables.settings import BY_NAME
 from nodedb.variables.variable_values import join_values
 from nodedb.views import cluster_rows
@@ -337,20 +338,26 @@ async def _lock_table(
         while True:
             table = _lockable(session, name)
             session.catalog().check_privilege(table, _privileges_to_lock(mode))
-            was_held = locks.holds(transaction, table.id, mode)
-            if locks.try_acquire(transaction, table.id, mode):
+            if locks.holds(transaction, table.id, mode):
                 break
-            if statement.nowait:
-                raise LockNotAvailable(f'could not obtain lock on relation "{table.name}"')
-            await manager.wait_for_lock(transaction, table.id, mode)
+            await _lock_relation(session, table, mode, nowait=statement.nowait)
             # Whoever held it may have given the name to another table.
             found = session.catalog().find_relation(name)
             is_same = isinstance(found, (Table, View)) and found.id == table.id
-            if not was_held and not is_same:
-                locks.release(transaction, table.id, mode)
+            if not is_same:
+                manager.table_locks.release(transaction, table.id, mode)
         if isinstance(table, View):
             await _lock_below(session, table, mode, nowait=statement.nowait)
     return Result("LOCK TABLE")
+
+
+async def _lock_relation(
+    session: SessionContext, relation: Table | View, mode: int, *, nowait: bool
+) -> None:
+    transaction = session.block.ensure_transaction(session.query_start)
+    locks = session.node.transactions.table_locks
+    if await locks.take(transaction, relation.id, mode, waits=not nowait) is Taken.NOT:
+        raise LockNotAvailable(f'could not obtain lock on relation "{relation.name}"')
 
 
 def _privileges_to_lock(mode: int) -> str:
@@ -362,8 +369,6 @@ def _privileges_to_lock(mode: int) -> str:
 
 async def _lock_below(session: SessionContext, view: View, mode: int, *, nowait: bool) -> None:
     """Lock what a view reads from, in the same mode, with the privileges that its query has."""
-    transaction = session.block.ensure_transaction(session.query_start)
-    manager = session.node.transactions
     snapshot = session.catalog().snapshot
     wanted = _privileges_to_lock(mode)
     pending = [view]
@@ -377,10 +382,7 @@ async def _lock_below(session: SessionContext, view: View, mode: int, *, nowait:
             role_id = upper.reads_as or session.user_id
             if not acl.held(snapshot, role_id, lower, session.database_id).intersection(wanted):
                 raise permission_denied(lower)
-            if not manager.locks.try_acquire(transaction, lower.id, mode):
-                if nowait:
-                    raise LockNotAvailable(f'could not obtain lock on relation "{lower.name}"')
-                await manager.wait_for_lock(transaction, lower.id, mode)
+            await _lock_relation(session, lower, mode, nowait=nowait)
             if isinstance(lower, View) and lower.id not in seen:
                 seen.add(lower.id)
                 pending.append(lower)

@@ -9,6 +9,7 @@ from cluster.metadata.command import CatalogChangeWithRows, CatalogCommand, Comm
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from nodedb.txn.part import Part
     from nodedb.txn.router import Router
     from nodedb.txn.transaction import Transaction
 
@@ -17,8 +18,24 @@ async def commit_change(
     router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None]
 ) -> int:
     """Commit a catalog change, and the rows that come with it; returns its index."""
-    running = router.running
     part = transaction.part if transaction.writes else None
+    if router.running.has_lives:
+        assert router.decisions.ordered is not None
+        index = await router.decisions.ordered.commit(transaction, part, catalog_change)
+    else:
+        index = await _commit_as_only_coordinator(router, transaction, part, catalog_change)
+    if part is None:
+        router.leave(transaction)
+    return index
+
+
+async def _commit_as_only_coordinator(
+    router: Router,
+    transaction: Transaction,
+    part: Part | None,
+    catalog_change: Callable[[], bytes | None],
+) -> int:
+    running = router.running
     committed_at = 0
 
     def make(timestamp: int) -> Command:
@@ -38,6 +55,4 @@ async def commit_change(
     finally:
         running.change_count -= 1
     running.note_moves(transaction, committed_at)
-    if part is None:
-        router.leave(transaction)
     return index

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.txn.distributed import Coordinator
+    from nodedb.txn.ordered_changes import OrderedChanges
     from nodedb.txn.part import Part
     from nodedb.txn.running import RunningTransactions
 
@@ -41,11 +42,20 @@ class Decisions:
         self._changing: set[int] = set()
         """Transactions whose decision is under way."""
         self._decision_count = 0
+        self.ordered: OrderedChanges | None = None
+        """How catalog changes commit where every process coordinates."""
 
     @property
     def is_changing(self) -> bool:
         """Tell whether rows may show that go with definitions, or places, still to come."""
-        return self._decision_count > 0
+        keeper = self._running.table_locks.keeper
+        return self._decision_count > 0 or (keeper is not None and keeper.may_be_changing)
+
+    def is_deciding(self, transaction_id: int) -> bool:
+        """Tell whether this process is about to have the metadata group decide a transaction."""
+        return transaction_id in self._changing or (
+            self.ordered is not None and transaction_id in self.ordered.deciding
+        )
 
     def fresh_timestamp(self) -> int:
         """Return a timestamp above all that were given, within this very step.

@@ -8,25 +8,31 @@ from __future__ import annotations
 
 import logging
 from enum import Enum
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
+from nodedb.book.questions import CatalogQuestion, ask_everybody
 from nodedb.errors import LeaderChanged
 from nodedb.kv.lock_waits import described
 from nodedb.kv.locks import ROW_EXCLUSIVE, LockRequest, QueuedLock
+from nodedb.lives.calls import started
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.book.client import BookClient, Booked
+    from nodedb.book.keeper import BookKeeper
     from nodedb.book.message import BookResource, Verdict
     from nodedb.clock import Clock
     from nodedb.kv.locks import LockOwner, LockTable
+    from nodedb.lives.process import Lives
     from nodedb.schedule import Schedule, Timer
     from nodedb.txn.transaction import Transaction
     from nodedb.txn.waiting import LockWaits
+    from nodedb.waiter import Interrupts
 
 _LOGGER: Final = logging.getLogger("nodedb.locks")
+_Answer = TypeVar("_Answer")
 LAST_TRY_MS: Final = 500
 """``lock_timeout`` is for locks that others have: a free one may take so much longer to come."""
 
@@ -45,7 +51,7 @@ def is_weak(resource: BookResource, mode: int) -> bool:
 
 
 class TableLocks:
-    """Those of one process. ``book`` is there while it has a life."""
+    """Those of one process. It has a ``book`` while it lives, a ``keeper`` while it leads."""
 
     def __init__(
         self,
@@ -56,6 +62,8 @@ class TableLocks:
         has_lives: Callable[[], bool],
     ) -> None:
         self.book: BookClient | None = None
+        self.keeper: BookKeeper | None = None
+        self.lives: Lives | None = None
         self._locks = locks
         self._waits = waits
         self._schedule = schedule
@@ -124,6 +132,13 @@ class TableLocks:
         if self.book is None or self.book.life != running.life:
             raise LeaderChanged
         return self.book
+
+    async def ask_everybody(
+        self, question: CatalogQuestion, kind: type[_Answer], interrupts: Interrupts
+    ) -> list[_Answer]:
+        """Return the answers of all living processes, unless the statement is cancelled."""
+        assert self.lives is not None
+        return await interrupts.wait(started(ask_everybody(self.lives, question, kind)))
 
     async def _ask(
         self,

@@ -174,6 +174,7 @@ class World:
         transaction = node.begin()
         record = BuildRecord(table_id=TABLE_ID, keeps_invalid=False, command="CREATE INDEX")
         build = self.changes.prepare(INDEX_OID, record, transaction.process_id, 0)
+        await build.take_lock()
         write_record(transaction, build_key(INDEX_OID), record)
         table = self.table
         index = msgspec.structs.replace(make_index(self.kind), state="delete_only")

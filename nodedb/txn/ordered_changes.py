@@ -1,0 +1,161 @@
+"""The commit of a catalog change where every process coordinates (PROTOCOL rules 55, 77).
+
+Its rows are prepared; it takes its turn in the book; an entry of the metadata group that names its
+life and the change before it decides. Once all living processes have applied that, the rows are
+made visible and the client is answered.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import CatalogChangeAt, ForgetDecisions
+from nodedb.book.message import CATALOG_COMMIT, COMMIT_MODE
+from nodedb.book.questions import propose_by_leader
+from nodedb.errors import LeaderChanged
+from nodedb.lives.calls import started
+from sql.errors import DiskFull, SqlError, StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cluster.metadata.state import ClusterState
+    from nodedb.lives.process import Lives
+    from nodedb.txn.distributed import Coordinator
+    from nodedb.txn.part import Part
+    from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.transaction import Transaction
+    from nodedb.waiter import Interrupts
+
+DECISION_SECONDS: Final = 10.0
+FINISHED_MAX: Final = 16
+"""So many decisions of one process are forgotten together."""
+
+
+class OrderedChanges:
+    """Those of one process. ``catch_up`` fetches the timestamp that a change is stamped with."""
+
+    def __init__(
+        self,
+        running: RunningTransactions,
+        coordinator: Coordinator,
+        lives: Lives,
+        cluster: Callable[[], ClusterState],
+        catch_up: Callable[[Interrupts], Awaitable[object]],
+    ) -> None:
+        self.deciding: set[int] = set()
+        """Transactions with rows, from their first prepare to their decision."""
+        self._running = running
+        self._coordinator = coordinator
+        self._lives = lives
+        self._cluster = cluster
+        self._catch_up = catch_up
+        self._finished: list[int] = []
+        self._stop_waiting: Callable[[], None] | None = None
+        lives.on_begin.append(self._on_new_life)
+
+    def _on_new_life(self) -> None:
+        """Have a change of the last life look its outcome up, before one of this life hides it."""
+        if self._stop_waiting is not None:
+            self._stop_waiting()
+
+    async def commit(
+        self, transaction: Transaction, part: Part | None, make: Callable[[], bytes | None]
+    ) -> int:
+        """Commit what ``make`` makes of the newest catalog, and a part's rows; returns its index.
+
+        After 40003 the groups ask the metadata leader; after any other error nothing has happened.
+        """
+        if part is None:
+            index = await self._decide(transaction, make, CatalogChangeAt(b"", transaction.life))
+            await self._publish(index)
+            return index
+        prepared_index, timestamp = self._cluster().applied_index, 0
+        self.deciding.add(part.id)
+        try:
+            timestamp = await part.prepare_for(METADATA_GROUP)
+            draft = CatalogChangeAt(
+                b"", transaction.life, part.id, timestamp, prepared_index=prepared_index
+            )
+            index = await self._decide(transaction, make, draft)
+        except SqlError as error:
+            if timestamp and not isinstance(error, StatementCompletionUnknown):
+                self._coordinator.later(self._finish(part, 0))
+            raise
+        finally:
+            self.deciding.discard(part.id)
+        await self._publish(index)
+        await part.conclude(self._finish(part, timestamp))
+        return index
+
+    async def _decide(
+        self, transaction: Transaction, make: Callable[[], bytes | None], draft: CatalogChangeAt
+    ) -> int:
+        locks, node_id = self._running.table_locks, self._lives.node_id
+        await locks.take(transaction, CATALOG_COMMIT, COMMIT_MODE)
+        try:
+            while True:
+                await self._catch_up(transaction.interrupts)
+                self._running.check_life(transaction)
+                base_index, payload = self._cluster().catalog_order.index, make()
+                assert payload is not None, "there was something to change a moment ago"
+                command = replace(draft, payload=payload, node_id=node_id, base_index=base_index)
+                if index := await self._propose(command):
+                    return index
+                if self._cluster().catalog_order.index == base_index:
+                    raise LeaderChanged  # Its life is over, or a group has given it up.
+        finally:
+            locks.release(transaction, CATALOG_COMMIT, COMMIT_MODE)
+
+    async def _propose(self, command: CatalogChangeAt) -> int:
+        """Return the index at which a command took effect, 0 if it never will."""
+        lives, is_ordered = self._lives, True
+        proposed = started(propose_by_leader(lives, command))
+
+        def stop_waiting() -> None:
+            proposed.set_error(_outcome_unknown())
+
+        timer = self._running.schedule.later(DECISION_SECONDS, stop_waiting)
+        self._stop_waiting = stop_waiting
+        try:
+            await proposed
+        except DiskFull:
+            raise
+        except SqlError:
+            is_ordered = False
+        finally:
+            timer.cancel()
+            self._stop_waiting = None
+        index = self._cluster().catalog_order.last_of(command.node_id)
+        if index > command.base_index:
+            return index
+        if is_ordered or lives.has_ended(command.fence):
+            return 0
+        # It may yet take effect, so its locks must stay until the log says that it cannot.
+        if lives.life == command.fence:
+            lives.give_up()
+        raise _outcome_unknown()
+
+    async def _publish(self, index: int) -> None:
+        try:
+            await self._lives.all_applied(index)
+        except SqlError as error:
+            raise _outcome_unknown() from error
+
+    async def _finish(self, part: Part, outcome: int) -> None:
+        if await part.finish(outcome) and outcome:
+            self._finished.append(part.id)
+        if len(self._finished) >= FINISHED_MAX:
+            command, self._finished = ForgetDecisions(tuple(sorted(self._finished))), []
+            self._coordinator.later(propose_by_leader(self._lives, command))
+
+
+def _outcome_unknown() -> StatementCompletionUnknown:
+    return StatementCompletionUnknown(
+        "could not determine whether the transaction was committed",
+        detail="The leader of the metadata group was lost before it answered.",
+        hint="Look for its effects before running it again.",
+    )
