@@ -1,0 +1,427 @@
+"""Sessions of several processes that lock tables and change the catalog, in virtual time.
+
+Real are the book's keeper and clients, the lock tables, the commit of catalog changes and the
+metadata's state machine. The metadata log is a list that each process applies when it gets to it,
+and lives end whenever chance has it. Letters are lost, late and doubled; processes pause and crash;
+deposed keepers go on for a while.
+
+A table's definition is a number, which DDL raises by one.
+"""
+
+from __future__ import annotations
+
+import itertools
+import random
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from cluster.metadata.command import (
+    AbortChange,
+    CatalogChangeAt,
+    Command,
+    TimestampWindow,
+    decode_command,
+)
+from cluster.metadata.state import ClusterState
+from nodedb.book.client import BookClient
+from nodedb.book.keeper import BookKeeper
+from nodedb.book.message import Letter, decode_letter, encode_letter
+from nodedb.book.questions import questions
+from nodedb.errors import LeaderChanged
+from nodedb.kv import locks as modes
+from nodedb.kv.locks import CONFLICTS, LockTable
+from nodedb.lives.calls import in_background
+from nodedb.txn.ordered_changes import OrderedChanges
+from nodedb.txn.table_locks import TableLocks, Taken
+from nodedb.txn.transaction import Transaction
+from nodedb.txn.waiting import LockWaits
+from nodedb.waiter import Interrupts, Waiter
+from sql.errors import SqlError, StatementCompletionUnknown
+from tests.lib.raft_checks import Violation
+from tests.simulation.virtual_time import Call, VirtualTime
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+TABLES = 1, 2
+TABLE_MODES = [1 << bit for bit in range(4, 12)] + [modes.ACCESS_EXCLUSIVE, modes.ROW_EXCLUSIVE]
+ADVISORY = "advisory", 1, 1
+STORM_SECONDS = 20.0
+NOTHING = TimestampWindow(0)
+
+
+def require(holds: object, what: str) -> None:
+    if not holds:
+        raise Violation(what)
+
+
+class Replica:
+    """The metadata group's state, up to some entry."""
+
+    def __init__(self) -> None:
+        self.cluster = ClusterState()
+        self.definitions = dict.fromkeys(TABLES, 0)
+        self.lives: dict[int, int] = {}
+
+    def apply(self, command: Command, lives: dict[int, int]) -> list[tuple[int, int, int]]:
+        """Apply the next entry; returns (table, definition, transaction) of what it has changed."""
+        self.lives = lives
+        outcome = self.cluster.apply(command, self.cluster.applied_index + 1)
+        changes = [msgspec.msgpack.decode(each) for each in getattr(outcome, "payloads", ())]
+        self.definitions.update((table, definition) for table, definition, _ in changes)
+        return changes
+
+    def catalog_index(self) -> int:
+        return self.cluster.catalog_order.index
+
+
+class PreparedRows:
+    """Rows that come with a change. Their group may ask what has become of them at any time."""
+
+    def __init__(self, world: BookWorld, transaction_id: int) -> None:
+        self.id, self._world = transaction_id, world
+
+    async def prepare_for(self, primary: int) -> int:
+        if self._world.chance(0.3):
+            self._world.time.later(self._world.delay(), self._ask)
+        return self.id
+
+    def _ask(self) -> None:
+        self._world.append(AbortChange(self.id))
+        if self.id not in self._world.committed:
+            self._world.aborted.add(self.id)
+
+    async def finish(self, outcome: int) -> bool:
+        require(bool(outcome) == (self.id in self._world.committed), "rows without their change")
+        return True
+
+    async def conclude(self, telling: Any) -> None:
+        await telling
+
+
+class BookProcess:
+    """A process: its own schedule, clock, lives and running transactions."""
+
+    def __init__(self, world: BookWorld, node_id: int) -> None:
+        self.world, self.node_id, self.schedule = world, node_id, self
+        self.replica = Replica()
+        self.life = self.serving_life = 0
+        self.last_life = world.truth.lives.get(node_id, 0)
+        self.paused_until = 0.0
+        self.is_dead = False
+        self.on_begin: list[Callable[[], None]] = []
+        self.transactions: list[Transaction] = []
+        self.locks = LockTable()
+        self.locks.on_wait = lambda *_: None
+        self.waits = LockWaits(self.locks, self, self)
+        self.table_locks = TableLocks(self.locks, self.waits, self, self, lambda: True)
+        background = type("Background", (), {"later": staticmethod(in_background)})
+        self.changes = OrderedChanges(
+            self, background, self, lambda: self.replica.cluster, lambda _: self.sleep(0.001)
+        )
+
+    def later(self, seconds: float, callback: Callable[[], None]) -> Call:
+        call, time = Call(callback), self.world.time
+
+        def run() -> None:
+            if time.now < self.paused_until:
+                time.later(self.paused_until - time.now + 1e-6, run)
+            elif call.callback is not None and not self.is_dead:
+                callback()
+
+        time.later(seconds, run)
+        return call
+
+    def soon(self, callback: Callable[[], None]) -> None:
+        self.later(0.0, callback)
+
+    def wall_us(self) -> int:
+        return int(self.world.time.now * 1e6)
+
+    def sleep(self, seconds: float) -> Waiter[None]:
+        waiter: Waiter[None] = Waiter()
+        self.later(seconds, partial(waiter.set_result, None))
+        return waiter
+
+    # The log, and lives
+
+    def apply_up_to(self, index: int) -> None:
+        for entry in self.world.log[self.replica.cluster.applied_index : index]:
+            self.replica.apply(*entry)
+        life, locks = self.replica.lives.get(self.node_id, 0), self.table_locks
+        if life != self.life:
+            self._end_life()
+        if life > self.last_life:
+            in_background(self._begin_life(life))
+        if locks.book is not None:
+            locks.book.hear()
+        if locks.keeper is not None:
+            locks.keeper.follow_lives(self.replica.lives.values())
+
+    async def _begin_life(self, life: int) -> None:
+        self.life = self.last_life = life
+        book = self.table_locks.book = BookClient(
+            life, self.locks, self, self.send, self.replica.catalog_index, self.waits.releasing
+        )
+        await self.read_book(book)
+        self.serving_life = life
+        for callback in self.on_begin:
+            callback()
+
+    async def read_book(self, book: BookClient) -> None:
+        await book.read
+
+    def _end_life(self) -> None:
+        book, self.table_locks.book = self.table_locks.book, None
+        self.life = self.serving_life = 0
+        if book is not None:
+            book.close()
+        for transaction in list(self.transactions):
+            transaction.interrupts.interrupt(LeaderChanged())
+
+    def give_up(self) -> None:
+        self._end_life()
+        self.later(self.world.delay(), partial(self.world.new_life, self.node_id))
+
+    def has_ended(self, life: int) -> bool:
+        return life not in self.replica.lives.values()
+
+    def check_life(self, transaction: Transaction) -> None:
+        if transaction.life != self.serving_life:
+            raise LeaderChanged
+
+    async def applied(self, index: int) -> None:
+        while self.replica.cluster.applied_index < index:
+            await self.sleep(0.02)
+
+    async def all_applied(self, index: int) -> None:
+        while not self.world.have_all_applied(index):
+            await self.sleep(0.02)
+
+    async def ask_leader(self, method: int, payload: bytes, *, is_once: bool) -> bytes:
+        world, command = self.world, decode_command(questions.decode(payload).command)
+        if world.chance(0.2):
+            world.time.later(world.random.random(), partial(world.append, command))
+            raise StatementCompletionUnknown("lost") if world.chance(0.7) else LeaderChanged()
+        await self.sleep(world.delay())
+        return msgspec.msgpack.encode(world.append(command))
+
+    # The book
+
+    def lead(self) -> None:
+        edition = self.world.append(NOTHING)
+        self.apply_up_to(edition)
+        for process in self.world.processes.values():
+            if (old := process.table_locks.keeper) is not None:
+                process.later(self.world.random.random(), partial(process.step_down, old))
+        keeper = self.table_locks.keeper = BookKeeper(
+            edition, self, self._send_to_life, self.replica.catalog_index, lambda: 1
+        )
+        keeper.locks.on_wait = self.locks.on_wait
+        keeper.follow_lives(self.replica.lives.values())
+
+    def step_down(self, keeper: BookKeeper) -> None:
+        keeper.close()
+        if self.table_locks.keeper is keeper:
+            self.table_locks.keeper = None
+
+    def _send_to_life(self, letter: Letter) -> None:
+        self.send(self.world.homes[letter.life], letter)
+
+    def send(self, node_id: int, letter: Letter) -> None:
+        world, encoded = self.world, encode_letter(letter)
+        receiver = world.processes[node_id]
+        for _ in range(1 - world.chance(0.03) + world.chance(0.05)):
+            receiver.later(world.delay(), partial(receiver.receive, self.node_id, encoded))
+
+    def receive(self, node_id: int, encoded: bytes) -> None:
+        letter, locks = decode_letter(encoded), self.table_locks
+        if letter.is_for_keeper and locks.keeper is not None:
+            locks.keeper.on_letter(letter)
+        elif not letter.is_for_keeper and locks.book is not None:
+            locks.book.on_letter(node_id, letter)
+
+    # Sessions
+
+    def begin(self, session: int) -> Transaction:
+        transaction = Transaction(next(self.world.numbers), session, Interrupts(), 0)
+        transaction.life = self.serving_life
+        self.transactions.append(transaction)
+        return transaction
+
+    def end(self, transaction: Transaction) -> None:
+        self.world.holders.pop(transaction, None)
+        self.transactions.remove(transaction)
+        self.table_locks.release_all(transaction)
+
+    async def session(self, number: int) -> None:
+        world = self.world
+        while world.is_stormy:
+            await self.sleep(world.random.random() * 0.3)
+            if self.serving_life:
+                transaction = self.begin(number)
+                try:
+                    await self._transact(transaction)
+                except SqlError as error:
+                    world.answers[error.sqlstate] += 1
+                    if not isinstance(error, StatementCompletionUnknown):
+                        require(transaction.id not in world.committed, "failed, and committed")
+                        world.aborted.add(transaction.id)
+                self.end(transaction)
+
+    async def _transact(self, transaction: Transaction) -> None:
+        """Lock one resource. One session alone strengthens its lock, so no wait is a deadlock."""
+        world, choice = self.world, self.world.random.choice
+        resource = choice([*TABLES, ADVISORY])
+        known = (
+            TABLE_MODES if resource in TABLES else [modes.ADVISORY_SHARE, modes.ADVISORY_EXCLUSIVE]
+        )
+        transaction.lock_timeout_ms = choice([0, 0, 0, 30])
+        for _ in range(3 if transaction.process_id == 10 else 1):
+            mode = choice(known)
+            if not await self.lock(transaction, resource, mode, waits=not world.chance(0.2)):
+                return
+            await transaction.interrupts.wait(self.sleep(choice([0.001, 0.02, 0.3])))
+        if mode == modes.ACCESS_EXCLUSIVE:
+            await self._alter(transaction, resource)
+
+    async def lock(
+        self, transaction: Transaction, resource: Any, mode: int, *, waits: bool = True
+    ) -> bool:
+        world, definitions = self.world, self.replica.definitions
+        seen, index = definitions.get(resource), self.replica.catalog_index()
+        taken = await self.table_locks.take(
+            transaction, resource, mode, waits=waits, seen_index=index
+        )
+        world.answers[taken.name] += 1
+        self.check_life(transaction)
+        if taken is not Taken.NOT and world.lives(transaction):
+            world.require_alone(transaction.id, resource, mode)
+            world.holders.setdefault(transaction, []).append((resource, mode))
+            relied_on = seen if taken is Taken.FREE else definitions.get(resource)
+            require(relied_on == world.truth.definitions.get(resource), "an old definition")
+        return taken is not Taken.NOT
+
+    async def _alter(self, transaction: Transaction, table: int) -> None:
+        world = self.world
+        first = await self.table_locks.book_of(transaction).ask_ids(1)
+        if world.lives(transaction):
+            require(world.ids.get(first) not in world.truth.lives.values(), "an id given twice")
+            world.ids[first] = transaction.life
+        change = table, self.replica.definitions[table] + 1, transaction.id
+        rows = PreparedRows(world, transaction.id) if world.chance(0.5) else None
+        index = await self.changes.commit(transaction, rows, lambda: msgspec.msgpack.encode(change))
+        require(world.committed.get(transaction.id) == index, "answered, and not committed")
+        require(world.have_all_applied(index), "answered before all have applied it")
+        world.answers["altered"] += 1
+
+
+class BookWorld:
+    """Three processes, and what is true."""
+
+    def __init__(self, seed: int) -> None:
+        self.random, self.time = random.Random(seed), VirtualTime()
+        self.is_stormy = False
+        self.log: list[tuple[Command, dict[int, int]]] = []
+        self.truth = Replica()
+        self.numbers = itertools.count(1)
+        self.homes: dict[int, int] = {}
+        self.holders: dict[Transaction, list[tuple[Any, int]]] = {}
+        self.committed: dict[int, int] = {}
+        self.aborted: set[int] = set()
+        self.ids: dict[int, int] = {}
+        self.answers: Counter[str] = Counter()
+        self.processes = {node_id: BookProcess(self, node_id) for node_id in (1, 2, 3)}
+        for node_id in self.processes:
+            self.new_life(node_id)
+        self.processes[1].lead()
+        self.pass_time(1.0)
+
+    def pass_time(self, seconds: float) -> None:
+        self.time.run_until(self.time.now + seconds, lambda: None)
+
+    def chance(self, share: float) -> bool:
+        return self.is_stormy and self.random.random() < share
+
+    def delay(self) -> float:
+        return self.random.random() * 0.5 if self.chance(0.03) else 0.001
+
+    def append(self, command: Command, lives: dict[int, int] | None = None) -> int:
+        lives = self.truth.lives if lives is None else lives
+        if isinstance(command, CatalogChangeAt) and command.fence not in lives.values():
+            command = NOTHING
+        self.log.append((command, lives))
+        index, before = len(self.log), dict(self.truth.definitions)
+        for table, definition, transaction_id in self.truth.apply(command, lives):
+            require(definition == before[table] + 1, "a change made of another catalog")
+            require(transaction_id not in self.aborted, "given up, and committed")
+            self.require_alone(transaction_id, table, modes.ACCESS_EXCLUSIVE)
+            self.committed[transaction_id] = index
+        for process in self.processes.values():
+            lag = self.random.random() if self.chance(0.15) else 0.001
+            process.later(lag, partial(process.apply_up_to, index))
+        return index
+
+    def new_life(self, node_id: int) -> None:
+        life = len(self.log) + 1
+        self.homes[life] = node_id
+        self.append(NOTHING, self.truth.lives | {node_id: life})
+
+    def lives(self, transaction: Transaction) -> bool:
+        return transaction.life in self.truth.lives.values()
+
+    def have_all_applied(self, index: int) -> bool:
+        return all(
+            life > index or self.processes[node_id].replica.cluster.applied_index >= index
+            for node_id, life in self.truth.lives.items()
+        )
+
+    def require_alone(self, transaction_id: int, resource: Any, mode: int) -> None:
+        for other, held in self.holders.items():
+            if other.id != transaction_id and self.lives(other):
+                conflicts = any(r == resource and m & CONFLICTS[mode] for r, m in held)
+                require(not conflicts, "two hold locks that conflict")
+
+    def run(self) -> None:
+        """Work under faults; then all must come to its end, and leave nothing behind."""
+        self.is_stormy = True
+        for process in self.processes.values():
+            self._open_sessions(process)
+        end = self.time.now + STORM_SECONDS
+        while self.time.now < end:
+            self._strike(self.random.choice(list(self.processes.values())))
+            self.pass_time(self.random.random() * 2)
+        self.is_stormy = False
+        self.pass_time(30.0)
+        for process in self.processes.values():
+            keeper = process.table_locks.keeper
+            require(process.serving_life and not process.transactions, "somebody waits for ever")
+            require(not len(process.locks) and not (keeper and len(keeper.locks)), "a lock stays")
+            require(not process.waits.releasing, "a release is never confirmed")
+        event_count = self.time.event_count
+        self.pass_time(5.0)
+        require(self.time.event_count == event_count, "an idle book is not silent")
+
+    def _open_sessions(self, process: BookProcess) -> None:
+        for number in range(3):
+            in_background(process.session(10 * process.node_id + number))
+
+    def _strike(self, process: BookProcess) -> None:
+        node_id = process.node_id
+        match self.random.choice(["lead", "lead", "pause", "bar", "crash"]):
+            case "lead":
+                process.soon(process.lead)
+            case "pause":
+                process.paused_until = self.time.now + self.random.random()
+            case "bar":
+                self.new_life(node_id)
+            case _:
+                process.is_dead = True
+                again = self.processes[node_id] = BookProcess(self, node_id)
+                self.new_life(node_id)
+                self._open_sessions(again)
+                if process.table_locks.keeper is not None:
+                    again.soon(again.lead)

@@ -1,0 +1,179 @@
+"""The book and catalog changes from any process: seeds, canaries, and the order of a queue.
+
+``BOOK_SEEDS=2000`` runs more seeds.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from cluster.metadata.catalog_order import ABORT_MARKS_MAX, CatalogOrder
+from nodedb.book import channel
+from nodedb.book.client import BookClient
+from nodedb.book.keeper import BookKeeper
+from nodedb.kv.locks import ACCESS_EXCLUSIVE, ACCESS_SHARE, ADVISORY_EXCLUSIVE, ROW_EXCLUSIVE, SHARE
+from nodedb.lives.calls import started
+from nodedb.txn.ordered_changes import OrderedChanges
+from tests.lib.raft_checks import Violation
+from tests.simulation.book import ADVISORY, BookProcess, BookWorld
+
+if TYPE_CHECKING:
+    from nodedb.waiter import Waiter
+
+TRIES = 100
+
+
+@pytest.mark.parametrize("seed", range(int(os.environ.get("BOOK_SEEDS", "25"))))
+def test_no_checker_fires(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    if seed % 5 == 0:
+        monkeypatch.setattr(channel, "LETTER_NOTES_MAX", 3)
+    world = BookWorld(seed)
+    world.run()
+    assert world.answers["FREE"] > 10
+
+
+async def _skipped(*_: object) -> None:
+    pass
+
+
+def _open_with_the_first_answer(keeper: BookKeeper, real: Any = BookKeeper._maybe_open) -> None:
+    if len(keeper._untold) < len(keeper._channels):
+        keeper._untold.clear()
+    real(keeper)
+
+
+def _hear_at_once(client: BookClient) -> None:
+    while client._inbox:
+        client._on_note(client._inbox.popleft()[1])
+
+
+def _any_base(order: CatalogOrder, real: Any = CatalogOrder.refusal, **named: int) -> object:
+    return real(order, **named | {"base_index": order.index})
+
+
+CANARIES = {
+    "74: serves before it has read the book": (BookProcess, "read_book", _skipped),
+    "74: grants before all have told": (BookKeeper, "_maybe_open", _open_with_the_first_answer),
+    "74: a lock comes before the last holder's change": (BookClient, "hear", _hear_at_once),
+    "77: the base index is not checked": (CatalogOrder, "refusal", _any_base),
+    "77: a question leaves no mark": (CatalogOrder, "with_abort_mark", lambda order, **_: order),
+    "77: answered before all have applied it": (OrderedChanges, "_publish", _skipped),
+    "77: an unknown outcome frees the locks": (BookProcess, "give_up", lambda _: None),
+    "an upgrade waits behind its waiters": (BookKeeper, "_overtaken_by", lambda *_: []),
+}
+
+
+@pytest.mark.parametrize("name", CANARIES)
+def test_canary_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(*CANARIES[name])
+    with pytest.raises(Violation) as caught:
+        for seed in range(TRIES):
+            BookWorld(seed).run()
+    print(f"{name}: seed {seed}: {caught.value}")
+
+
+class Locker:
+    """A transaction at a process of a world without faults."""
+
+    def __init__(self, world: BookWorld, node_id: int) -> None:
+        self._world, self.process = world, world.processes[node_id]
+        self.transaction = self.process.begin(next(world.numbers))
+
+    def lock(self, mode: int, resource: Any = 1, *, waits: bool = True) -> Waiter[bool]:
+        locking = started(self.process.lock(self.transaction, resource, mode, waits=waits))
+        self._world.pass_time(1.0)
+        return locking
+
+    def end(self, seconds: float = 1.0) -> None:
+        self.process.end(self.transaction)
+        self._world.pass_time(seconds)
+
+    @property
+    def holds(self) -> bool:
+        return bool(self.transaction.held)
+
+
+@pytest.mark.parametrize("has_new_keeper", [False, True])
+def test_weak_and_strong_requests_are_served_in_their_order(has_new_keeper: bool) -> None:
+    world = BookWorld(0)
+    wanted = [SHARE, ACCESS_EXCLUSIVE, ACCESS_SHARE, ACCESS_EXCLUSIVE, ROW_EXCLUSIVE, SHARE]
+    line = [Locker(world, 3 - place % 3) for place in range(len(wanted))]
+    for locker, mode in zip(line, wanted, strict=True):
+        locker.lock(mode)
+    if has_new_keeper:
+        world.processes[2].lead()
+        world.pass_time(2.0)
+    for locker in line:
+        assert [each for each in line if each.holds] == [locker]
+        locker.end()
+
+
+def test_a_reader_that_alters_goes_before_who_waits_for_it() -> None:
+    world = BookWorld(0)
+    reader, other, later = (Locker(world, node_id) for node_id in (1, 2, 3))
+    reader.lock(ACCESS_SHARE)
+    other.lock(ACCESS_EXCLUSIVE)
+    later.lock(ACCESS_SHARE)
+    assert reader.lock(ACCESS_EXCLUSIVE).done
+    assert (other.holds, later.holds) == (False, False)
+    reader.end()
+    assert (other.holds, later.holds) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("resource", "held", "tried"),
+    [(ADVISORY, ADVISORY_EXCLUSIVE, ADVISORY_EXCLUSIVE), (1, ACCESS_EXCLUSIVE, ACCESS_SHARE)],
+)
+def test_a_try_finds_free_what_was_just_released(resource: Any, held: int, tried: int) -> None:
+    world = BookWorld(0)
+    first, second = Locker(world, 2), Locker(world, 3)
+    first.lock(held, resource)
+    assert second.lock(tried, resource, waits=False).done
+    assert not second.holds
+    first.process.paused_until = world.time.now + 0.5  # Its letter is late.
+    first.end(0.0)
+    second.lock(tried, resource, waits=False)
+    assert second.holds
+
+
+def test_a_short_lock_timeout_does_not_fail_a_free_lock() -> None:
+    locker = Locker(BookWorld(0), 2)
+    locker.transaction.lock_timeout_ms = 1
+    locker.lock(ACCESS_EXCLUSIVE)
+    assert locker.holds
+
+
+def test_a_holder_is_suspected_only_while_somebody_waits_for_it() -> None:
+    world = BookWorld(0)
+    holder, reader, keeper = (
+        Locker(world, 2),
+        Locker(world, 3),
+        world.processes[1].table_locks.keeper,
+    )
+    holder.lock(ACCESS_EXCLUSIVE)
+    assert keeper.take_awaited_lives() == set()
+    reader.lock(ACCESS_SHARE)
+    reader.process.table_locks.book.tick()
+    world.pass_time(0.1)
+    assert keeper.take_awaited_lives() == {holder.process.life}
+
+
+def test_a_keeper_out_of_reach_ends_the_wait() -> None:
+    world = BookWorld(0)
+    world.processes[1].is_dead = True
+    locking = Locker(world, 2).lock(SHARE)
+    world.pass_time(11.0)
+    world.processes[2].table_locks.book.tick()
+    assert locking.error.sqlstate == "57P03"
+
+
+def test_a_forgotten_abort_mark_still_refuses() -> None:
+    order = CatalogOrder()
+    for number in range(1, ABORT_MARKS_MAX + 2):
+        order = order.with_abort_mark(transaction_id=number, index=10 + number)
+    assert len(order.abort_marks) == ABORT_MARKS_MAX
+    assert order.refusal(base_index=0, transaction_id=1, prepared_index=10) is not None
+    assert order.refusal(base_index=0, transaction_id=1000, prepared_index=11) is None
