@@ -182,6 +182,11 @@ class Interrupts:
         """Forget what is pending: the statement it was meant for is over."""
         self.pending = None
 
+    @property
+    def waiter(self) -> Waiter[Any] | None:
+        """What the statement waits for just now, if an interrupt would end that."""
+        return self._waiter
+
     def watch(self, waiter: Waiter[Any]) -> None:
         """Have an interrupt end a wait without a coroutine, until ``unwatch``."""
         self._waiter = waiter

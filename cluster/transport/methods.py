@@ -33,6 +33,7 @@ GROUP_LOAD: Final = 21
 WRITTEN_ROWS: Final = 22
 SCHEDULER_REST: Final = 23
 NOTIFY_DELIVER: Final = 24
+REPLICA_READ: Final = 27
 
 # Streams.
 EXECUTE: Final = 1
@@ -63,5 +64,6 @@ METHOD_NAMES: Final = {
     GROUP_LEADERS: "group leaders",
     GROUP_LOAD: "group load",
     NOTIFY_DELIVER: "notify deliver",
+    REPLICA_READ: "replica read",
 }
 STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot"}

@@ -16,6 +16,7 @@ from cluster.transport.methods import DATA_GROUP
 from nodedb.kv import request as r
 from nodedb.kv.exchange import ANSWER_SECONDS, Exchange
 from nodedb.kv.group_requests import GroupRequests, begin_answer
+from nodedb.member.replica_reads import READS, ReplicaReads
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -55,6 +56,7 @@ class GroupCalls(GroupRequests):
         self._metadata = metadata
         self._replicator = replicator
         self._transport = member.transport
+        self._replica_reads = ReplicaReads(member, transactions)
         self._fencing = fencing
         self._decided = decided
         self._transport.own_duplex = self.make_exchange
@@ -67,6 +69,8 @@ class GroupCalls(GroupRequests):
     def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
         """Have a group's leader answer. Awaiting it raises Unanswered."""
         if self._transactions.has_lives:
+            if isinstance(request, READS) and (read := self._replica_reads.ask(group_id, request)):
+                return read
             return super().ask(group_id, request)
         return self._call(group_id, request)
 
