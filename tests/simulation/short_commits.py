@@ -1,0 +1,193 @@
+"""The transactions of ``tests.simulation.transactions``, committed as where all coordinate.
+
+Timestamps come in batches, leaders answer without a coroutine where they can, and the last group
+decides. Some transactions also write a key without its lock, as rows of a table without a key are.
+``CANARIES`` are such worlds with one mistake each.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from nodedb.kv import request as r
+from nodedb.kv.effects import CommitSteps
+from nodedb.kv.keys import index_prefix
+from nodedb.kv.leaseholder import Leaseholder
+from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
+from nodedb.txn.timestamp_batches import BatchedTimestamps, TimestampBatch
+from nodedb.waiter import Runner, Waiter
+from tests.simulation import transaction_canaries as mistakes
+from tests.simulation.calls import raise_bugs
+from tests.simulation.transactions import (
+    DATA_GROUPS,
+    HastyWorld,
+    TransactionMember,
+    TransactionWorld,
+    WatchedGroup,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.kv.exchange import OnAnswer
+    from nodedb.kv.pending import Pending
+
+LIFE: Final = 1 << 32
+TURN_SECONDS: Final = 0.01
+_UNLOCKED: Final = index_prefix(1 << 30, 1)
+
+
+class SteppedGroup(WatchedGroup):
+    """Shows its world each step of a shared entry."""
+
+    def apply(self, value: Any, index: int) -> Iterator[int] | None:
+        if not isinstance(value, CommitSteps):
+            return super().apply(value, index)
+        self._world.paths["shared"] += len(value.steps) > 1
+        slices = None
+        for step in value.steps:
+            assert slices is None
+            slices = super().apply(step, index)
+        return slices
+
+
+class LivingTransaction(DistributedTransaction):
+    life = LIFE
+
+    async def commit(self, check_life: Any = None) -> int:
+        chance = self.id >> 18
+        if self._writes and chance % 2:
+            group_id = DATA_GROUPS[chance % len(DATA_GROUPS)]
+            self.put((group_id, _UNLOCKED + self.id.to_bytes(8, "big")), b"x", 0)
+        return await super().commit(check_life)
+
+
+class LivingCoordinator(Coordinator):
+    async def begin(self, level: Level) -> DistributedTransaction:
+        return LivingTransaction(self, await self.timestamp(10.0), level)
+
+
+class SimulatedWay:
+    """Implements ``nodedb.txn.timestamp_batches.OracleWay``."""
+
+    def __init__(self, node: BatchingMember) -> None:
+        self._node = node
+
+    def sample(self, _count: int) -> int:
+        return 0
+
+    def applied_index(self) -> int:
+        return 0
+
+    def flush_soon(self) -> None:
+        self._node.later(TURN_SECONDS, self._node.batches.flush)
+
+    def send(self, request: r.TakeTimestamps, on_answer: OnAnswer) -> None:
+        Runner(self._ask(request, on_answer), raise_bugs).step()
+
+    async def _ask(self, request: r.TakeTimestamps, on_answer: OnAnswer) -> None:
+        node = self._node
+        try:
+            answer = await node.ask(0, request)
+        except r.Unanswered:
+            answer = None
+        if node.random.random() < 0.1:
+            await node.coordinator.pause(node.random.uniform(0, 0.6))
+        on_answer(answer)
+
+
+class BatchingMember(TransactionMember):
+    batches: BatchedTimestamps
+
+    def allocate(self) -> TimestampBatch:
+        return self.batches.allocate()
+
+    async def _on_request(self, _sender: int, payload: bytes) -> bytes:
+        group_id, encoded = msgspec.msgpack.decode(payload)
+        request = r.decode_request(encoded)
+        if isinstance(request, r.TakeTimestamps):
+            return r.encode(await self._give(request.count))
+        leader = self.leaseholders[group_id]
+        is_step = isinstance(request, r.Commit | r.Prepare | r.Finish)
+        begun = leader.at_once[type(request)](request, LIFE) if is_step else None
+        answer = await (begun or leader.answer(request))
+        self.world.paths["renewed"] += answer == r.Refused(r.BEFORE_TERM)
+        self.world.check_answer(self, group_id, request, answer)
+        return r.encode(answer)
+
+    async def _give(self, count: int) -> r.Answer:
+        try:
+            first = await self.oracle.take(count)
+        except r.Unanswered:
+            return r.Refused(r.NOT_SERVED, self.core(0).leader_id)
+        self.world.check_number(self, first)
+        return r.GivenTimestamps(first, 0)
+
+
+class ShortWorld(TransactionWorld):
+    """One run."""
+
+    name = " WORLD=short"
+    member_type = BatchingMember
+    group_type = SteppedGroup
+    coordinator_type = LivingCoordinator
+
+    def number_for_commit(self, node: BatchingMember) -> TimestampBatch:
+        return node.allocate()
+
+    def make_coordinator(self, node: BatchingMember) -> Coordinator:
+        coordinator = super().make_coordinator(node)
+        node.batches = BatchedTimestamps(SimulatedWay(node), coordinator, node)
+        return coordinator
+
+
+class HastyShortWorld(ShortWorld, HastyWorld):
+    """One whose groups change leaders all the time."""
+
+    name = " WORLD=hasty-short"
+
+
+class JoinsWhatHasLeft(Leaseholder):
+    """Gives a commit the timestamp that was asked for before its marks (rule 72)."""
+
+    def _number(self, request: r.Commit, pending: Pending) -> Waiter[r.Answer]:
+        if self._asking is None or not self._validated:
+            return super()._number(request, pending)
+        answer: Waiter[r.Answer] = Waiter()
+        pending.bound = self._validated[0][1].bound
+        self._validated.append((request, pending, answer))
+        return answer
+
+
+class NoDecision(Leaseholder):
+    """Commits as an only group would, and so tells the others that nothing came of it (rule 20)."""
+
+    def _number(self, request: r.Commit, pending: Pending) -> Waiter[r.Answer]:
+        return super()._number(msgspec.structs.replace(request, groups=()), pending)
+
+    async def _status(self, request: r.Status) -> r.Ended:
+        self._records._recent.pop(request.transaction_id, None)  # As after a restart.
+        return await super()._status(request)
+
+
+class SnapshotFromReserve(LivingCoordinator):
+    """Reads at the timestamp that was only to be a name (rule 5)."""
+
+    async def begin(self, level: Level) -> DistributedTransaction:
+        name = self._schedule.batches.take_name()
+        return LivingTransaction(self, name, level) if name else await super().begin(level)
+
+
+def _world(**types: type) -> type[HastyShortWorld]:
+    return type("CanaryWorld", (HastyShortWorld,), types)
+
+
+CANARIES: Final = {
+    "joins a request that has left": _world(leaseholder_type=JoinsWhatHasLeft),
+    "last group keeps no decision": _world(leaseholder_type=NoDecision),
+    "no mark before the last group commits": _world(leaseholder_type=mistakes.UnknownIsAborted),
+    "last group holds no reads": _world(leaseholder_type=mistakes.OneGroupReadsNotHeld),
+    "snapshot from the reserve": _world(coordinator_type=SnapshotFromReserve),
+}

@@ -1,0 +1,106 @@
+"""One request for timestamps serves a turn of the loop, and brings names and row ids along."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from nodedb.kv import request as r
+from nodedb.kv.served_group import NewestTimestamp
+from nodedb.txn.leader_requests import LeaderRequests
+from nodedb.txn.timestamp_batches import (
+    BEHIND_SECONDS,
+    NAME_COUNT,
+    POLL_SECONDS,
+    ROWID_SECONDS,
+    BatchedTimestamps,
+)
+from tests.unit.nodedb.txn.simulation import SimulatedSchedule
+
+
+class Way:
+    """To an oracle elsewhere, whose answers wait until the test delivers them."""
+
+    def __init__(self) -> None:
+        self.schedule = schedule = SimulatedSchedule()
+        self.following = 1
+        self.index = self.applied = 0
+        self.away: list[tuple[Any, r.GivenTimestamps]] = []
+        leaders = LeaderRequests(None, None, NewestTimestamp(), schedule, schedule.monotonic)
+        self.batches = BatchedTimestamps(self, leaders, schedule)
+
+    def sample(self, _count: int) -> int:
+        return 0
+
+    def send(self, request: r.TakeTimestamps, on_answer: Any) -> None:
+        self.away.append((on_answer, r.GivenTimestamps(self.following, self.index)))
+        self.following += request.count
+
+    def flush_soon(self) -> None:
+        self.schedule.soon(self.batches.flush)
+
+    def applied_index(self) -> int:
+        return self.applied
+
+    def answer(self, position: int = 0) -> None:
+        self.schedule.run()
+        on_answer, answer = self.away.pop(position)
+        on_answer(answer)
+
+
+def test_a_turn_shares_a_request_and_nobody_joins_one_that_has_left() -> None:
+    way = Way()
+    first, second = way.batches.allocate().join(), way.batches.allocate().join()
+    way.schedule.run()
+    late = way.batches.allocate().join()
+    way.answer()
+    assert first.value < second.value == way.batches.recent
+    assert not late.done
+    way.answer()
+    assert late.value > second.value
+
+
+def test_an_answer_that_was_overtaken_sets_nothing_back() -> None:
+    way = Way()
+    for _ in range(2):
+        way.batches.allocate()
+        way.schedule.run()
+    way.answer(1)
+    recent, rowid = way.batches.recent, way.batches.take_rowids(1)
+    way.answer()
+    assert (way.batches.recent, way.batches.take_rowids(1)) == (recent, rowid + 1)
+
+
+def test_a_timestamp_waits_for_the_metadata_of_its_time_but_not_for_ever() -> None:
+    way = Way()
+    way.index = 7
+    served = way.batches.allocate().join()
+    way.answer()
+    assert (served.done, way.batches.recent) == (False, 0)
+    way.applied, way.index = 7, 8
+    failed = way.batches.allocate().join()
+    way.answer()
+    for _ in range(2 * int(BEHIND_SECONDS / POLL_SECONDS)):
+        way.schedule.advance(POLL_SECONDS)
+    assert served.value == way.batches.recent
+    assert isinstance(failed.error, r.Unanswered)
+
+
+def test_names_are_unique_and_come_before_they_run_out() -> None:
+    way = Way()
+    assert way.batches.take_name() == 0
+    names = set()
+    for _ in range(4):
+        way.answer()
+        names.update(way.batches.take_name() for _ in range(NAME_COUNT * 3 // 4))
+    assert len(names - {0}) == 3 * NAME_COUNT
+    assert max(names) <= way.batches.recent
+
+
+def test_row_ids_come_in_any_number_and_old_ones_are_not_used() -> None:
+    way = Way()
+    assert way.batches.take_rowids(100_000) == 0
+    way.answer()
+    first = way.batches.take_rowids(100_000)
+    assert way.batches.take_rowids(1) == first + 100_000 < way.following
+    way.schedule.advance(2 * ROWID_SECONDS)
+    assert way.batches.take_rowids(1) == 0
