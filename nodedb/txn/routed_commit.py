@@ -208,6 +208,8 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     part, relocation, writes = router.part_of(transaction), router.relocation, transaction.writes
     if transaction.is_gateway and transaction.moves:
         raise leader_has_changed()  # Who waits for the rows at the coordinator asks it.
+    if transaction.moves and router.running.has_lives:
+        await part.tell_moves(transaction.moves)
     await relocation.hold_writes(transaction, part)
     group_of = router.routing.group_of
     await part.take_writes(

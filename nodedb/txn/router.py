@@ -208,7 +208,9 @@ class Router:
     def unlock_rows(self, transaction: Transaction, released: Sequence[Hashable]) -> None:
         """Let go at the leaders of rows that were just let go of here."""
         part = transaction.part
-        if part is not None and released:
+        if part is not None and self.running.has_lives:
+            part.give_back(released)
+        elif part is not None and released:
             modes_of = self.running.locks.modes_of
             left = {key: modes_of(transaction, key) for key in rows_in(released)}
             part.unlock_keys(left)
