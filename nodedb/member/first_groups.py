@@ -28,7 +28,7 @@ def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
         factor = config.replication_factor or int(value_of("replication_factor", None))
         goal = goal_for(
             0,
-            process_count=machine_count * max(config.processes, len(config.neighbours), 1),
+            process_count=machine_count * max(config.processes, 1),
             copy_count=min(factor, machine_count),
         )
     return range(goal.first_group, goal.first_group + goal.group_count)
