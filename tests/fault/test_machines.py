@@ -1,0 +1,144 @@
+"""Stores that get more or fewer processes, and machines that are lost with all of theirs."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING
+
+import psycopg
+import pytest
+
+from nodedb.machine.layout import further_numbers
+from tests.e2e.cluster_process import READY_SECONDS, ClusterProcess, http, query, wait_for
+from tests.e2e.machine_process import eventually, is_running, one_in_each, pids, rpc_addresses
+from tests.e2e.node_process import NodeProcess, run_to_end, running
+from tests.e2e.tls_clients import reload, strict
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+FILL = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 500)"
+COUNT = "SELECT count(*) FROM t"
+
+
+def groups_of(node: NodeProcess, number: int) -> set[int]:
+    """Return the groups beyond the first that a process votes in."""
+    groups = http(node, f"/cluster/status?process={number}")[1].get("groups", [])
+    return {g["group_id"] for g in groups if g["group_id"] > 1 and g["role"] != "learner"}
+
+
+def is_settled(node: NodeProcess) -> bool:
+    return (
+        bool(groups_of(node, 1))
+        and len(query(node, "SELECT DISTINCT group_id FROM [SHOW RANGES]")) > 1
+    )
+
+
+def test_a_store_opens_with_more_and_with_fewer_processes(tmp_path: Path) -> None:
+    store = tmp_path / "store"
+    with running(store) as node:
+        query(node, FILL)
+    with running(store, "--processes", "2") as node:
+        wait_for(lambda: is_settled(node), READY_SECONDS, "rows in the second process")
+        for session in one_in_each(node, 2):
+            assert session.execute(COUNT).fetchall() == [(500,)]
+        children = pids(node)
+    wait_for(lambda: not any(map(is_running, children)), READY_SECONDS, "end of the processes")
+    with running(store, "--processes", "1") as node:
+        assert eventually(node, COUNT) == [(500,)]
+        wait_for(lambda: not further_numbers(store), READY_SECONDS, "retirement")
+        assert len(pids(node)) == 1
+        assert query(node, COUNT) == [(500,)]
+        assert node.stop() == 0
+
+
+def test_a_failed_fsync_stops_the_whole_node(tmp_path: Path) -> None:
+    with running(tmp_path / "store", "--processes", "2", "--fault-injection") as node:
+        children = pids(node)
+        with contextlib.suppress(psycopg.Error, OSError):
+            assert http(node, "/debug/fault?process=1", FSYNC)[0] == 200
+            query(node, FILL)
+        assert node.wait() == 1
+        assert "process 1 has failed: the node stops" in node.log()
+        assert not any(map(is_running, children))
+
+
+@pytest.mark.slow
+def test_a_machine_with_passwords_becomes_a_member_with_certificates(tmp_path: Path) -> None:
+    store, certs, secret = tmp_path / "store", tmp_path / "certs", tmp_path / "secret"
+    for words in (["create-ca"], ["create-node", "127.0.0.1", "localhost"]):
+        assert run_to_end(["cert", *words, "--certs-dir", str(certs)]).returncode == 0
+    secret.touch(0o600)
+    secret.write_text("s" * 32)
+    flags = ["--certs-dir", str(certs)]
+    with running(store, *flags, "--processes", "2", insecure=False) as node:
+        login = strict(certs / "ca.crt", (store / "initial-password").read_text().strip())
+        first, second = one_in_each(node, 2, **login)
+        second.execute(FILL)
+        first.execute("ALTER CLUSTER SET require_join_token = on")
+        with pytest.raises(psycopg.OperationalError, match="password"):
+            node.connect()
+        assert http(node, "/cluster/status")[0] == 403
+        assert run_to_end(["node", "drain", "--url", node.http_url]).returncode == 0
+        assert node.wait() == 0
+    (rpc,) = rpc_addresses(1, 3)
+    flags += ["--rpc-addr", rpc, "--join", rpc, "--cluster-secret-file", str(secret)]
+    with running(store, *flags, "--processes", "3", insecure=False) as node:
+        reload(node)
+        wait_for(lambda: node.log().count("reloaded certificates") == 3, READY_SECONDS, "reloads")
+        for session in one_in_each(node, 3, **login):
+            assert session.execute(COUNT).fetchall() == [(500,)]
+
+
+@pytest.mark.slow
+def test_a_machine_is_lost_with_all_its_processes(tmp_path: Path) -> None:
+    cluster = ClusterProcess(tmp_path, 0)
+    cluster.rpc = rpc_addresses(3, 2)
+    cluster.nodes = nodes = [
+        cluster.make_node(place, "--processes", "2", "--node-id", str(place + 1))
+        for place in range(3)
+    ]
+    acknowledged: list[int] = []
+    numbers, is_over = itertools.count(1), threading.Event()
+
+    def write(node: NodeProcess) -> None:
+        while not is_over.is_set():
+            with contextlib.suppress(psycopg.OperationalError), node.connect() as session:
+                while not is_over.is_set():
+                    n = next(numbers)
+                    session.execute(f"INSERT INTO pairs (n) VALUES ({n}), ({-n})")
+                    acknowledged.append(n)
+            is_over.wait(0.1)
+
+    def go_on() -> None:
+        wanted = len(acknowledged) + 100
+        wait_for(lambda: len(acknowledged) > wanted, READY_SECONDS, "further commits")
+
+    def is_spread() -> bool:
+        held = [sorted([*groups_of(node, 0), *groups_of(node, 1)]) for node in nodes]
+        is_alike = held[0] == held[1] == held[2] == sorted(set(held[0]))
+        return is_alike and all(groups_of(node, 1) for node in nodes) and cluster.is_whole()
+
+    with contextlib.closing(cluster), ThreadPoolExecutor(6) as pool:
+        try:
+            cluster.start()
+            wait_for(is_spread, READY_SECONDS, "replica of each group on each machine")
+            assert [row[0] for row in query(nodes[0], "SHOW NODES")] == [1, 2, 3]
+            query(nodes[0], "CREATE TABLE pairs (id serial PRIMARY KEY, n int)")
+            writers = [pool.submit(write, node) for node in nodes * 2]
+            for node in nodes[:2]:
+                go_on()
+                node.kill()
+                go_on()
+                node.start()
+        finally:
+            is_over.set()
+            print(cluster.logs())
+        for writer in writers:
+            writer.result()
+        stored = [n for (n,) in eventually(nodes[0], "SELECT n FROM pairs")]
+        assert sorted(stored) == sorted({-n for n in stored}), "each pair whole, and once"
+        assert set(acknowledged) <= set(stored)
