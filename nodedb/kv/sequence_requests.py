@@ -3,14 +3,14 @@
 import msgspec
 
 
-class DrawValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
+class DrawValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=80):
     """Asks the metadata leader for as many values of a sequence as its CACHE says."""
 
     sequence_id: int
     storage_id: int
 
 
-class DrawnValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
+class DrawnValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=80):
     """So many values, one increment apart."""
 
     first: int

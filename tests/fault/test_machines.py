@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import resource
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
@@ -55,11 +56,11 @@ def test_a_store_opens_with_more_and_with_fewer_processes(tmp_path: Path) -> Non
         assert node.stop() == 0
 
 
-def test_a_failed_fsync_stops_the_whole_node(tmp_path: Path) -> None:
-    with running(tmp_path / "store", "--processes", "2", "--fault-injection") as node:
+def test_a_failed_write_stops_the_whole_node(tmp_path: Path) -> None:
+    with running(tmp_path / "store", "--processes", "2") as node:
         children = pids(node)
-        with contextlib.suppress(psycopg.Error, OSError):
-            assert http(node, "/debug/fault?process=1", FSYNC)[0] == 200
+        resource.prlimit(children[1], resource.RLIMIT_FSIZE, (1, 1))
+        with contextlib.suppress(psycopg.Error):
             query(node, FILL)
         assert node.wait() == 1
         assert "process 1 has failed: the node stops" in node.log()
