@@ -25,6 +25,7 @@ from nodedb.kv.request_locks import LockingAnswer, LockingRequest
 from nodedb.kv.request_locks import Release as Release  # noqa: PLC0414
 from nodedb.kv.request_locks import Touch as Touch  # noqa: PLC0414
 from nodedb.kv.request_locks import Unlock as Unlock  # noqa: PLC0414
+from nodedb.kv.sequence_requests import DrawnValues, DrawValues
 
 
 class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
@@ -238,6 +239,7 @@ class AskApplied(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=24)
 
 
 Request = Union[
+    DrawValues,
     AskApplied,
     TakeTimestamps,
     Read,
@@ -373,6 +375,7 @@ TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 
 Answer = Union[
+    DrawnValues,
     AppliedUpTo,
     GivenTimestamps,
     MoveAnswer,
