@@ -142,16 +142,22 @@ class BookClient:
         while self._inbox and self._inbox[0][0] <= self._catalog_index():
             self._on_note(self._inbox.popleft()[1])
 
+    @property
+    def is_awaited(self) -> bool:
+        """Tell whether a session here needs the keeper to go on."""
+        return bool(self._wanted or self._wanted_ids or self._proxies.waiting_sessions())
+
     def tick(self) -> None:
         """Say who is waited for here, and give up on a keeper that is out of reach."""
         channel = self._channel
-        if channel is None:
+        if channel is None or not self.is_awaited:
             return
         if channel.silent_seconds >= SILENT_SECONDS_MAX:
             self._fail_requests(_no_keeper)
-        elif self._proxies and not channel.silent_seconds:
-            for life in sorted(self._proxies.awaited_lives()):
-                self._post(m.ProxyAwaited(life))
+            for request in self._proxies.waiting_sessions():
+                request.waiter.set_error(_no_keeper())
+        elif not channel.silent_seconds:
+            self._post(m.StillWaiting(sorted(self._proxies.awaited_lives())))
 
     def close(self) -> None:
         """End with the life. The keeper frees its locks when the log says so, not before."""

@@ -130,8 +130,8 @@ class BookKeeper:
                     self._on_proxy_outcome(entry, life, is_held=note.is_held)
             case m.Echoed() if entry := self._wanted.get(note.name):
                 self._on_answer(entry, life)
-            case m.ProxyAwaited():
-                self._awaited.add(note.life)
+            case m.StillWaiting():
+                self._awaited.update(note.lives)
             case m.AllTold():
                 self._next_id = max(self._next_id, note.next_id)
                 self._untold.discard(life)

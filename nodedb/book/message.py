@@ -77,10 +77,10 @@ class ProxyOutcome(_Note, frozen=True, tag=4):
     is_held: bool
 
 
-class ProxyAwaited(_Note, frozen=True, tag=5):
-    """Somebody waits behind a proxy of this life."""
+class StillWaiting(_Note, frozen=True, tag=5):
+    """Sessions wait: for the book, or behind the proxies of these lives."""
 
-    life: int
+    lives: list[int]
 
 
 class Echoed(_Note, frozen=True, tag=6):
@@ -145,7 +145,7 @@ class IdsGiven(_Note, frozen=True, tag=17):
     first: int
 
 
-ProcessNote = Want | GiveBack | AllTold | ProxyOutcome | ProxyAwaited | Echoed | WantIds
+ProcessNote = Want | GiveBack | AllTold | ProxyOutcome | StillWaiting | Echoed | WantIds
 KeeperNote = Survey | AllListed | Verdict | PlaceProxy | DropProxy | Echo | IdsGiven
 BookNote = ProcessNote | KeeperNote
 

@@ -40,10 +40,6 @@ class Proxies:
         self._attempts: dict[EntryName, int] = {}
         """Of the proxies that the present keeper has named."""
 
-    def __len__(self) -> int:
-        """Return how many there are."""
-        return len(self._proxies)
-
     def place(self, note: PlaceProxy) -> None:
         """Bring a proxy into the state that the keeper names."""
         name, want = note.name, note.want
@@ -78,8 +74,14 @@ class Proxies:
 
     def awaited_lives(self) -> set[int]:
         """Return the lives whose proxies are in somebody's way."""
-        awaited = {request.lock.resource for request in self._locks.waiting()}
+        awaited = {request.lock.resource for request in self.waiting_sessions()}
         return {life for (life, _), each in self._proxies.items() if each.want.resource in awaited}
+
+    def waiting_sessions(self) -> list[LockRequest]:
+        """Return the requests of this process's own sessions for tables that have a proxy."""
+        tables = {each.want.resource for each in self._proxies.values()}
+        requests = (each for each in self._locks.waiting() if each.lock.resource in tables)
+        return [each for each in requests if not isinstance(each.owner, StandIn)]
 
     def _step_back(self, proxy: StandIn) -> None:
         """Only keep a place: the last one, or the first if it was the proxy's turn already."""

@@ -80,8 +80,8 @@ def claims(pairs: Iterable[CatalogPair]) -> list[Claim]:
         known = _needed_objects(before) if before is not None else set()
         for number in _needed_objects(after) - known:
             result.add(Claim(object_resource(number), ACCESS_SHARE))
-        read = _needed_relations(before) if before is not None else set()
-        for number in _needed_relations(after) - read:
+        read = needed_relations(before) if before is not None else set()
+        for number in needed_relations(after) - read:
             result.add(Claim(number, ACCESS_SHARE))
     return sorted(result, key=repr)
 
@@ -133,7 +133,7 @@ _DROPPABLE: Final = frozenset(
 )
 
 
-def _needed_relations(descriptor: AnyDescriptor) -> set[int]:
+def needed_relations(descriptor: AnyDescriptor) -> set[int]:
     """Return the relations that stored statements use, defaults draw from, or a sequence is of.
 
     Foreign keys lock the tables they refer to themselves, before they look at rows.

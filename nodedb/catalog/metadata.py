@@ -23,6 +23,7 @@ from cluster.metadata.state import ClusterState
 from nodedb.catalog.audit import Audit
 from nodedb.catalog.changed import ChangeTimes
 from nodedb.catalog.changes import apply_change, decode_change
+from nodedb.catalog.claims import needed_relations
 from nodedb.storage.engine import Engine
 from sql.catalog.descriptor import AnyDescriptor
 from sql.catalog.schedules import CronSchedule
@@ -70,12 +71,18 @@ class MetadataState:
         """Called after each entry that may have changed it; the ``*_version``s tell what did."""
         self._outcomes: OrderedDict[int, Outcome] = OrderedDict()
         self._is_cluster_saved = True
+        self._needed_at: dict[int, int] = {}
+        self._loaded_at = 0
         self._load()
 
     @property
     def timestamp_window(self) -> int:
         """No timestamp at or above this was handed out (packed)."""
         return self.cluster.timestamp_window
+
+    def is_needed_since(self, relation_id: int, schema_version: int) -> bool:
+        """Tell whether a relation may have got a dependent since a version of the catalog."""
+        return self._needed_at.get(relation_id, self._loaded_at) > schema_version
 
     def _open_spaces(self) -> None:
         self._descriptors = self._engine.space("metadata.descriptors")
@@ -95,6 +102,7 @@ class MetadataState:
         # Stores from before there were clusters have the window only here.
         self.cluster.timestamp_window = max(self.cluster.timestamp_window, state.timestamp_window)
         self.change_count = state.change_count
+        self._needed_at, self._loaded_at = {}, state.schema_version
         descriptors: list[AnyDescriptor] = []
         start = b"\0"
         while items := self._descriptors.scan(start, None, 1000):
@@ -174,9 +182,11 @@ class MetadataState:
         for descriptor_id in change.deletes:
             self._descriptors.delete(_key(descriptor_id))
             self.schedules.pop(descriptor_id, None)
+            self._needed_at.pop(descriptor_id, None)
             forget_relation(descriptor_id)
         for descriptor in change.puts:
             self._descriptors.put(_key(descriptor.id), _encoder.encode(descriptor))
+            self._needed_at.update(dict.fromkeys(needed_relations(descriptor), index))
             if isinstance(descriptor, CronSchedule):
                 self.schedules[descriptor.id] = descriptor
         self.change_count += 1

@@ -216,12 +216,16 @@ class SessionDdlEnvironment:
             raise LookAgain
 
     def _has_changed(self, claim: Claim) -> bool:
-        """Tell whether a relation was changed while the attempt waited for the book."""
+        """Tell whether a relation was changed while the attempt waited for the book.
+
+        Or got a dependent, under a weak lock of which the book knows nothing.
+        """
         node, resource = self._session.node, claim.resource
-        return (
-            node.transactions.has_lives
-            and isinstance(resource, int)
-            and node.metadata.catalog.get(resource) is not self._seen.get(resource)
+        if not (node.transactions.has_lives and isinstance(resource, int)):
+            return False
+        return node.metadata.catalog.get(resource) is not self._seen.get(resource) or (
+            claim.mode == ACCESS_EXCLUSIVE
+            and node.metadata.is_needed_since(resource, self._seen.schema_version)
         )
 
     def begin_attempt(self) -> None:

@@ -102,14 +102,10 @@ class Booking:
                 self._catalog_index,
                 lambda: self._metadata.catalog.next_id,
             )
-            keeper.locks.on_wait = self._on_wait
+            keeper.locks.on_wait = self._transactions.lock_waits.note_wait
             keeper.locks.names = self._transactions.locks.names
             self._follow_lives()
         self._sessions.schema_changes.resume()
-
-    def _on_wait(self) -> None:
-        if self._transactions.locks.on_wait is not None:
-            self._transactions.locks.on_wait()
 
     def _end_keeping(self) -> None:
         keeper, self._locks.keeper = self._locks.keeper, None
@@ -131,6 +127,9 @@ class Booking:
         if self._locks.book is not None:
             self._locks.book.tick()
             self._temporary.tick()
+        if self._locks.book is not None and self._locks.book.is_awaited:
+            # Asking renews the lease, by which a silent leader of sleeping groups is found out.
+            _ = self._lives.may_serve
         if self._locks.keeper is not None:
             for life in sorted(self._locks.keeper.take_awaited_lives()):
                 self._lives.suspect(life)

@@ -6,15 +6,13 @@ locks are, up to ROW EXCLUSIVE; the others are asked of the book (``nodedb.book`
 
 from __future__ import annotations
 
-import logging
 from enum import Enum
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from nodedb.book.questions import CatalogQuestion, ask_everybody
 from nodedb.errors import LeaderChanged
-from nodedb.kv.lock_waits import described
-from nodedb.kv.locks import ROW_EXCLUSIVE, LockRequest, QueuedLock
-from nodedb.lives.calls import started
+from nodedb.kv.locks import ROW_EXCLUSIVE
+from nodedb.lives.calls import in_background, started
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
@@ -31,7 +29,6 @@ if TYPE_CHECKING:
     from nodedb.txn.waiting import LockWaits
     from nodedb.waiter import Interrupts
 
-_LOGGER: Final = logging.getLogger("nodedb.locks")
 _Answer = TypeVar("_Answer")
 LAST_TRY_MS: Final = 500
 """``lock_timeout`` is for locks that others have: a free one may take so much longer to come."""
@@ -152,30 +149,29 @@ class TableLocks:
     ) -> Verdict:
         book, later = self.book_of(running), self._schedule.later
         booked = book.ask(owner, resource, mode, waits=waits, now_us=self._clock.wall_us())
-        log_ms = running.log_waits_ms if waits else 0
+        logged: list[str] = []
+
+        async def log() -> None:
+            if what := await self._waits.log_row_wait(running, self._waited_ms(booked)):
+                logged.append(what)
+
         timers: list[Timer] = []
         if timeout_ms:
             timers.append(later(timeout_ms / 1000, lambda: _expire(booked)))
-        if log_ms:
-            timers.append(later(log_ms / 1000, lambda: self._log(booked, "still waiting for")))
+        if waits and running.log_waits_ms:
+            timers.append(later(running.log_waits_ms / 1000, lambda: in_background(log())))
         try:
             verdict = await running.interrupts.wait(booked.verdict)
         finally:
             book.withdraw(booked)
             for timer in timers:
                 timer.cancel()
-        if log_ms:
-            self._log(booked, "acquired", log_ms)
+        if logged:
+            self._waits.log_acquired(owner, logged[0], self._waited_ms(booked))
         return verdict
 
-    def _log(self, booked: Booked, what: str, waited_ms_min: int = 0) -> None:
-        want = booked.want
-        waited_ms = (self._clock.wall_us() - want.since_us) / 1000
-        if waited_ms >= waited_ms_min:
-            lock = QueuedLock(want.resource)
-            request = LockRequest(booked.owner, lock, want.mode, 0, is_upgrade=False)
-            name = described(request, self._locks.names)
-            _LOGGER.info("process %s %s %s after %.3f ms", want.session, what, name, waited_ms)
+    def _waited_ms(self, booked: Booked) -> float:
+        return (self._clock.wall_us() - booked.want.since_us) / 1000
 
 
 def _expire(booked: Booked) -> None:

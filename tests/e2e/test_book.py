@@ -113,6 +113,16 @@ def test_a_name_is_waited_for(clients: list[Client]) -> None:
     assert isinstance(second.exception(), errors.DuplicateTable)
 
 
+@pytest.mark.parametrize("change", ["DROP TABLE below", "ALTER TABLE below DROP id"])
+def test_a_view_that_was_waited_for_is_seen(clients: list[Client], change: str) -> None:
+    a, b, _ = clients
+    a("DROP TABLE IF EXISTS below CASCADE; CREATE TABLE below (id int)")
+    a("BEGIN; CREATE VIEW above AS TABLE below")
+    changing = b.waits_in(change)
+    a("COMMIT")
+    assert isinstance(changing.exception(), errors.DependentObjectsStillExist)
+
+
 def test_alter_waits_for_a_reader_and_later_readers_for_it(clients: list[Client]) -> None:
     a, b, c = clients
     a("CREATE TABLE queued AS SELECT 1 AS id")
