@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, assert_never
 
 if TYPE_CHECKING:
     from nodedb.clock import Clock
+    from nodedb.config import NodeConfig
 
 _LOGGER: Final = logging.getLogger("nodedb.drain")
 POLL_SECONDS: Final = 0.02
@@ -349,3 +350,13 @@ class Drain:
         }
         for effect in effects:
             actions[effect]()
+
+
+def drain_settings(config: NodeConfig) -> DrainSettings:
+    """Return the limits that a node's settings give."""
+    return DrainSettings(
+        unready_seconds=config.drain_unready_seconds,
+        connections_seconds=config.drain_connections_seconds,
+        transactions_seconds=config.drain_seconds,
+        leases_seconds=config.drain_leases_seconds,
+    )

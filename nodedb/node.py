@@ -45,7 +45,7 @@ from nodedb.console.console import Console
 from nodedb.cron.scheduler import Scheduler
 from nodedb.descriptors import take_budget
 from nodedb.disk_room import RoomKeeper
-from nodedb.drain import Drain, DrainSettings
+from nodedb.drain import Drain, DrainSettings, drain_settings
 from nodedb.errors import StorageError, StorageFull
 from nodedb.faults import NodeFaults
 from nodedb.founding import first_command, needs_founding, standalone_identity
@@ -153,7 +153,7 @@ class NodeServer:
         self._closers: list[Callable[[], None]] = []
         self._phases = StartPhases()
         self._reloads = Reloads()
-        self._drain = Drain(_drain_settings(config), self, self._clock)
+        self._drain = Drain(drain_settings(config), self, self._clock)
         self._faults = NodeFaults(self._clock) if config.fault_injection else None
         self._member: ClusterMember | None = None
         self._activity: Activity | None = None
@@ -562,7 +562,7 @@ class NodeServer:
         taken = {name: getattr(config, name) for name in changed if name in RELOADED_SETTINGS}
         self._config = dataclasses.replace(self._config, **taken)
         self._renew_defaults()
-        self._drain.configure(_drain_settings(self._config))
+        self._drain.configure(drain_settings(self._config))
         self.sql.settings = self._sql_settings()
         texts = [f"{name} is {value}" for name, value in taken.items()]
         return "; ".join(texts + [f"{n} needs a restart" for n in changed if n not in taken])
@@ -683,15 +683,6 @@ class NodeServer:
             close = self._closers.pop()
             with contextlib.suppress(StorageError):
                 close()
-
-
-def _drain_settings(config: NodeConfig) -> DrainSettings:
-    return DrainSettings(
-        unready_seconds=config.drain_unready_seconds,
-        connections_seconds=config.drain_connections_seconds,
-        transactions_seconds=config.drain_seconds,
-        leases_seconds=config.drain_leases_seconds,
-    )
 
 
 def _session_defaults(config: NodeConfig, memory: NodeMemory, sql_port: int) -> dict[str, str]:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import secrets
 from typing import TYPE_CHECKING, Final
 
 from cluster.transport.methods import EXECUTE
+from nodedb.errors import LeaderChanged
 from nodedb.gateway.leadership import LeadershipWatch
 from nodedb.gateway.message import Prime, RequestName, encode_prime
-from nodedb.gateway.retry import Retry
+from nodedb.gateway.retry import PAUSE_SECONDS_MIN, Retry
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -48,6 +50,8 @@ class Forwarding:
         self.clock = clock
         self.watch = LeadershipWatch(leadership)
         self.retry = Retry(leadership, self.watch, schedule, clock)
+        self.is_closing = False
+        """No transaction begins at this leader: every process is about to coordinate."""
         self.batch_count = 0
         """Batches that other nodes have answered."""
         self._origin = secrets.randbits(ORIGIN_BITS)
@@ -92,6 +96,12 @@ class Forwarding:
             if left <= 0:
                 return
             await self._wait(left, interrupts)
+
+    async def wait_while_closing(self, interrupts: Interrupts) -> None:
+        """Wait until transactions may begin again, here or elsewhere."""
+        while self.is_closing:
+            with contextlib.suppress(LeaderChanged):
+                await self._wait(PAUSE_SECONDS_MIN, interrupts)
 
     async def _wait(self, seconds: float, interrupts: Interrupts) -> None:
         waiter: Waiter[None] = Waiter()

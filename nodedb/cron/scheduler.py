@@ -8,6 +8,9 @@ That needs a true reading of both. A new leader has all commits of earlier ones.
 commit whose outcome is unknown may yet take effect; so before reading again another commit is sent
 through the same log, behind which nothing is left in doubt.
 
+With lives the commits of an earlier leader do not end with its term. So a new one first waits until
+the schedulers of all who live are at rest; one that is left in doubt gives up its life.
+
 Without schedules there is no timer and no round.
 """
 
@@ -15,8 +18,11 @@ from __future__ import annotations
 
 import logging
 from collections import Counter
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from cluster.transport.api import RemoteError
+from cluster.transport.methods import SCHEDULER_REST
 from nodedb.catalog.cron_times import SECOND_US
 from nodedb.clock import sql_timestamp
 from nodedb.cron.rounds import SchedulingRound
@@ -24,7 +30,7 @@ from nodedb.cron.run import ScheduledRun
 from nodedb.errors import LeaderChanged, StorageError
 from nodedb.txn import run_records
 from nodedb.waiter import Interrupts, Runner
-from sql.errors import QueryCanceled, SqlError
+from sql.errors import QueryCanceled, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from nodedb.schedule import Timer
@@ -52,6 +58,11 @@ class Scheduler:
         self._is_in_round = False
         self._is_woken = False
         self._is_in_doubt = False
+        self._unknown_in = 0
+        """The life in which a commit may still be on its way."""
+        self._stop_count = 0
+        self._is_alone = False
+        """No other process's scheduler commits anything."""
         node.metadata.on_catalog_change.append(lambda _: self._follow_catalog())
 
     def resume(self) -> None:
@@ -64,10 +75,24 @@ class Scheduler:
 
     def stop(self) -> None:
         """Leave everything to the next leader."""
-        self._is_leading = False
+        self._is_leading = self._is_alone = False
+        self._stop_count += 1
         self._sleep(None)
         for run in self.runs.values():
             run.abort(LeaderChanged())
+
+    async def rest(self, node_id: int, _life: int, _payload: bytes) -> bytes:
+        """Answer another leader when nothing of this scheduler can commit any more."""
+        node = self._node
+        if node_id == node.node_id or node.lives is None:
+            return b""
+        is_unknown = not node.lives.has_ended(self._unknown_in)
+        if is_unknown and self._unknown_in == node.lives.life and not self._is_leading:
+            node.lives.give_up()
+        is_running = not all(run.has_ended for run in self.runs.values())
+        if self._is_leading or self._is_in_round or is_running or is_unknown:
+            raise RemoteError("", "its schedules are not at rest")
+        return b""
 
     def _follow_catalog(self) -> None:
         schedules = self._node.metadata.schedules
@@ -95,6 +120,7 @@ class Scheduler:
 
     def _end_round(self, error: BaseException | None) -> None:
         self._is_in_round = False
+        self._note_unknown(error)
         if error is not None:
             if not isinstance(error, (SqlError, StorageError)):
                 _LOGGER.error("scheduling failed", exc_info=error)
@@ -103,15 +129,29 @@ class Scheduler:
         elif self._is_woken:
             self._sleep(0)
 
+    def _end_run(self, run: ScheduledRun) -> None:
+        self._note_unknown(run.error)
+        self._wake()
+
+    def _note_unknown(self, error: BaseException | None) -> None:
+        if isinstance(error, StatementCompletionUnknown):
+            self._unknown_in = self._node.transactions.life
+
     async def _round(self) -> None:
         node, manager = self._node, self._node.transactions
         ended = {run_id: run for run_id, run in self.runs.items() if run.has_ended}
         # It belongs to the term in which it begins, and with it all that is read for it.
         transaction = manager.begin(node.take_process_id(), Interrupts())
+        stop_count = self._stop_count
         try:
+            if manager.has_lives and node.lives is not None and not self._is_alone:
+                await node.lives.ask_all(SCHEDULER_REST, b"")
+                self._check_leading(stop_count)
+                self._is_alone = True
             if self._is_in_doubt or any(run.error for run in ended.values()):
                 await self._end_doubt(transaction.process_id)
             await self._settle()
+            self._check_leading(stop_count)
             planned = SchedulingRound(node, transaction)
             planned.plan(self.runs, ended)
             for schedule_id in sorted(self._to_trim & self._known.keys()):
@@ -120,11 +160,16 @@ class Scheduler:
             if transaction.writes:
                 self._is_woken = True  # A round takes one step of each schedule.
                 await self._commit(transaction)
-            manager.check_leader_term(transaction)
+            manager.check_life(transaction)
+            self._check_leading(stop_count)
         finally:
             manager.rollback(transaction)
         self._count(planned, ended)
         self._carry_out(planned)
+
+    def _check_leading(self, stop_count: int) -> None:
+        if self._stop_count != stop_count:
+            raise LeaderChanged
 
     async def _end_doubt(self, process_id: int) -> None:
         manager = self._node.transactions
@@ -147,7 +192,8 @@ class Scheduler:
 
     async def _commit(self, transaction: Transaction) -> None:
         manager = self._node.transactions
-        await manager.timestamps.ready(transaction.interrupts)
+        if manager.timestamps.is_ahead:
+            await manager.timestamps.ready(transaction.interrupts)
         await manager.commit(transaction)
 
     def _count(self, planned: SchedulingRound, ended: dict[int, ScheduledRun]) -> None:
@@ -171,7 +217,7 @@ class Scheduler:
                 run.abort(QueryCanceled("canceling run because its schedule was dropped"))
         for schedule, record in planned.to_start:
             run = self.runs[record.run_id] = ScheduledRun(self._node, schedule, record)
-            run.start(self._wake)
+            run.start(partial(self._end_run, run))
         now = sql_timestamp(self._node.clock.wall_us())
         waits = [max(time - now, 0) / SECOND_US + 0.001 for time in planned.coming_times]
         self._sleep(min([*waits, SLEEP_SECONDS_MAX]) if self._known else None)

@@ -61,10 +61,8 @@ class CoordinatedGroup(Leaseholder):
         self._barred_until = 0
         self._gateway_transactions: dict[int, int] = {}
         """The same of gateway transactions, by their names."""
-        self.has_ended: Callable[[int], bool] = lambda _: False
-        """Tells whether this process has applied the end of a life."""
         self._committing: dict[int, list[int]] = {}
-        """The life of each request to commit that is being carried out, by transaction."""
+        """The term of each request to commit that is being carried out, by transaction."""
 
     def is_barred(self, life: int) -> bool:
         """Tell whether a life, or a coordinator's term, may take nothing here any more."""
@@ -83,6 +81,9 @@ class CoordinatedGroup(Leaseholder):
         """Carry out a request of a life, or of a cluster's one coordinator, unless it is barred."""
         if not isinstance(request, r.Commit):
             return await self._answer_life(request, life)
+        if request.life:
+            # The transaction's, not the one that its process may have begun since.
+            return await self._answer_life(request, request.life)
         lives = self._committing.setdefault(request.transaction_id, [])
         lives.append(life)
         try:

@@ -80,7 +80,14 @@ class DataGroups:
         self.ask, self.allocate = self.calls.ask, self.timestamps.allocate
         self.router = Router(
             transactions,
-            Coordinator(self.ask, self.allocate, self._newest, schedule, self._replicator.now),
+            Coordinator(
+                self.ask,
+                self.allocate,
+                self._newest,
+                schedule,
+                self._replicator.now,
+                send=self.calls.send,
+            ),
             Routing(metadata),
             local,
             self._fencing.fence_groups,

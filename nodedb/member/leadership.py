@@ -153,12 +153,13 @@ class DataLeadership:
             remaining.pop()
             if not remaining:
                 self._is_confirming = False
-                self._notify()
+                self.notify()
 
         for waiter in list(remaining):
             waiter.on_done(confirmed)
 
-    def _notify(self) -> None:
+    def notify(self) -> None:
+        """Have all who wait for a change look again."""
         waiting, self._waiting = self._waiting, []
         for waiter in waiting:
             waiter.set_result(None)
@@ -218,7 +219,7 @@ class DataLeadership:
         if known != self._known or (is_serving and not self._was_serving):
             self._known = known
             self._was_serving = is_serving
-            self._notify()
+            self.notify()
 
     def _leads(self) -> bool:
         return (
@@ -317,7 +318,7 @@ class DataLeadership:
         _LOGGER.info("this node leads the data from term %d on", term, extra={"term": term})
         for callback in self.on_begin:
             callback()
-        self._notify()
+        self.notify()
         # Nothing is left prepared: whatever was decided has taken effect (PROTOCOL rule 20).
         if metadata.cluster.decisions and manager.router is None:
             manager.forget_decisions(metadata.cluster.decisions)
@@ -332,7 +333,7 @@ class DataLeadership:
         self._transactions.end_leader_term()
         for callback in self.on_end:
             callback()
-        self._notify()
+        self.notify()
 
 
 async def _nothing_before(leader_term: int) -> None:

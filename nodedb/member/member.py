@@ -53,7 +53,7 @@ from nodedb.waiter import Waiter
 from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from cluster.membership.core import Started
     from cluster.metadata.command import Command
@@ -149,6 +149,7 @@ class ClusterMember:
             self.address_of,
             entrance.incarnation,
         )
+        self.propose_as_leader: Callable[[Command], Awaitable[int]] = self.leadership.propose
         self.serving = Serving(self.leadership, self.lives, transactions)
         self.follower_reads = FollowerReads(
             replicator,
@@ -504,7 +505,7 @@ class ClusterMember:
         )
 
     async def _propose_here(self, command: Command) -> int:
-        return await self._replicator.propose(METADATA_GROUP, encode_command(command), command)
+        return await self.propose_as_leader(command)
 
     async def _on_propose(self, peer: Peer, payload: bytes) -> bytes:
         """Order a member's command; index 0: this node does not lead."""

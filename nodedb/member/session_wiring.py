@@ -5,7 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from cluster.transport.methods import SCHEDULER_REST
 from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
+from nodedb.member.switching import propose_gently
+from nodedb.member.written_counts import TELL_SECONDS, WrittenCounts
 from sql.errors import AdminShutdown
 
 if TYPE_CHECKING:
@@ -26,6 +29,11 @@ def join_sessions(sessions: SessionManager, scheduler: Scheduler, member: Cluste
     # First: the others make sessions forget what they had.
     lives.on_end.insert(0, partial(_end_attached_sessions, sessions))
     sessions.forward_by(member.serving, member.transport)
+    transactions, forwarding = sessions.transactions, sessions.forwarding
+    assert forwarding is not None
+    member.propose_as_leader = partial(propose_gently, leadership, transactions, forwarding)
+    lives.on_call(SCHEDULER_REST, scheduler.rest)
+    member.supervisor.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
     leadership.on_begin.append(sessions.sequences.forget_all)
     jobs = _LeaderJobs(sessions, scheduler, member)
     for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):

@@ -84,9 +84,21 @@ class Connection(DirectAnswers):
     """
 
     __slots__ = (
-        "_batch_start", "_feed", "_handshake", "_held_output", "_is_amid_batch", "_is_flush_wanted",
-        "_is_input_paused", "_long_input", "_may_answer_directly", "_on_end", "_room", "_runner",
-        "encoding", "is_lost", "startup_decoder",
+        "_batch_start",
+        "_feed",
+        "_handshake",
+        "_held_output",
+        "_is_amid_batch",
+        "_is_flush_wanted",
+        "_is_input_paused",
+        "_long_input",
+        "_on_end",
+        "_room",
+        "_runner",
+        "encoding",
+        "is_lost",
+        "may_answer_directly",
+        "startup_decoder",
     )  # fmt: skip
 
     def __init__(
@@ -122,7 +134,7 @@ class Connection(DirectAnswers):
         self._batch_start = -1
         self._templates = {}
         # True while the coroutine waits for the first message of what comes next.
-        self._may_answer_directly = False
+        self.may_answer_directly = False
         self._has_declined = False
         self._unfinished = None
         self._repeatable = None
@@ -136,7 +148,7 @@ class Connection(DirectAnswers):
 
     def receive(self, data: bytes) -> None:
         """Take bytes from the socket and work as far as they reach."""
-        if self._may_answer_directly and self._answer_directly(data):
+        if self.may_answer_directly and self._answer_directly(data):
             return
         self._feed(data)
         waiter = self._input
@@ -380,7 +392,7 @@ class Connection(DirectAnswers):
         self.decoder.use(encoding)
         self._shapes = Shapes(encoding)
         self._templates.clear()
-        self._may_answer_directly = False
+        self.may_answer_directly = False
 
     async def next_message(self) -> m.FrontendMessage:
         """Wait for the next message; for the phases that are not worth a tight loop."""
@@ -479,11 +491,11 @@ class Connection(DirectAnswers):
                 await gate.admit()
             message = next_message()
             if message is None:
-                self._may_answer_directly = self.encoding is None and (gate is None or gate.is_home)
+                self.may_answer_directly = self.encoding is None and (gate is None or gate.is_home)
                 try:
                     await self.wait_input()
                 finally:
-                    self._may_answer_directly = False
+                    self.may_answer_directly = False
                 continue
             self._is_amid_batch = True
             if type(message) is m.Bind:

@@ -178,7 +178,9 @@ class Executor:
         if self.is_in_batch:
             self.abort("a batch amid a batch")
             return
-        is_closed = self._node.is_draining or self._node.transactions.has_lives
+        node = self._node
+        is_closing = node.forwarding is not None and node.forwarding.is_closing
+        is_closed = node.is_draining or is_closing or node.transactions.has_lives
         if block.state == "idle" and (is_closed or not session.leadership.may_serve):
             self._refuse("it does not lead the group")
             self.connection.lost()

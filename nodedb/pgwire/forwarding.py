@@ -35,11 +35,12 @@ from nodedb.gateway.placement import Placement
 from nodedb.gateway.retry import HERE, PAUSE_SECONDS_MAX, NotServed, budget_seconds
 from nodedb.pgwire import local_reads
 from nodedb.pgwire import message as m
-from nodedb.pgwire.batch import ClientBatch, is_terminate, only_prepares, place_batch, statements_in
+from nodedb.pgwire.batch import ClientBatch, only_prepares, place_batch, statements_in
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.link import SILENCE_SECONDS_MAX, ExecutorLink
 from nodedb.pgwire.local_batch import LocalBatch
 from nodedb.pgwire.lost_batches import is_settled_here, keep_parsed_of, outcome_unknown, pinned_lost
+from nodedb.pgwire.relaying import give_way, send_more, take_messages
 from nodedb.session.state import block_state, pinned_by
 from nodedb.waiter import Waiter
 from sql.errors import CannotConnectNow, QueryCanceled
@@ -54,8 +55,6 @@ if TYPE_CHECKING:
 
 COLLECT_BYTES_MAX: Final = 64 * 1024
 """A batch that has not ended by then is sent on without knowing what it is."""
-SEND_BYTES: Final = 64 * 1024
-"""Messages are put together up to this, for a frame each would be dear."""
 GRACE_SECONDS: Final = 0.05
 """If this node itself stood still, an answer may be waiting to be heard."""
 _FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.FunctionCallMessage, m.PasswordMessage)
@@ -105,7 +104,9 @@ class Forwarder:
 
         Not after a batch that was to read in the past: ``admit`` has to take that back.
         """
-        is_placed = self._session.block.is_placed or self._prefers_replicas()
+        if self._forwarding.is_closing or self._prefers_replicas():
+            return False
+        is_placed = self._session.block.is_placed
         return self._link is None and not self._is_block_lost and not is_placed
 
     async def admit(self) -> None:
@@ -115,6 +116,8 @@ class Forwarder:
         self._local.end()
         session.block.enter_present()
         while not decoder.is_empty():
+            if self._forwarding.is_closing and not session.block.is_touched:
+                await self._forwarding.wait_while_closing(session.interrupts)
             if self._may_run_here():
                 break
             self._note_seen()
@@ -208,8 +211,12 @@ class Forwarder:
             raise pinned_lost(self._pinned)
         self._is_at_home = False
         session.node.notifications.detach(session)
-        if isinstance(session.interrupts.pending, LeaderChanged):
-            session.interrupts.clear()  # Its block has nothing to lose.
+        self._forget_interrupt()
+
+    def _forget_interrupt(self) -> None:
+        """Spare a block that had nothing to lose the end of its leader's term, or of a life."""
+        if isinstance(self._session.interrupts.pending, LeaderChanged):
+            self._session.interrupts.clear()
 
     async def _collect(self) -> ClientBatch | None:
         """Return the batch that comes next, None if it is for this connection."""
@@ -277,7 +284,7 @@ class Forwarder:
         session = self._session
         batch.started_at = self._forwarding.clock.monotonic()
         if not batch.is_closed:
-            self._take(batch)
+            take_messages(self._connection, batch)
         self._front.request.begin_elsewhere(batch.text or batch.query_text())
         try:
             if session.block.executor_state != "idle" or self._is_block_lost:
@@ -313,7 +320,7 @@ class Forwarder:
     async def _attempt(self, batch: ClientBatch, target: str, left_seconds: float) -> None:
         """Have one node answer the batch. Raises NotServed when surely nothing has happened."""
         if target == HERE:
-            if not batch.is_repeated or not is_settled_here(
+            if not batch.is_repeated or not await is_settled_here(
                 self._connection, self._front, batch, self._link
             ):
                 self._connection.begin_again(b"".join(batch.kept))
@@ -401,7 +408,7 @@ class Forwarder:
                     await self._wait_for_question(batch)
                     self._lost(link, batch)
                     return
-                if not self._send_more(link, batch):
+                if not send_more(self._connection, link, batch):
                     await self._wait()
         finally:
             link.end_watch()
@@ -440,52 +447,10 @@ class Forwarder:
             elif kind == f.TURN:
                 batch.note_turn()
             if len(connection.out) >= connection.settings.output_bytes_flush:
-                await self._give_way(link)
+                await give_way(connection, link)
         if connection.out:
-            await self._give_way(link)
+            await give_way(connection, link)
         return False
-
-    async def _give_way(self, link: ExecutorLink) -> None:
-        """Send what there is; while the client does not take it, take nothing more either."""
-        connection = self._connection
-        connection.flush()
-        if connection.is_write_paused:
-            link.pause()
-            try:
-                await connection.give_way()
-            finally:
-                link.resume()
-
-    def _send_more(self, link: ExecutorLink, batch: ClientBatch) -> bool:
-        """Send what else of the batch has come; False when that is nothing, or must wait."""
-        if not batch.wants_more or not link.may_send:
-            return False
-        parts = self._take(batch)
-        if parts:
-            link.send(f.DATA, None, b"".join(parts))
-        elif not self._connection.is_eof:
-            self._connection.resume_input(is_needed=True)
-        elif not batch.is_ended:
-            batch.is_ended = True
-            link.end_input()
-        return bool(parts)
-
-    def _take(self, batch: ClientBatch) -> list[bytes]:
-        """Take messages of the batch as far as they have come."""
-        connection = self._connection
-        parts: list[bytes] = []
-        size = 0
-        while batch.wants_more and size < SEND_BYTES:
-            raw = connection.decoder.take_raw()
-            if raw is None:
-                break
-            if is_terminate(raw):
-                raise ConnectionLost("terminated")
-            batch.add(raw)
-            parts.append(raw)
-            size += len(raw)
-        connection.resume_input()
-        return parts
 
     async def _wait(self, seconds: float | None = None) -> None:
         """Wait for anything; a cancel request is passed on to the executor that runs the batch."""
@@ -661,6 +626,8 @@ class Forwarder:
         session = self._session
         if self._is_closed:
             return
+        if self._forwarding.is_closing:
+            self._connection.may_answer_directly = False
         if session.is_running:
             self.wake()
             self._listen_later()
@@ -675,6 +642,7 @@ class Forwarder:
         try:
             if self._transactions.has_lives or leadership.may_serve:
                 self._come_home()
+                self._forget_interrupt()
                 return
             if self._is_at_home and not leadership.leader_term:
                 self._leave_home()

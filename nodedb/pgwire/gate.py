@@ -46,6 +46,8 @@ class Gated(Protocol):
     is_eof: bool
     is_lost: bool
     is_write_paused: bool
+    may_answer_directly: bool
+    """The next packet need not pass the gate."""
 
     async def wait_input(self) -> None:
         """Send the output and wait for more input, or only for room in the socket."""

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nodedb.errors import LeaderChanged
 from nodedb.gateway import message as f
 from nodedb.gateway.retry import NotServed
+from nodedb.kv.keys import REQUEST_STORAGE_ID, index_prefix, prefix_range
 from nodedb.pgwire.errors import FatalError
 from nodedb.session.state import keep_parsed
 from sql.errors import AdminShutdown, StatementCompletionUnknown
@@ -18,7 +20,7 @@ if TYPE_CHECKING:
     from nodedb.session.session import Session
 
 
-def is_settled_here(
+async def is_settled_here(
     connection: Gated, session: Session, batch: ClientBatch, link: ExecutorLink | None
 ) -> bool:
     """Answer a repeated batch at the node that leads by now, this one; False: it may run."""
@@ -26,6 +28,11 @@ def is_settled_here(
     if request is None:
         return False
     transactions = context.node.transactions
+    if transactions.has_lives:
+        try:
+            await transactions.settle(*prefix_range(index_prefix(REQUEST_STORAGE_ID, 1)))
+        except LeaderChanged as error:
+            raise NotServed("this process was barred") from error
     answer = transactions.find_request(request.origin, request.number, request.since)
     if answer:
         recorded = f.decode_recorded(answer)

@@ -44,13 +44,15 @@ _NO_ANALYSES: Final = Analyses()
 class WrittenRows:
     """The counts of all tables, and what they were when ANALYZE last ran."""
 
-    __slots__ = ("_absent", "_analyses", "_counts", "_others")
+    __slots__ = ("_absent", "_analyses", "_counts", "_others", "_others_analyses")
 
     def __init__(self) -> None:
         self._counts: dict[int, dict[str, int]] = {}
         self._analyses: dict[int, Analyses] = {}
         self._absent: set[int] = set()
         self._others: dict[int, dict[int, Written]] = {}
+        self._others_analyses: dict[int, dict[int, Analyses]] = {}
+        """By table and node."""
 
     def of(self, table_id: int) -> dict[str, int]:
         """Return a table's counts, to be raised by whoever writes: "insert", "update", "delete"."""
@@ -66,6 +68,20 @@ class WrittenRows:
     def note_others(self, node_id: int, written: dict[int, Written]) -> None:
         """Count what another node says that it has written."""
         self._others[node_id] = written
+
+    def report(self) -> dict[int, tuple[Written, Analyses]]:
+        """Return what was written and analysed here, by table."""
+        own, analyses = self.own(), self._analyses
+        return {
+            table_id: (own.get(table_id, _NOTHING), analyses.get(table_id, _NO_ANALYSES))
+            for table_id in (*own, *analyses)
+        }
+
+    def note_report(self, node_id: int, report: dict[int, tuple[Written, Analyses]]) -> None:
+        """Count what another process says of some tables."""
+        for table_id, (written, analyses) in report.items():
+            self._others.setdefault(node_id, {})[table_id] = written
+            self._others_analyses.setdefault(table_id, {})[node_id] = analyses
 
     def total(self, table_id: int) -> Written:
         """Return what was written since the start, by other nodes too as far as they have said."""
@@ -85,13 +101,23 @@ class WrittenRows:
 
     def analyses(self, table_id: int) -> Analyses:
         """Return how often a table was analysed since the start."""
-        return self._analyses.get(table_id, _NO_ANALYSES)
+        own = self._analyses.get(table_id, _NO_ANALYSES)
+        if table_id not in self._others_analyses:
+            return own
+        everybody = [own, *self._others_analyses[table_id].values()]
+        return Analyses(
+            max(everybody, key=lambda each: max(each.by_hand_at, each.automatic_at)).written,
+            sum(each.by_hand for each in everybody),
+            max(each.by_hand_at for each in everybody),
+            sum(each.automatic for each in everybody),
+            max(each.automatic_at for each in everybody),
+        )
 
     def note_analyzed(
         self, table_id: int, written: Written, now: int, *, is_automatic: bool = False
     ) -> None:
         """Note that the table's statistics are as of when so much had been written."""
-        before = self.analyses(table_id)._replace(written=written)
+        before = self._analyses.get(table_id, _NO_ANALYSES)._replace(written=written)
         if is_automatic:
             after = before._replace(automatic=before.automatic + 1, automatic_at=now)
         else:
@@ -111,4 +137,7 @@ class WrittenRows:
         for table_id in absent & self._absent:
             self._counts.pop(table_id, None)
             self._analyses.pop(table_id, None)
+            self._others_analyses.pop(table_id, None)
+            for other in self._others.values():
+                other.pop(table_id, None)
         self._absent = absent - self._absent
