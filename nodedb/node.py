@@ -401,8 +401,7 @@ class NodeServer:
             trouble=lambda: self._processor.trouble,
         )
         member.leadership.on_begin.append(timekeeping.step)
-        join_sessions(sessions, self._scheduler, member)
-        DataGroups(
+        groups = DataGroups(
             member,
             self.data,
             self.transactions,
@@ -412,7 +411,9 @@ class NodeServer:
             sessions.stale_reads.reach_newest_by,
             member.follower_reads.closed_in,
             pass_no_step if self._faults is None else self._faults.pass_step,
-        ).start()
+        )
+        join_sessions(sessions, self._scheduler, member, groups)
+        groups.start()
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer
             member.placing.pass_step = self._faults.pass_step

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 Report = TypeVar("Report")
 _MISSING: Final[dict[Subject, str]] = {
     "sessions": "its sessions are not shown",
+    "locks": "its locks are not shown",
     "databases": "what it has counted is not included",
     "load": "its requests are not included",
     "written": "the rows it has written are not included",

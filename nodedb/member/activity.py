@@ -22,6 +22,7 @@ from nodedb.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Su
 from nodedb.gateway.calls import begin_call
 from nodedb.gateway.signals import Signals
 from nodedb.views.activity_rows import report_sessions
+from nodedb.views.lock_rows import report_locks
 from nodedb.views.system_rows import report_databases
 
 if TYPE_CHECKING:
@@ -120,6 +121,8 @@ class Activity:
         node = self._node
         if subject == "load":
             return msgspec.msgpack.encode(await report_load(node))
+        if subject == "locks":
+            return msgspec.msgpack.encode(await report_locks(node))
         if subject == "written":
             return msgspec.msgpack.encode(node.transactions.written.own())
         if subject == "databases":

@@ -22,6 +22,7 @@ from nodedb.member.group_timestamps import GroupTimestamps
 from nodedb.member.local_replicas import LocalReplicas, StoredGroups
 from nodedb.member.moving import VshardMover
 from nodedb.member.touching import Touching
+from nodedb.member.wait_calls import WaitCalls
 from nodedb.txn.distributed import Coordinator
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.requests import forget_old
@@ -125,6 +126,7 @@ class DataGroups:
         manager, lives = self._transactions, self._member.lives
         if self._metadata.cluster.has_lives and not (manager.leader_term or manager.is_committing):
             manager.has_lives = True
+            WaitCalls(self._member, self.router).attach()
             lives.on_barred.append(self._bar)
             for term in (0, self._metadata.cluster.fence[0]):
                 self._bar(0, term)
@@ -156,6 +158,7 @@ class DataGroups:
             self.ask,
             self.router.is_locked_plainly,
         )
+        leader.on_wait = self._transactions.lock_waits.note_wait
         leader.has_ended = self._member.lives.has_ended
         return leader
 

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 
 from cluster.transport.methods import SCHEDULER_REST
 from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
+from nodedb.member.notify_calls import NotifyCalls
+from nodedb.member.sequence_calls import SequenceCalls
 from nodedb.member.switching import propose_gently
 from nodedb.member.written_counts import TELL_SECONDS, WrittenCounts
 from sql.errors import AdminShutdown
@@ -14,11 +16,14 @@ from sql.errors import AdminShutdown
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.cron.scheduler import Scheduler
+    from nodedb.member.data_groups import DataGroups
     from nodedb.member.member import ClusterMember
     from nodedb.session.manager import SessionManager
 
 
-def join_sessions(sessions: SessionManager, scheduler: Scheduler, member: ClusterMember) -> None:
+def join_sessions(
+    sessions: SessionManager, scheduler: Scheduler, member: ClusterMember, groups: DataGroups
+) -> None:
     """Do so before the member starts."""
     leadership, lives = member.leadership, member.lives
     sessions.lives = lives
@@ -35,6 +40,10 @@ def join_sessions(sessions: SessionManager, scheduler: Scheduler, member: Cluste
     lives.on_call(SCHEDULER_REST, scheduler.rest)
     member.supervisor.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
     leadership.on_begin.append(sessions.sequences.forget_all)
+    SequenceCalls(sessions.sequences, sessions.metadata, leadership, lives, groups.calls).attach()
+    NotifyCalls(
+        sessions.notifications, lives, lambda: leadership.leader_term, sessions.schedule
+    ).attach()
     jobs = _LeaderJobs(sessions, scheduler, member)
     for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):
         hooks.append(jobs.follow)

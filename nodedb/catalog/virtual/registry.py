@@ -50,7 +50,6 @@ _LIVE: Final[dict[str, LiveProducer]] = {}
 _BUILT_IN: Final[set[str]] = set()
 _SESSION_VIEWS: Final = frozenset(
     (
-        "pg_locks",
         "pg_settings",
         "pg_prepared_statements",
         "pg_cursors",
@@ -60,7 +59,7 @@ _SESSION_VIEWS: Final = frozenset(
         "nodedb_ddl_audit",
     )
 )
-_CLUSTER_VIEWS: Final = frozenset(("pg_stat_activity", "pg_stat_database"))
+_CLUSTER_VIEWS: Final = frozenset(("pg_locks", "pg_stat_activity", "pg_stat_database"))
 """All nodes add to their rows."""
 
 
