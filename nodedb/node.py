@@ -413,6 +413,7 @@ class NodeServer:
             pass_no_step if self._faults is None else self._faults.pass_step,
         )
         join_sessions(sessions, self._scheduler, member, groups)
+        self.data.horizon.lives = member.lives
         groups.start()
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer

@@ -6,6 +6,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from cluster.transport.methods import SCHEDULER_REST
+from cluster.transport.methods import UPKEEP
+from nodedb.statements.upkeep import Upkeep
 from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
 from nodedb.member.notify_calls import NotifyCalls
 from nodedb.member.sequence_calls import SequenceCalls
@@ -27,6 +29,7 @@ def join_sessions(
     """Do so before the member starts."""
     leadership, lives = member.leadership, member.lives
     sessions.lives = lives
+    lives.on_call(UPKEEP, Upkeep(sessions).answer)
     sessions.cluster = member.view
     sessions.propose_metadata = member.propose_metadata
     sessions.stale_reads.source = member.follower_reads

@@ -2,7 +2,7 @@
 
 Every ``autovacuum_naptime`` the node that leads the data looks at what was written to each table
 since its statistics were gathered. Tables beyond their threshold are sampled one after the other
-(``nodedb.kv.sampling``), in small steps with pauses, from this node's replicas, without a lock or a
+(``nodedb.kv.sampling``), in small steps with pauses, where their rows are, without a lock or a
 snapshot: nobody waits for it, and nothing is kept for it. What was found is committed together, for
 each change of the catalog has every statement planned anew. Tables that are locked or altered at
 that moment are left for the next round.
@@ -39,6 +39,7 @@ from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, prefix_range, sto
 from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.sampling import Reservoir, sample_range
 from nodedb.schema_change.lockers import pause_for
+from nodedb.statements.upkeep import REST_SECONDS, STEP_SECONDS, sample_table
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.transaction import Transaction
 from nodedb.waiter import Interrupts
@@ -66,13 +67,8 @@ if TYPE_CHECKING:
 
 INTERVAL_SECONDS: Final = 600.0
 """Between two automatic ANALYZEs of a table."""
-SAMPLE_BYTES_MAX: Final = 32 << 20
 TABLES_MAX: Final = 100
 """Analysed in one round, and committed together."""
-STEP_SECONDS: Final = 0.002
-"""It works for so long before others have their turn..."""
-REST_SECONDS: Final = 0.006
-"""...and for so long they have it to themselves."""
 DECODED_ROWS: Final = 1024
 COUNTED_ROWS_MAX: Final = 1000
 """Of a transaction that has written more, all rows are taken to be the table's."""
@@ -105,7 +101,6 @@ class AutoAnalyze:
     def __init__(self, node: NodeContext, setting: Callable[[str], str]) -> None:
         self._node = node
         self._setting = setting
-        self._random = random.Random()
         self._interrupts = Interrupts()
         self._timer: Timer | None = None
         self._is_stopped = False
@@ -160,7 +155,7 @@ class AutoAnalyze:
         await self._hear_of_others()
         found: list[_Found] = []
         for table in self._node.metadata.catalog.all(Table):
-            if self._is_due(table) and not self._is_busy(table):
+            if await self._is_due(table) and not self._is_busy(table):
                 found.append(await self._analyze(table))
             if len(found) == TABLES_MAX:
                 break
@@ -181,7 +176,7 @@ class AutoAnalyze:
 
     # Which tables
 
-    def _is_due(self, table: Table) -> bool:
+    async def _is_due(self, table: Table) -> bool:
         """Tell whether more has changed than a table's threshold, and it is its turn."""
         options = dict(table.options)
         if table.temporary_session or not _is_on(options.get("autovacuum_enabled", "on")):
@@ -192,7 +187,7 @@ class AutoAnalyze:
         threshold += float(self._parameter(options, "autovacuum_analyze_scale_factor")) * rows
         new = self._node.transactions.written.since_analyze(table.id)
         if sum(new) - self._uncommitted(table) <= threshold:
-            return known is None and self._has_more_rows(table, int(threshold))
+            return known is None and await self._has_more_rows(table, int(threshold))
         turn = self._turns.get(table.id)
         return (
             turn is None
@@ -203,17 +198,15 @@ class AutoAnalyze:
     def _parameter(self, options: dict[str, str], name: str) -> str:
         return options.get(name) or self._setting(name)
 
-    def _has_more_rows(self, table: Table, count: int) -> bool:
+    async def _has_more_rows(self, table: Table, count: int) -> bool:
         """Look, once in a leader's term, whether a table that was never analysed has rows."""
         if table.id in self._looked_at:
             return False
         self._looked_at.add(table.id)
         # Not by its codec: that is compiled, and there may be thousands of empty tables.
         start, end = prefix_range(index_prefix(table.storage_id, PRIMARY_INDEX_ID))
-        return any(
-            len(group.rows.scan_values(start, end, count + 1, SAMPLE_BYTES_MAX)[0]) > count
-            for group in self._groups()
-        )
+        sample = await sample_table(self._node, start, end, 1, self._let_others_run)
+        return sample.row_count > count
 
     def _uncommitted(self, table: Table) -> int:
         """Return how many of the rows written are still to be committed, or a few more."""
@@ -246,22 +239,8 @@ class AutoAnalyze:
         began = clock.monotonic()
         codec = codec_of(table)
         start, end = codec.rows.whole()
-        sample = Reservoir(sample_rows(table), SAMPLE_BYTES_MAX, self._random)
-        estimate, seen = 0.0, 0
-        for group in self._groups():
-            vshards = self._vshards_of(group)
-            is_row = _in_vshards(vshards) if len(vshards) < VSHARD_COUNT else _is_there
-            steps = sample_range(group.rows, start, end, sample, self._random, is_row)
-            while True:
-                try:
-                    next(steps)
-                except StopIteration as ended:
-                    estimate += ended.value
-                    seen += len(vshards)
-                    break
-                await self._let_others_run()
-        count = round(estimate * VSHARD_COUNT / max(seen, 1))
-        values = sample.values()
+        sample = await sample_table(self._node, start, end, sample_rows(table), self._let_others_run)
+        count, values = sample.row_count, sample.values
         columns: list[ColumnStatistics] = []
         for column in analyzed_columns(table):
             decode = codec.batch_decoder(frozenset((column.position,)))
@@ -304,24 +283,6 @@ class AutoAnalyze:
                 found = each
             result.append(found)
         return tuple(result)
-
-    def _groups(self) -> list[DataGroup]:
-        """Return the data groups that this node has a replica of."""
-        return [
-            replica.machine
-            for replica in self._node.transactions.replicator.replicas.values()
-            if isinstance(replica.machine, DataGroup)
-            and self._node.node_id in replica.core.configuration.voters
-        ]
-
-    def _vshards_of(self, group: DataGroup) -> frozenset[int]:
-        """Return the vshards whose rows a group has; those it had before may still lie there."""
-        cluster = self._node.metadata.cluster
-        if not cluster.has_several_groups:
-            return frozenset(range(VSHARD_COUNT))
-        return frozenset(
-            v for v, owner in enumerate(cluster.vshard_groups()) if owner == group.group_id
-        )
 
     async def _let_others_run(self) -> None:
         """Pause if it has worked for long enough. Raises AnalyzeStopped."""
@@ -387,11 +348,3 @@ class AutoAnalyze:
 def _is_on(word: str) -> bool:
     """Read a boolean as storage parameters have them: any beginning of true, yes or on."""
     return word.lower()[:1] in ("t", "y", "1") or word.lower() == "on"
-
-
-def _is_there(_value: bytes) -> bool:
-    return True
-
-
-def _in_vshards(vshards: frozenset[int]) -> Callable[[bytes], bool]:
-    return lambda value: HEADER.unpack_from(value)[1] in vshards

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
@@ -25,13 +26,16 @@ from cluster.metadata.command import WantVshards
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
 from cluster.transport.api import PeerUnavailable
-from nodedb.collecting import Collection, LeaderVersions
+from nodedb.collecting import Collection, Horizon, LeaderVersions
 from nodedb.kv import request as r
 from nodedb.kv.effects import RowsPiece, RowWrites
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks import ROW_UPDATE
 from nodedb.member.data_groups import DataGroups
 from nodedb.member.leadership import DataLeadership
+from nodedb.member.serving import Serving, lives_of
+from tests.simulation.transport import SimulatedTransport
+from cluster.metadata.data import LIVES_VERSION
 from nodedb.txn.distributed import Level
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.manager import TransactionManager
@@ -95,34 +99,13 @@ class MovingMember(PlacementMember):
     def start(self) -> None:
         self.leadership: DataLeadership | None = None
         super().start()
-
-    def make_leadership(self) -> DataLeadership:
         groups = {group_id: self.machines[group_id] for group_id in DATA_GROUPS}
-        self.manager = TransactionManager(
-            group=groups[FIRST_DATA_GROUP],
-            replicator=self.replicator,
-            oracle=TimestampOracle(pack_timestamp(1)),
-            clock=self,
-            schedule=self,
-        )
-        self.manager.is_replicated = self.manager.timestamps.is_replicated = True
-        self.manager.leader_term = 0
-        self.manager.outcome_of = self.metadata.refusal
-        self.leadership = DataLeadership(self.replicator, self.manager, self.metadata, str)
-        self.transport: Any = NamedCalls(self)
-        self.supervisor = self
+        stored: Any = SimpleNamespace(groups=groups, collect_in=self._collect_in)
+        self.directory = self.placing.directory
         member: Any = self
         self._open_collection(self.manager)
         self.groups = DataGroups(
-            member,
-            groups,
-            self.manager,
-            self.metadata,
-            self,
-            self._open_group,
-            self._collect_in,
-            lambda _: None,
-            lambda _: 0,
+            member, stored, self.manager, self.metadata, self, int, lambda _: None, lambda _: 0
         )
         self.router = self.groups.router
         if self.world.is_staging:
@@ -133,7 +116,27 @@ class MovingMember(PlacementMember):
         self.router.coordinator.ask = self._ask
         self.groups.start()
         self.coordinator = Statements(self)
-        return self.leadership
+
+    def make_leadership(self) -> DataLeadership:
+        self.manager = TransactionManager(
+            group=self.machines[FIRST_DATA_GROUP],
+            replicator=self.replicator,
+            oracle=TimestampOracle(pack_timestamp(1)),
+            clock=self,
+            schedule=self,
+            outcome_of=self.metadata.refusal,
+        )
+        leadership = DataLeadership(self.replicator, self.manager, self.metadata, str)
+        self.transport: Any = SimulatedTransport(self)
+        self.supervisor = self.schedule = self
+        self.lives = lives_of(
+            self.manager, self.metadata, leadership, self.transport, str, self.incarnation
+        )
+        self.serving = Serving(leadership, self.lives, self.manager)
+        self.horizon = Horizon()
+        self.horizon.lives = self.lives
+        self.leadership = leadership
+        return leadership
 
     def _allocate_noted(self, count: int = 1) -> int:
         timestamp = self._allocate(count)
@@ -142,16 +145,13 @@ class MovingMember(PlacementMember):
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
         """Ask a group, in the name of a transaction of this very node."""
-        if isinstance(request, (r.Lock, r.Prepare, r.Commit)):
+        if isinstance(request, (r.Lock, r.Prepare, r.Commit)) and not self.manager.has_lives:
             name = request.transaction_id
             if self.world.given.get(name) != self.node_id:
                 raise Violation(f"node {self.node_id} was not given the name {name}, and uses it")
         self.world.check_request(request)
         await self.world.hold_up(self, request)
         return await self.groups.ask(group_id, request)
-
-    def _open_group(self, group_id: int) -> Any:
-        raise AssertionError(f"group {group_id} was there from the start")
 
     def _collect_in(self, leaseholder: Leaseholder) -> None:
         group = leaseholder.group
@@ -160,12 +160,13 @@ class MovingMember(PlacementMember):
             self._open_collection(versions)
 
     def _open_collection(self, versions: Any) -> None:
-        Collection(versions, self, self, KEPT_SECONDS).schedule_rounds()
+        Collection(versions, self, self, KEPT_SECONDS, horizon=self.horizon).schedule_rounds()
 
     def on_turn(self) -> None:
         super().on_turn()
         if self.leadership is not None:
             self.leadership.on_turn()
+            self.lives.on_turn()
 
     def crash(self, *, power_loss: bool) -> None:
         super().crash(power_loss=power_loss)
@@ -196,22 +197,6 @@ class MovingMember(PlacementMember):
             self.repeat(name, seconds, step)
 
         self.later(seconds, again)
-
-
-class NamedCalls:
-    """Calls as ``DataGroups`` makes them: an address is a node's number."""
-
-    def __init__(self, node: MovingMember) -> None:
-        self._nodes = node.world.nodes
-        self._calls = node.calls
-
-    def on_call(self, method: Any, handler: Callable[[Any, bytes], Awaitable[bytes]]) -> None:
-        self._calls.handlers[str(method)] = handler
-
-    async def call(self, address: str, method: Any, payload: bytes, _seconds: float) -> bytes:
-        if not self._nodes[int(address)].is_running:
-            raise PeerUnavailable("connection refused")
-        return await self._calls.call(int(address), str(method), payload)
 
 
 class Statements:
@@ -267,13 +252,12 @@ class KeyedTransaction:
         return self._store.timestamp
 
     def _check_server(self) -> None:
-        leadership = self._node.leadership
-        if not self._is_placed and (leadership is None or not leadership.may_serve):
+        if not self._is_placed and not self._node.serving.may_serve:
             raise leader_has_changed()
 
     async def begin_statement(self) -> None:
         self._check_server()
-        self._manager.check_leader_term(self._transaction)
+        self._manager.check_life(self._transaction)
         self._transaction.interrupts.check()
         self._transaction.command += 1
         if not self._is_placed:  # Or it is its only statement.
@@ -296,6 +280,8 @@ class KeyedTransaction:
     async def scan(
         self, _group_id: int, start: bytes, end: bytes, limit: int, *, is_current: bool = False
     ) -> list[tuple[bytes, bytes]]:
+        if is_current:
+            await self._store.catch_up()
         store = self._store.current() if is_current else self._store
         scan = store.scan_keys([(start, end)], reverse=False, limit=limit)
         if start.startswith(LISTS):
@@ -311,7 +297,7 @@ class KeyedTransaction:
     ) -> list[tuple[int, bytes | None]]:
         placed = _placed(places)
         while left := await self._store._routed.lock_keys(placed, mode):
-            await self._manager.wait_for_lock(self._transaction, left[0][0], mode)
+            await self._store.acquire(left[0][0], mode)
         part = self._node.router.part_of(self._transaction)
         self._node.world.paths["plain lock"] += bool(part.terms)
         versions = [part.known[key] for key, _ in placed]
@@ -426,6 +412,7 @@ class MovingWorld(PlacementWorld, TransactionWorld):
     clients_type = MovingClients
     name = " WORLD=moves"
     safety_seconds = 20.0
+    cluster_version = LIVES_VERSION - 1
     node_count = 5
     change_count = 5
 

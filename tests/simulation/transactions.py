@@ -25,6 +25,7 @@ from cluster.transport.api import TransportError
 from nodedb.kv import request as r
 from nodedb.kv.effects import (
     CollectGarbage,
+    CommitSteps,
     LongIntent,
     OneGroupCommit,
     Outcome,
@@ -89,6 +90,10 @@ class WatchedGroup(DataGroup):
 
     def apply(self, value: Any, index: int) -> Iterator[int] | None:
         self._world.check_entry(value)
+        if isinstance(value, CommitSteps):
+            *firsts, value = value.steps
+            for step in firsts:
+                assert self.apply(step, index) is None
         if not isinstance(value, (RowWrites, OneGroupCommit, Outcome)) or not value.transaction_id:
             return super().apply(value, index)
         transaction_id, timestamp = value.transaction_id, value.commit_timestamp
