@@ -54,7 +54,7 @@ class Scheduler:
         self._known: dict[int, CronSchedule] = {}
         self._to_trim: set[int] = set()
         self._timer: Timer | None = None
-        self._is_leading = False
+        self.is_leading = False
         self._is_in_round = False
         self._is_woken = False
         self._is_in_doubt = False
@@ -67,7 +67,7 @@ class Scheduler:
 
     def resume(self) -> None:
         """Go on where the last leader has left off."""
-        self._is_leading = True
+        self.is_leading = True
         self._known = dict(self._node.metadata.schedules)
         self._to_trim = set(self._known)
         if self._known or self.runs or run_records.positions(self._node.transactions.group):
@@ -75,7 +75,7 @@ class Scheduler:
 
     def stop(self) -> None:
         """Leave everything to the next leader."""
-        self._is_leading = self._is_alone = False
+        self.is_leading = self._is_alone = False
         self._stop_count += 1
         self._sleep(None)
         for run in self.runs.values():
@@ -87,16 +87,16 @@ class Scheduler:
         if node_id == node.node_id or node.lives is None:
             return b""
         is_unknown = not node.lives.has_ended(self._unknown_in)
-        if is_unknown and self._unknown_in == node.lives.life and not self._is_leading:
+        if is_unknown and self._unknown_in == node.lives.life and not self.is_leading:
             node.lives.give_up()
         is_running = not all(run.has_ended for run in self.runs.values())
-        if self._is_leading or self._is_in_round or is_running or is_unknown:
+        if self.is_leading or self._is_in_round or is_running or is_unknown:
             raise RemoteError("", "its schedules are not at rest")
         return b""
 
     def _follow_catalog(self) -> None:
         schedules = self._node.metadata.schedules
-        if self._is_leading and schedules != self._known:
+        if self.is_leading and schedules != self._known:
             self._to_trim |= {s.id for s in schedules.values() if s != self._known.get(s.id)}
             self._known = dict(schedules)
             self._wake()
@@ -110,7 +110,7 @@ class Scheduler:
         """Have the next round begin in a while; None: when something wakes it."""
         if self._timer is not None:
             self._timer.cancel()
-        if seconds is not None and self._is_leading:
+        if seconds is not None and self.is_leading:
             self._timer = self._node.schedule.later(seconds, self._begin_round)
 
     def _begin_round(self) -> None:
@@ -185,7 +185,7 @@ class Scheduler:
         """Wait until this node's replica has all that has committed."""
         leadership = self._node.executor_leadership
         while not leadership.may_serve:
-            if not self._is_leading:
+            if not self.is_leading:
                 raise LeaderChanged
             await leadership.changed()
         await self._node.transactions.settle(*run_records.RUN_RECORDS)

@@ -5,14 +5,14 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from cluster.transport.methods import SCHEDULER_REST
-from cluster.transport.methods import UPKEEP
-from nodedb.statements.upkeep import Upkeep
+from cluster.transport.methods import SCHEDULER_REST, UPKEEP
 from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
+from nodedb.member.booking import Booking
 from nodedb.member.notify_calls import NotifyCalls
 from nodedb.member.sequence_calls import SequenceCalls
 from nodedb.member.switching import propose_gently
 from nodedb.member.written_counts import TELL_SECONDS, WrittenCounts
+from nodedb.statements.upkeep import Upkeep
 from sql.errors import AdminShutdown
 
 if TYPE_CHECKING:
@@ -47,32 +47,19 @@ def join_sessions(
     NotifyCalls(
         sessions.notifications, lives, lambda: leadership.leader_term, sessions.schedule
     ).attach()
-    jobs = _LeaderJobs(sessions, scheduler, member)
+    Booking(member, sessions).attach()
     for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):
-        hooks.append(jobs.follow)
+        hooks.append(partial(_follow_lead, scheduler, member))
     member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
 
 
-class _LeaderJobs:
-    """What the metadata leader does by transactions, for which it needs a life too."""
-
-    def __init__(
-        self, sessions: SessionManager, scheduler: Scheduler, member: ClusterMember
-    ) -> None:
-        self._jobs = sessions.schema_changes, scheduler
-        self._transactions = sessions.transactions
-        self._leadership = member.leadership
-        self._are_running = False
-
-    def follow(self) -> None:
-        are_wanted = bool(self._leadership.leader_term and self._transactions.life)
-        if are_wanted != self._are_running:
-            self._are_running = are_wanted
-            for job in self._jobs:
-                if are_wanted:
-                    job.resume()
-                else:
-                    job.stop()
+def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
+    """Run schedules as the metadata leader, which needs a life for that too."""
+    is_wanted = bool(member.leadership.leader_term and member.serving.leader_term)
+    if is_wanted and not scheduler.is_leading:
+        scheduler.resume()
+    elif scheduler.is_leading and not is_wanted:
+        scheduler.stop()
 
 
 def _end_attached_sessions(sessions: SessionManager) -> None:

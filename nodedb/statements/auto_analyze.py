@@ -20,13 +20,11 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import random
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
-from cluster.ids import VSHARD_COUNT
 from nodedb.catalog.changes import Author, CatalogOverlay
 from nodedb.catalog.claims import object_resource
 from nodedb.catalog.ddl.rewrite import columns_in
@@ -34,10 +32,8 @@ from nodedb.clock import sql_timestamp
 from nodedb.context.reports import type_of
 from nodedb.errors import StorageError
 from nodedb.fibers import BackgroundRoutines, FiberRunner
-from nodedb.kv.group import DataGroup
-from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, prefix_range, storage_prefix
+from nodedb.kv.keys import HEADER_BYTES, index_prefix, prefix_range, storage_prefix
 from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
-from nodedb.kv.sampling import Reservoir, sample_range
 from nodedb.schema_change.lockers import pause_for
 from nodedb.statements.upkeep import REST_SECONDS, STEP_SECONDS, sample_table
 from nodedb.txn.table_codec import codec_of
@@ -239,7 +235,9 @@ class AutoAnalyze:
         began = clock.monotonic()
         codec = codec_of(table)
         start, end = codec.rows.whole()
-        sample = await sample_table(self._node, start, end, sample_rows(table), self._let_others_run)
+        sample = await sample_table(
+            self._node, start, end, sample_rows(table), self._let_others_run
+        )
         count, values = sample.row_count, sample.values
         columns: list[ColumnStatistics] = []
         for column in analyzed_columns(table):

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import ClusterVersionBump
 from cluster.metadata.data import LIVES_VERSION
-from nodedb.txn.distributed import Level
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts
@@ -38,7 +37,7 @@ from tests.simulation.workloads import LISTS, Attempt, Clients, Snapshot
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.txn.distributed import Place
+    from nodedb.txn.distributed import Level, Place
 
 LEASE_TRIES = 40
 

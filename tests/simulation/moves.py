@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import WantVshards
+from cluster.metadata.data import LIVES_VERSION
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
-from cluster.transport.api import PeerUnavailable
 from nodedb.collecting import Collection, Horizon, LeaderVersions
 from nodedb.kv import request as r
 from nodedb.kv.effects import RowsPiece, RowWrites
@@ -34,8 +34,6 @@ from nodedb.kv.locks import ROW_UPDATE
 from nodedb.member.data_groups import DataGroups
 from nodedb.member.leadership import DataLeadership
 from nodedb.member.serving import Serving, lives_of
-from tests.simulation.transport import SimulatedTransport
-from cluster.metadata.data import LIVES_VERSION
 from nodedb.txn.distributed import Level
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.manager import TransactionManager
@@ -54,6 +52,7 @@ from tests.simulation.keyed_workloads import (
 )
 from tests.simulation.placement import ClusterMachine, PlacementMember, PlacementWorld
 from tests.simulation.transactions import DATA_GROUPS, TransactionWorld
+from tests.simulation.transport import SimulatedTransport
 from tests.simulation.workloads import (
     EQUALS,
     LISTS,
@@ -65,7 +64,7 @@ from tests.simulation.workloads import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Callable, Sequence
 
     from nodedb.kv.leaseholder import Leaseholder
     from nodedb.txn.distributed import Place

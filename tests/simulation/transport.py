@@ -32,7 +32,9 @@ class SimulatedTransport:
         self._dialled: dict[int, ConnectionEnd] = {}
 
     def on_call(self, method: Any, handler: Callable[[Any, bytes], Awaitable[bytes]]) -> None:
-        self._calls.handlers[str(method)] = lambda n, data: handler(SimpleNamespace(node_id=n), data)
+        self._calls.handlers[str(method)] = lambda n, data: handler(
+            SimpleNamespace(node_id=n), data
+        )
 
     async def call(self, address: str, method: Any, payload: bytes, _seconds: float) -> bytes:
         if str(method) not in self._peer(address).calls.handlers:
