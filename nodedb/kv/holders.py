@@ -258,13 +258,17 @@ class Holders:
         """Return the gateway transactions among them that began at or below a timestamp."""
         return [name for name, holder in self._all.items() if holder.is_gateway and name <= until]
 
-    def silent(self) -> list[int]:
-        """Return the transactions that were not heard of for too long."""
+    def excuse_stall(self) -> None:
+        """Give everybody time to be heard if this was not called for long."""
         now = self._now()
         has_stalled, self._looked_at = now - self._looked_at > STALL_SECONDS, now
         for holder in self._all.values() if has_stalled else ():
             if holder.life:
                 holder.seen_at = max(holder.seen_at, now - STALL_SECONDS)
+
+    def silent(self) -> list[int]:
+        """Return the transactions that were not heard of for too long."""
+        now = self._now()
         return [t for t, h in self._all.items() if not h.is_busy and now - h.seen_at > _patience(h)]
 
     def end(self) -> None:

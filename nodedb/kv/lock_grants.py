@@ -214,6 +214,15 @@ class LockGrants(MovingGroup):
         holder.on_free = record
         return r.Done()
 
+    def tick(self) -> None:
+        """Also wake a sleeping group that has locks of the silent: they go only under a lease."""
+        holders = self._holders
+        if holders and self.is_leading:
+            holders.excuse_stall()
+            if not self.is_serving() and holders.silent():
+                self._replicator.read_index(self.group.group_id)
+        super().tick()
+
     def free_life(self, life: int) -> None:
         """Free the locks of a life that has ended, and see to the end of what it has prepared."""
         # Those in line first, or each would be granted what the one before it lets go of.

@@ -88,10 +88,12 @@ class LeaderLocks:
             raise
         for key, vshard in places.items():
             if key in taken:
-                group_id, version = taken.pop(key)
+                group_id, version = taken[key]
                 self._hold(group_id, key, vshard, mode, version)
             elif in_order:
-                part.take_back((group_id, later) for later, (group_id, _) in taken.items())
+                # Also what was refused: a request may be carried out once more.
+                later = {each for each in places if part.modes.get(each, 0) < mode} - {key}
+                part.take_back((g, each) for g, some in asked for each in some if each in later)
                 break
 
     async def wait_for(

@@ -1,0 +1,252 @@
+"""Three processes lock rows at each other, with savepoints and timeouts (PROTOCOL rules 75, 79).
+
+Leaders, askers and the search for deadlocks are the product's. There is no log: each process leads
+one group, in a new term after a crash. Messages are lost, late and doubled, processes pause.
+
+Watched: what a transaction takes for locked is so at the leader, for as long as its lock lease
+lasts; a request joins a line once; where all lock in one order (even seeds) nobody gets 40P01;
+everybody ends, and nothing stays locked.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import partial
+from itertools import count
+from random import Random
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any
+
+from nodedb.kv import request as r
+from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import index_prefix
+from nodedb.kv.lock_grants import LockGrants
+from nodedb.kv.locks import ROW_MODES, ROW_UPDATE, LockTable
+from nodedb.kv.served_group import NewestTimestamp
+from nodedb.lives.calls import in_background
+from nodedb.storage.memory_engine import MemoryEngine
+from nodedb.txn.deadlocks import Deadlocks
+from nodedb.txn.distributed import Coordinator, Level
+from nodedb.txn.leader_locks import LeaderLocks
+from nodedb.txn.local_groups import LocalGroups
+from nodedb.txn.part import Part
+from nodedb.txn.transaction import Transaction
+from nodedb.txn.waiting import LockWaits
+from nodedb.waiter import Interrupts, Waiter
+from sql.errors import DeadlockDetected, LockNotAvailable, QueryCanceled, SqlError
+from tests.lib.raft_checks import Violation
+from tests.simulation.virtual_time import Call, VirtualTime
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+NODES = 1, 2, 3
+KEYS = {index_prefix(100, 1) + bytes((n,)): NODES[n % 3] for n in range(5)}
+"""With their vshards, which are also the numbers of their groups and leaders."""
+FAULTY_SECONDS = 30.0
+HEALING_SECONDS = 60.0
+CALL_SECONDS = 1.5
+
+
+class LockingProcess:
+    """One life of a process; stands for its router, schedule, clock and peers."""
+
+    def __init__(self, world: LockingWorld, node_id: int) -> None:
+        self.world, self.node_id, self.life = world, node_id, next(world.numbers)
+        self.paused_until = 0.0
+        self.transactions: list[Transaction] = []
+        own: Any = self
+        core = SimpleNamespace(term=self.life, is_leader=True, is_quiescent=False, may_serve=bool)
+        self.replicas = {node_id: SimpleNamespace(core=core, is_installing=False)}
+        newest, group = NewestTimestamp(), DataGroup(node_id, MemoryEngine())
+        self.leader = LockGrants(group, own, own, newest, self._allocate, self._ask)
+        self.coordinator = Coordinator(self._ask, self._allocate, newest, own, self.now)
+        self.local = LocalGroups(newest)
+        self.local.leaders[node_id] = own.leader
+        self.routing, self.running = SimpleNamespace(group_at=int), self
+        self.lock_waits = LockWaits(LockTable(), own, own)
+        self.deadlocks = Deadlocks(self.lock_waits, self.transactions.copy, self.local.leaders, own)
+        self.lock_waits.join(self.deadlocks)
+        self.leader.on_wait = self.lock_waits.note_wait
+        self.later(0, self._tick)
+        for _ in range(2):
+            in_background(self._client(next(world.numbers)))
+
+    def now(self) -> float:
+        return self.world.time.now
+
+    monotonic = now
+
+    def wall_us(self) -> int:
+        return int(self.now() * 1e6)
+
+    def later(self, seconds: float, callback: Callable[[], Any]) -> Call:
+        call = Call(callback)
+
+        def run() -> None:
+            if self.now() < self.paused_until:
+                self.world.time.later(self.paused_until - self.now() + 1e-6, run)
+            elif call.callback is not None and self.world.nodes[self.node_id] is self:
+                callback()
+
+        self.world.time.later(seconds, run)
+        return call
+
+    def _tick(self) -> None:
+        self.leader.tick()
+        parts = [each.part for each in self.transactions if each.part]
+        for group_id in NODES:
+            if names := tuple(part.id for part in parts if group_id in part.lock_leases):
+                self.coordinator.send(group_id, r.Touch(names), bool)
+        self.later(0.5, self._tick)
+
+    # Messages
+
+    async def _allocate(self) -> int:
+        return next(self.world.numbers)
+
+    def living(self) -> dict[int, int]:
+        return {node_id: node.life for node_id, node in self.world.nodes.items()}
+
+    def leader_id(self) -> int:
+        return NODES[int(self.now() / 7) % len(NODES)]
+
+    async def call(self, node_id: int, payload: bytes) -> bytes | None:
+        other = self.world.nodes[node_id]
+        return await self._call(other, partial(other.deadlocks.answer, payload))
+
+    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+        other = self.world.nodes[group_id]
+        answer = await self._call(other, partial(other.answer, r.encode(request)))
+        if answer is None:
+            raise r.Unanswered
+        return r.decode_answer(answer)
+
+    async def answer(self, payload: bytes) -> bytes:
+        request = r.decode_request(payload)
+        at_once: Any = self.leader.at_once.get(type(request))
+        return r.encode((at_once and at_once(request, 0)) or await self.leader.answer(request))
+
+    async def _call(
+        self, other: LockingProcess, answer: Callable[[], Awaitable[bytes]]
+    ) -> bytes | None:
+        if other is self:
+            return await answer()
+        result: Waiter[bytes | None] = Waiter()
+
+        async def serve() -> None:
+            self.world.deliver(self, partial(result.set_result, await answer()))
+
+        self.world.deliver(other, lambda: in_background(serve()))
+        self.later(CALL_SECONDS, partial(result.set_result, None))
+        return await result
+
+    # Clients
+
+    async def _client(self, process_id: int) -> None:
+        world = self.world
+        while world.is_faulty:
+            await self.coordinator.pause(world.chance.uniform(0, 0.1))
+            name = next(world.numbers)
+            transaction = Transaction(name, process_id, Interrupts(), 1 << 20, self.now())
+            transaction.life = self.life
+            transaction.part = part = Part(self.coordinator, name, Level.READ_COMMITTED, self.local)
+            self.transactions.append(transaction)
+            try:
+                for _ in range(6):
+                    await self._subtransaction(transaction, part)
+                world.outcomes["ok"] += 1
+            except SqlError as error:
+                world.outcomes[error.sqlstate] += 1
+                if world.is_orderly and isinstance(error, DeadlockDetected):
+                    world.trouble = f"a deadlock that never stood: {error.detail}"
+            self.transactions.remove(transaction)
+            await part.rollback()
+
+    async def _subtransaction(self, transaction: Transaction, part: Part) -> None:
+        chance, mark = self.world.chance, len(transaction.held)
+        above = max(part.modes, default=b"") if self.world.is_orderly else b""
+        mode = chance.choice((*ROW_MODES, ROW_UPDATE, ROW_UPDATE))
+        keys = [key for key in KEYS if key > above and part.modes.get(key, 0) < mode]
+        transaction.lock_timeout_ms = chance.choice((0, 0, 0, 100))
+        cancel = partial(transaction.interrupts.interrupt, QueryCanceled("canceled"))
+        timer = self.later(chance.choice((0.01, 0.2, *[1e6] * 6)), cancel)
+        try:
+            await self._lock(transaction, part, [k for k in keys if chance.random() < 0.4], mode)
+            await self.coordinator.pause(chance.choice((*[0.01] * 30, 1.2)))
+            is_undone = chance.random() < 0.6
+        except (QueryCanceled, LockNotAvailable) as error:
+            self.world.outcomes[error.sqlstate] += 1
+            is_undone = True
+        timer.cancel()
+        if is_undone:
+            released, transaction.held = transaction.held[mark:], transaction.held[:mark]
+            part.give_back(released)
+
+    async def _lock(
+        self, transaction: Transaction, part: Part, keys: list[bytes], mode: int
+    ) -> None:
+        router: Any = self
+        locks = LeaderLocks(router, transaction, part)
+        if len(keys) > 1:
+            await locks.try_all({key: KEYS[key] for key in keys}, mode, in_order=True)
+        for key in keys:
+            if part.modes.get(key, 0) < mode and not locks.try_plainly(key, KEYS[key], mode):
+                await locks.wait_for(key, KEYS[key], mode, "locking")
+
+
+class LockingWorld:
+    """One run."""
+
+    def __init__(self, seed: int) -> None:
+        self.seed = seed
+        self.chance, self.time, self.numbers = Random(seed), VirtualTime(), count(1)
+        self.is_orderly, self.is_faulty = seed % 2 == 0, True
+        self.outcomes: Counter[str] = Counter()
+        self.trouble = ""
+        self._tickets: dict[tuple[int, int], int] = {}
+        self.nodes = {node_id: LockingProcess(self, node_id) for node_id in NODES}
+
+    def deliver(self, node: LockingProcess, callback: Callable[[], Any]) -> None:
+        chance = self.chance
+        for _ in range(chance.choices((0, 1, 2), (1, 94, 5))[0] if self.is_faulty else 1):
+            node.later(chance.uniform(0, 0.4 if chance.random() < 0.1 else 0.005), callback)
+
+    def run(self) -> LockingWorld:
+        for _ in range(3):
+            self.time.later(self.chance.uniform(0, FAULTY_SECONDS), self._strike)
+        self.time.run_until(self.time.now + FAULTY_SECONDS, self._check)
+        self.is_faulty = False
+        self.time.run_until(self.time.now + HEALING_SECONDS, self._check)
+        for node in self.nodes.values():
+            if node.transactions or len(node.leader.locks):
+                self.trouble = f"node {node.node_id} has transactions or locks left"
+        self._check()
+        return self
+
+    def _strike(self) -> None:
+        node_id = self.chance.choice(NODES)
+        if self.chance.random() < 0.3:
+            self.nodes[node_id] = LockingProcess(self, node_id)
+        else:
+            self.nodes[node_id].paused_until = self.time.now + self.chance.uniform(0, 5)
+
+    def _check(self) -> None:
+        for node in self.nodes.values():
+            for transaction in node.transactions:
+                self._check_held(transaction.part)
+            for holder in node.leader._holders:
+                if holder.waiting is not None:
+                    ticket, request = holder.waiting.ticket, (holder.lock_lease, holder.wait_number)
+                    if self._tickets.setdefault(request, ticket) != ticket:
+                        self.trouble = f"{holder.started} has lost its place"
+        if self.trouble:
+            raise Violation(f"LockingWorld({self.seed}): {self.trouble}")
+
+    def _check_held(self, part: Any) -> None:
+        for key, mode in part.modes.items():
+            holders: Any = self.nodes[KEYS[key]].leader._holders
+            if holders.has_lock_lease(part.id, part.lock_leases[KEYS[key]]):
+                holder = holders.get(part.id)
+                if min(holders.locks.modes_of(holder, key), holder.modes.get(key, 0)) < mode:
+                    self.trouble = f"{part.id} relies on {key!r}, which it has not"

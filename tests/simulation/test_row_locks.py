@@ -1,0 +1,55 @@
+"""Row locks between processes under faults, and mistakes that this has to catch."""
+
+from collections import Counter
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from nodedb.kv.holders import Holder, Holders
+from nodedb.txn.deadlocks import Deadlocks
+from nodedb.txn.part import Part
+from nodedb.txn.wait_graph import WaitGraph
+from tests.lib.raft_checks import Violation
+from tests.simulation.row_locks import LockingWorld
+
+_unlock, _turn_of = Holders.unlock, Holders.turn_of
+
+
+def _unlock_whatever(self: Holders, request: Any) -> None:
+    _unlock(self, replace(request, last_number=self._all[request.transaction_id].number))
+
+
+async def _queue_anew(self: Holders, holder: Holder, seconds: float) -> None:
+    await _turn_of(self, holder, seconds)
+    request: Any = holder.waiting
+    if request is not None and len(request.lock.queue) > 1:
+        self.leave_line(holder)
+        self.join_line(holder, request.lock.resource, request.mode)
+
+
+async def _unconfirmed(_self: Deadlocks, first: WaitGraph) -> tuple[WaitGraph, set[int]]:
+    return first, set(first.waits())
+
+
+CANARIES = {
+    "75 a late unlock frees what was locked since": (Holders, "unlock", _unlock_whatever, "relies"),
+    "79 who asks again goes to the end": (Holders, "turn_of", _queue_anew, "its place"),
+    "79 a cycle is not confirmed": (Deadlocks, "_confirmed", _unconfirmed, "never stood"),
+    "79 locks on their way back count": (Part, "_unlock", Part._tell, "never stood"),
+    "79 nobody searches": (Deadlocks, "note_wait", lambda _: None, "left"),
+}
+
+
+@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 600), marks=pytest.mark.slow)])
+def test_no_checker_fires(seeds: range) -> None:
+    outcomes = sum((LockingWorld(seed).run().outcomes for seed in seeds), Counter[str]())
+    assert {"ok", "40001", "40P01", "55P03", "57014"} <= outcomes.keys()
+
+
+@pytest.mark.parametrize("name", CANARIES)
+def test_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    kind, method, mistake, complaint = CANARIES[name]
+    monkeypatch.setattr(kind, method, mistake)
+    with pytest.raises(Violation, match=complaint):
+        all(LockingWorld(seed).run() for seed in range(400))
