@@ -230,7 +230,7 @@ class Deadlocks:
             origin_us + int(transaction.began * 1e6),
             transaction.is_expendable,
             self._numbers.get(self._wait_of(transaction), 0),
-            0 if wait is None else wait.number,
+            0 if wait is None else wait.request.number,
             0 if wait is None else origin_us + int(wait.since * 1e6),
             "" if wait is None else wait.purpose,
         )

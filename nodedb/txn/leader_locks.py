@@ -12,6 +12,8 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
@@ -31,7 +33,6 @@ if TYPE_CHECKING:
 
 POLL_MS: Final = 1000
 """How long one request waits in line: asking again also tells the leader that the asker lives."""
-Version = tuple[int, bytes | None]
 
 
 class LeaderLocks:
@@ -45,17 +46,18 @@ class LeaderLocks:
         self._part = part
         self._pause = self._unserved_until = 0.0
 
-    def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
+    def try_plainly(self, key: bytes, vshard: int, mode: int, present_at: int = 0) -> bool:
         """Lock a key whose leader is here, if nothing stands in the way."""
         group_id, vshards = self._route(key, vshard)
         leader = self._router.local.leaders.get(group_id)
         if leader is None or not leader.is_leading:
             return False
-        granted = leader.take_at_once(self._request(group_id, [key], vshards, mode))
+        granted = leader.take_at_once(self._request(group_id, [key], vshards, mode, 0, present_at))
         if granted is None:
             return False
-        self._part.note_granted(group_id, granted)
-        self._hold(group_id, key, vshard, mode, granted.versions[0])
+        self._hold(group_id, key, vshard, mode, granted)
+        if granted.left:
+            self._part.note_left(granted.left)
         return True
 
     async def try_all(
@@ -63,7 +65,7 @@ class LeaderLocks:
     ) -> None:
         """Lock those of some keys that are free; ``in_order``: up to the first that is not."""
         part = self._part
-        taken: dict[bytes, tuple[int, Version]] = {}
+        taken: dict[bytes, tuple[int, Granted, int]] = {}
         asked: list[tuple[int, list[bytes]]] = []
         keys, self._pause = list(places), 0.0
         try:
@@ -79,65 +81,86 @@ class LeaderLocks:
                     if not isinstance(answer, Granted):
                         await self._before_next_try(group_id, answer)
                         keys += some
-                    elif answer.lock_lease and any(answer.versions):
-                        part.note_granted(group_id, answer)
-                        versions = zip(some, answer.versions, strict=True)
-                        taken.update({key: (group_id, each) for key, each in versions if each})
+                    elif answer.lock_lease:
+                        part.note_left(answer.left)
+                        taken |= {
+                            key: (group_id, answer, at)
+                            for at, key in enumerate(some)
+                            if answer.versions[at]
+                        }
         except SqlError:
             part.take_back((group_id, key) for group_id, some in asked for key in some)
             raise
         for key, vshard in places.items():
             if key in taken:
-                group_id, version = taken[key]
-                self._hold(group_id, key, vshard, mode, version)
+                group_id, granted, at = taken[key]
+                self._hold(group_id, key, vshard, mode, granted, at)
             elif in_order:
                 # Also what was refused: a request may be carried out once more.
                 later = {each for each in places if part.modes.get(each, 0) < mode} - {key}
                 part.take_back((g, each) for g, some in asked for each in some if each in later)
                 break
 
-    async def wait_for(
+    def ask_for(
         self, key: bytes, vshard: int, mode: int, purpose: str, present_at: int = 0
-    ) -> Granted:
-        """Lock a key, in line with all others; see ``TakeLocks`` for ``present_at``.
+    ) -> RowWait:
+        """Send the first request for a key; ``take_if_free`` or ``wait_for`` has to follow."""
+        part, transaction = self._part, self._transaction
+        group_id, vshards = self._route(key, vshard)
+        is_timed = transaction.lock_timeout_ms or transaction.log_waits_ms
+        wait_ms = self._poll_ms(0.0, is_logged=False) if is_timed else POLL_MS
+        request = self._request(group_id, [key], vshards, mode, wait_ms, present_at)
+        since = self._router.running.lock_waits.clock.monotonic()
+        part.wait = RowWait(request, vshard, purpose, since, group_id, part.send(group_id, request))
+        return part.wait
+
+    def take_if_free(self, wait: RowWait) -> bool:
+        """Have the lock if the first answer grants a row that has stayed under its key."""
+        answer, request = wait.call.value, wait.request
+        if not isinstance(answer, Granted) or not answer.lock_lease or answer.left:
+            return False
+        version = answer.versions[0]
+        if version is None or version[1] is None:
+            return False
+        self._part.wait = None
+        self._hold(wait.group_id, request.keys[0], wait.vshard, request.mode, answer)
+        return True
+
+    async def wait_for(self, wait: RowWait) -> Granted:
+        """Stay in a key's line until it is granted, or ``TakeLocks.present_at`` says not to.
 
         Raises what cancels the statement, DeadlockDetected (40P01), LockNotAvailable (55P03).
         """
-        part, transaction = self._part, self._transaction
-        part.lock_count += 1
-        wait = part.wait = RowWait(key, purpose, part.lock_count, self._now())
-        group_id, vshards = self._route(key, vshard)
+        part, transaction, (key,) = self._part, self._transaction, wait.request.keys
         self._pause = 0.0
         try:
             while True:
-                request = TakeLocks(
-                    part.id,
-                    transaction.life,
-                    part.lock_lease_for(group_id),
-                    wait.number,
-                    [key],
-                    vshards,
-                    mode,
-                    self._poll_ms(wait),
-                    present_at,
-                )
-                answer = await transaction.interrupts.wait(part.send(group_id, request))
+                answer = await transaction.interrupts.wait(wait.call)
                 if not isinstance(answer, Granted):
-                    await self._before_next_try(group_id, answer)
-                    group_id, vshards = self._route(key, vshard)
+                    await self._before_next_try(wait.group_id, answer)
+                    wait.group_id, _ = self._route(key, wait.vshard)
                 elif answer.versions[0] is None:
                     await self._go_on_waiting(wait)
                 else:
                     break
+                again = replace(
+                    wait.request,
+                    lock_lease=part.lock_lease_for(wait.group_id),
+                    wait_ms=self._poll_ms(self._ms(wait), is_logged=wait.logged is not None),
+                )
+                wait.call = part.send(wait.group_id, again)
         except SqlError as error:
-            part.take_back([(group_id, key)])
-            error.where = error.where or self._context_of(wait)
+            part.take_back([(wait.group_id, key)])
+            # Who inserts has looked at the key before waiting for it.
+            is_there = part.seen.get(key, (0, b""))[1] is not None
+            waits = self._router.running.lock_waits
+            error.where = error.where or waits.row_context(key, wait.purpose, is_there=is_there)
             raise
         finally:
             part.wait = None
         if answer.lock_lease:
-            part.note_granted(group_id, answer)
-            self._hold(group_id, key, vshard, mode, answer.versions[0])
+            self._hold(wait.group_id, key, wait.vshard, wait.request.mode, answer)
+            part.note_left(answer.left)
         if wait.logged:
             self._router.running.lock_waits.log_acquired(transaction, wait.logged, self._ms(wait))
         return answer
@@ -184,18 +207,27 @@ class LeaderLocks:
         return found
 
     def _request(
-        self, group_id: int, keys: list[bytes], vshards: list[int], mode: int, *how: int
+        self,
+        group_id: int,
+        keys: list[bytes],
+        vshards: list[int],
+        mode: int,
+        wait_ms: int,
+        present_at: int,
     ) -> TakeLocks:
         part, life = self._part, self._transaction.life
-        part.lock_count += 1
-        lock_lease = part.lock_lease_for(group_id)
-        return TakeLocks(part.id, life, lock_lease, part.lock_count, keys, vshards, mode, *how)
+        number = part.lock_count = part.lock_count + 1
+        held = part.lock_lease_for(group_id)
+        return TakeLocks(part.id, life, held, number, keys, vshards, mode, wait_ms, present_at)
 
     def _hold(
-        self, group_id: int, key: bytes, vshard: int, mode: int, version: Version | None
+        self, group_id: int, key: bytes, vshard: int, mode: int, granted: Granted, at: int = 0
     ) -> None:
+        """Note the lock of the key at a position of an answer."""
+        part, transaction, version = self._part, self._transaction, granted.versions[at]
         assert version is not None
-        part, transaction = self._part, self._transaction
+        if part.lock_leases.setdefault(group_id, granted.lock_lease) != granted.lock_lease:
+            raise LeaderChanged
         if (
             transaction.is_snapshot
             and version[1] is None
@@ -224,21 +256,14 @@ class LeaderLocks:
         if self._transaction.part is not self._part:
             raise LeaderChanged
 
-    def _now(self) -> float:
-        return self._router.running.lock_waits.clock.monotonic()
-
     def _ms(self, wait: RowWait) -> float:
-        return (self._now() - wait.since) * 1000
+        return (self._router.running.lock_waits.clock.monotonic() - wait.since) * 1000
 
-    def _poll_ms(self, wait: RowWait) -> int:
+    def _poll_ms(self, waited_ms: float, *, is_logged: bool) -> int:
         """Return how long the leader may keep a request: until something is due here."""
         transaction = self._transaction
-        if not (transaction.lock_timeout_ms or transaction.log_waits_ms):
-            return POLL_MS
-        limits = [transaction.lock_timeout_ms]
-        if wait.logged is None:
-            limits.append(transaction.log_waits_ms)
-        due = [math.ceil(limit - self._ms(wait)) for limit in limits if limit]
+        limits = transaction.lock_timeout_ms, 0 if is_logged else transaction.log_waits_ms
+        due = [math.ceil(limit - waited_ms) for limit in limits if limit]
         return max(min([POLL_MS, *due]), 1)
 
     async def _go_on_waiting(self, wait: RowWait) -> None:
@@ -251,8 +276,3 @@ class LeaderLocks:
         if wait.logged is None and 0 < transaction.log_waits_ms <= waited_ms:
             logging = self._router.running.lock_waits.log_row_wait(transaction, waited_ms)
             wait.logged = await interruptible(logging, transaction.interrupts)
-
-    def _context_of(self, wait: RowWait) -> str:
-        # Who inserts has looked at the key before waiting for it.
-        is_there = self._part.seen.get(wait.key, (0, b""))[1] is not None
-        return self._router.running.lock_waits.row_context(wait, is_there=is_there)

@@ -14,7 +14,14 @@ from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.locks import ROW_MODES
-from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, LeftKey, NoteLeftKeys
+from nodedb.kv.request_locks import (
+    Granted,
+    Inspected,
+    InspectKeys,
+    LeftKey,
+    NoteLeftKeys,
+    TakeLocks,
+)
 from nodedb.txn.distributed import (
     Coordinator,
     DistributedTransaction,
@@ -52,10 +59,12 @@ _Result = TypeVar("_Result")
 class RowWait:
     """A row that a transaction has asked its leader for; ``since`` is monotonic."""
 
-    key: bytes
+    request: TakeLocks
+    vshard: int
     purpose: str
-    number: int
     since: float
+    group_id: int
+    call: Waiter[r.Answer | None]
     logged: str | None = None
     """What the log has called it."""
 
@@ -276,12 +285,6 @@ class Part(DistributedTransaction):
             raise LeaderChanged  # No name was to be had, and 0 would be that of others too.
         self._asked.add(group_id)
         return self.lock_leases.get(group_id, 0)
-
-    def note_granted(self, group_id: int, granted: Granted) -> None:
-        """Note that it has locks in a group."""
-        self.lock_leases[group_id] = granted.lock_lease
-        if granted.left:
-            self.note_left(granted.left)
 
     def note_left(self, left: Iterable[LeftKey]) -> None:
         """Note where rows have gone."""

@@ -13,6 +13,7 @@ Which group has a key: ``vshard_of`` its distribution key, by the routing table.
 from __future__ import annotations
 
 from collections import deque
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
@@ -22,9 +23,10 @@ from nodedb.txn.distributed import gather, keys_by_group
 from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.moves import follow
-from nodedb.txn.part import interruptible
+from nodedb.txn.part import RowWait, interruptible
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
 from nodedb.txn.transaction import PAYLOAD, Transaction
+from nodedb.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -189,7 +191,8 @@ class RoutedKeys:
             return
         self.settled, self._found = _NO_KEYS, -1
         if self.part.modes.get(key, 0) < mode:
-            self._found = (await self.at_leaders.wait_for(key, vshard, mode, purpose)).found
+            wait = self.at_leaders.ask_for(key, vshard, mode, purpose)
+            self._found = (await self.at_leaders.wait_for(wait)).found
         if self._ahead is not None and self._ahead[1] == mode:
             ahead, modes = self._ahead[0], self.part.modes
             while ahead and modes.get(ahead[0][0], 0) >= mode:
@@ -197,22 +200,60 @@ class RoutedKeys:
             wanted = {k: v for k, v in islice(ahead, AHEAD_KEYS) if modes.get(k, 0) < mode}
             await self.at_leaders.try_all(wanted, mode, in_order=True)
 
-    async def lock_present(self, key: bytes, vshard: int, mode: int, purpose: str) -> bool:
-        """Lock the one row of a statement, if it is there; False: ``read_now`` cannot tell yet."""
-        transaction, part = self.transaction, self.part
-        assert self.at_leaders is not None
-        if part.modes.get(key, 0) >= mode:
-            return False
-        mark = len(transaction.held)
+    def begin_free(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
+        """Begin to lock keys as far as they are free; None: they are locked already."""
+        locks, modes = self.at_leaders, self.part.modes
+        assert locks is not None
+        wanted: dict[bytes, int] = {}
+        for key, vshard in places:
+            if modes.get(key, 0) < mode and (wanted or not locks.try_plainly(key, vshard, mode)):
+                wanted[key] = vshard
+        if not wanted:
+            return None
+        done: Waiter[None] = Waiter()
+        Runner(locks.try_all(wanted, mode, in_order=True), partial(_complete, done)).step()
+        return done
+
+    def begin_present(
+        self, key: bytes, vshard: int, mode: int, purpose: str
+    ) -> Waiter[None] | None:
+        """Begin to lock the one row of a statement, if it is there; ``read_now`` tells afterwards.
+
+        Only an answer out of the ordinary takes a coroutine.
+        """
+        locks, transaction = self.at_leaders, self.transaction
+        assert locks is not None
         present_at = self.timestamp if transaction.is_snapshot else TIMESTAMP_MAX
-        granted = await self.at_leaders.wait_for(key, vshard, mode, purpose, present_at)
-        if transaction.is_snapshot:
-            return bool(granted.lock_lease) and part.known[key][0] <= present_at
+        if self.part.modes.get(key, 0) >= mode or locks.try_plainly(key, vshard, mode, present_at):
+            return None
+        wait = locks.ask_for(key, vshard, mode, purpose, present_at)
+        done: Waiter[None] = Waiter()
+
+        def answered() -> None:
+            transaction.interrupts.unwatch(None)
+            if locks.take_if_free(wait):
+                done.set_result(None)
+            else:
+                Runner(self._wait_for_present(wait), partial(_complete, done)).step()
+
+        if wait.call.done or transaction.interrupts.pending is not None:
+            answered()
+        else:
+            transaction.interrupts.watch(wait.call)
+            wait.call.on_done(answered)
+        return done
+
+    async def _wait_for_present(self, wait: RowWait) -> None:
+        transaction, (key,) = self.transaction, wait.request.keys
+        assert self.at_leaders is not None
+        mark = len(transaction.held)
+        granted = await self.at_leaders.wait_for(wait)
         self._found = granted.found
-        if not granted.lock_lease or part.known[key][1] is None or self.has_left(key):
+        if not transaction.is_snapshot and (
+            not granted.lock_lease or self.part.known[key][1] is None or self.has_left(key)
+        ):
             self.release_since(transaction, mark)
             self._absent = key, transaction.command
-        return True
 
     async def successor(self, key: bytes, since: int) -> bytes | None:
         """Ask the leaders which key a row has for this statement that had this one earlier."""
@@ -410,6 +451,13 @@ class RoutedKeys:
             entries = [key for key, _ in places if not key.startswith(codec.rows.prefix)]
             pointers = filter(None, map(self.newest, entries))
             await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
+
+
+def _complete(done: Waiter[None], error: BaseException | None) -> None:
+    if error is None:
+        done.set_result(None)
+    else:
+        done.set_error(error)
 
 
 def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:

@@ -19,7 +19,6 @@ from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, RO
 from nodedb.txn.moves import follow, follow_own
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, Transaction
-from nodedb.waiter import Runner, Waiter
 from sql.catalog.keys import key_positions
 from sql.errors import LockNotAvailable, SerializationFailure
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.txn.checks import Checks
     from nodedb.txn.routed_keys import RoutedKeys, ShardedKey
     from nodedb.txn.running import RunningTransactions
+    from nodedb.waiter import Waiter
     from sql.catalog.descriptor import Table
     from sql.types.base import Row
 
@@ -166,7 +166,12 @@ class RowLocks:
         if routed.at_leaders is None:
             return await routed.lock_unseen(codec, clustering, mode, is_alone=True) is not None
         purpose = "deleting" if mode == ROW_UPDATE else "updating"
-        return await routed.lock_present(*routed.row_place(codec, clustering), mode, purpose)
+        key, vshard = routed.row_place(codec, clustering)
+        if (locking := routed.begin_present(key, vshard, mode, purpose)) is not None:
+            await locking
+        if not self._transaction.is_snapshot:
+            return True
+        return routed.part.modes.get(key, 0) >= mode and routed.part.known[key][0] <= self.timestamp
 
     def begin_lock(
         self, places: Sequence[ShardedKey], mode: int, purpose: str, *, if_present: bool = False
@@ -178,24 +183,10 @@ class RowLocks:
         """
         routed = self._routed
         assert routed is not None
-        assert routed.at_leaders is not None
-        work: Coroutine[Any, None, Any]
         if if_present:
-            work = routed.lock_present(*places[0], mode, purpose)
-        else:
-            modes = routed.part.modes
-            wanted = {key: vshard for key, vshard in places if modes.get(key, 0) < mode}
-            work = routed.at_leaders.try_all(wanted, mode, in_order=True)
-        done: Waiter[None] = Waiter()
-
-        def ended(error: BaseException | None) -> None:
-            if error is None:
-                done.set_result(None)
-            else:
-                done.set_error(error)
-
-        Runner(work, ended).step()
-        return None if done.done and done.error is None else done
+            key, vshard = places[0]
+            return routed.begin_present(key, vshard, mode, purpose)
+        return routed.begin_free(places, mode)
 
     def places_to_write(
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]

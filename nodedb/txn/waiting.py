@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from nodedb.clock import Clock
     from nodedb.kv.locks import LockNames, LockOwner, LockRequest, LockTable
     from nodedb.schedule import Schedule, Timer
-    from nodedb.txn.part import RowWait
     from nodedb.txn.transaction import Transaction
     from nodedb.waiter import Waiter
 
@@ -70,10 +69,10 @@ class LockWaits:
         assert self.cluster is not None
         return (await self.cluster.graph()).waiting_for(process_id)
 
-    def row_context(self, wait: RowWait, *, is_there: bool) -> str:
+    def row_context(self, key: bytes, purpose: str, *, is_there: bool) -> str:
         """Return the CONTEXT of an error that ends a wait at a row's leader."""
-        is_row = is_there and is_row_key(wait.key)
-        return key_context(wait.key, wait.purpose, self.locks.names, is_row=is_row)
+        is_row = is_there and is_row_key(key)
+        return key_context(key, purpose, self.locks.names, is_row=is_row)
 
     async def log_row_wait(self, transaction: Transaction, waited_ms: float) -> str:
         """Log a wait at a row's leader; returns what it is for, "" if it is over."""

@@ -15,6 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.admin.gathering import reports
+from nodedb.book.proxies import StandIn
 from nodedb.catalog.derived import derived
 from nodedb.clock import sql_timestamp
 from nodedb.kv.keys import PREFIX
@@ -170,7 +171,7 @@ def _held_rows(node: NodeContext) -> list[Row]:
         rows += _own_rows(other)
     locks = node.transactions.locks
     for resource, owner, modes, is_granted in locks.entries():
-        if not is_granted or isinstance(resource, bytes):
+        if not is_granted or isinstance(resource, bytes) or isinstance(owner, StandIn):
             continue
         place = _place(resource, locks.names.database_id(owner))
         if place is not None:

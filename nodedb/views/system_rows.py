@@ -189,6 +189,10 @@ def _index_builds(session: SessionContext) -> list[Row]:
     return session.node.schema_changes.rows()
 
 
+async def _all_index_builds(session: SessionContext) -> list[Row]:
+    return await session.node.schema_changes.all_rows(session.interrupts)
+
+
 def _start_time(session: SessionContext) -> list[Row]:
     return [(sql_timestamp(session.node.started_us),)]
 
@@ -241,6 +245,7 @@ _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
 }
 _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "pg_locks": lock_rows,
+    "pg_stat_progress_create_index": _all_index_builds,
     "blockers": blocker_rows,
     "pg_stat_activity": activity_rows,
     "pg_stat_database": _databases,

@@ -192,7 +192,7 @@ class LockingProcess:
             await locks.try_all({key: KEYS[key] for key in keys}, mode, in_order=True)
         for key in keys:
             if part.modes.get(key, 0) < mode and not locks.try_plainly(key, KEYS[key], mode):
-                await locks.wait_for(key, KEYS[key], mode, "locking")
+                await locks.wait_for(locks.ask_for(key, KEYS[key], mode, "locking"))
 
 
 class LockingWorld:
