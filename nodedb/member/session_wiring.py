@@ -34,8 +34,6 @@ def join_sessions(
     sessions.propose_metadata = member.propose_metadata
     sessions.stale_reads.source = member.follower_reads
     sessions.stale_reads.reach_newest_by(member.newest_reads)
-    # First: the others make sessions forget what they had.
-    lives.on_end.insert(0, partial(_end_attached_sessions, sessions))
     sessions.forward_by(member.serving, member.transport)
     transactions, forwarding = sessions.transactions, sessions.forwarding
     assert forwarding is not None
@@ -48,6 +46,8 @@ def join_sessions(
         sessions.notifications, lives, lambda: leadership.leader_term, sessions.schedule
     ).attach()
     Booking(member, sessions).attach()
+    # First: the others make sessions forget what they had.
+    lives.on_end.insert(0, partial(_end_attached_sessions, sessions))
     for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):
         hooks.append(partial(_follow_lead, scheduler, member))
     member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)

@@ -161,7 +161,7 @@ class SessionManager(NodeServices[SessionContext]):
             )
         self._check_database_limit(role, found)
         client = ClientIdentity(
-            process_id=self.take_process_id(),
+            process_id=self._process_id_in(found),
             secret_key=secrets.randbits(32),
             user_id=role.id,
             database_id=found.id,
@@ -189,6 +189,13 @@ class SessionManager(NodeServices[SessionContext]):
         super().forget(session)
         if session.process_id not in self.sessions:
             self.census.forget(session.process_id)
+
+    def _process_id_in(self, database: Database) -> int:
+        """Return a number that no session from before a restart has left temporary tables under."""
+        while True:
+            process_id = self.take_process_id()
+            if self.metadata.catalog.schema(database.id, f"pg_temp_{process_id}") is None:
+                return process_id
 
     def _open(
         self,

@@ -37,6 +37,7 @@ from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change.lockers import pause_for
 from nodedb.statements.upkeep import REST_SECONDS, STEP_SECONDS, sample_table
 from nodedb.txn.table_codec import codec_of
+from nodedb.txn.table_locks import Taken
 from nodedb.txn.transaction import Transaction
 from nodedb.waiter import Interrupts
 from sql.catalog.descriptor import (
@@ -306,32 +307,34 @@ class AutoAnalyze:
         name = f"{database.name}.{schema.name}.{table.name}"
         _LOGGER.info('automatic analyze of table "%s" elapsed: %.2f s', name, seconds)
 
+    async def _try_lock(self, transaction: Transaction, table: Table) -> bool:
+        take = self._node.transactions.table_locks.take
+        for resource in (table.id, object_resource(table.id)):
+            if await take(transaction, resource, SHARE_UPDATE_EXCLUSIVE, waits=False) is Taken.NOT:
+                return False
+        return True
+
     async def _commit(self, found: list[_Found]) -> None:
         """Commit the statistics of all tables that nobody has locked or altered meanwhile."""
         node, manager = self._node, self._node.transactions
         transaction = manager.begin(node.take_process_id(), self._interrupts)
         try:
+            locked = [each for each in found if await self._try_lock(transaction, each.table)]
             catalog = node.metadata.catalog
             overlay = CatalogOverlay(catalog)
-            stored = []
-            for each in found:
-                table = each.table
-                if catalog.table(table.id) is table and all(
-                    manager.locks.try_acquire(transaction, resource, SHARE_UPDATE_EXCLUSIVE)
-                    for resource in (table.id, object_resource(table.id))
-                ):
-                    overlay.put(
-                        msgspec.structs.replace(
-                            table, statistics=each.statistics, statistics_objects=each.objects
-                        )
+            stored = [each for each in locked if catalog.table(each.table.id) is each.table]
+            for table, statistics, _, objects in stored:
+                overlay.put(
+                    msgspec.structs.replace(
+                        table, statistics=statistics, statistics_objects=objects
                     )
-                    stored.append(each)
+                )
             overlay.statements.append("ANALYZE")
             changes = overlay.changes(Author(committed_at=sql_timestamp(node.clock.wall_us())))
             if changes is None:
                 manager.rollback(transaction)
                 return
-            await manager.commit(transaction, lambda: changes.encode(manager.allocate_timestamp()))
+            await manager.commit(transaction, lambda: changes.encode(manager.recent_timestamp()))
         except BaseException:
             manager.rollback(transaction)
             raise

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
+from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess
 from tests.fault.test_cluster_change import READY_SECONDS, begin, describe, go_on, is_ready
 from tests.fault.test_cluster_kill import check
@@ -30,9 +30,10 @@ LAST_COMMITS = {
     5: "b81d21e",
     6: "3268443",
     7: "3b85f64",
+    8: "ac31925",
 }
 """The last ones that spoke no newer wire version than this."""
-VERSION = 8
+VERSION = 9
 NEWER = (
     (4, "CREATE TABLE hosts (address inet)", "type inet needs"),
     (5, "ALTER CLUSTER SET election_timeout_min = '800ms'", "needs cluster version 5"),
@@ -69,6 +70,7 @@ def old_release(path: Path, version: int) -> Iterator[None]:
         (5, 1, 3),
         (6, 3, 2),
         (7, 1, 3),
+        (8, 3, 2),
     ],
 )
 def test_a_rolling_upgrade(
@@ -114,6 +116,40 @@ def test_a_rolling_upgrade(
             load.stop()
         describe(load, began)
         check(cluster, load)
+
+
+def test_an_old_cluster_is_upgraded_raised_and_spreads_its_rows(tmp_path: Path) -> None:
+    """Its clients see nothing of it but lost connections."""
+    old = tmp_path / "old"
+    with (
+        old_release(old, 4),
+        running_cluster(tmp_path, 3, environment={"PYTHONPATH": str(old)}) as cluster,
+    ):
+        load = begin(cluster)
+        began = time.monotonic()
+        try:
+            leader = cluster.leader()
+            for node in sorted(cluster.nodes, key=lambda node: node is leader):
+                assert node.stop() == 0
+                node.environment = {}
+                node.start()
+                wait_for(lambda node=node: is_ready(node), READY_SECONDS, "a ready node")
+                go_on(load)
+            describe(load, began)
+            wait_for(lambda: is_raised(leader), READY_SECONDS, "the new version")
+            wait_for(lambda: _is_spread(cluster), READY_SECONDS, "rows led by every node")
+            go_on(load)
+        finally:
+            load.stop()
+        describe(load, began)
+        check(cluster, load)
+        assert set(load.errors) <= {"57P01", "lost"}
+
+
+def _is_spread(cluster: ClusterProcess) -> bool:
+    counted = "SELECT count(*) FROM [SHOW ROUTING] GROUP BY group_id"
+    counts = [count for (count,) in query(cluster.nodes[0], counted)]
+    return len(counts) >= 3 and max(counts) < 2 * min(counts) and cluster.leads_everywhere()
 
 
 @pytest.mark.parametrize("groups", ["", "3"], ids=["by itself", "three groups"])

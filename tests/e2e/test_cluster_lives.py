@@ -1,0 +1,89 @@
+"""A cluster goes over to lives under load; then sessions stay where they are, whoever leads."""
+
+from __future__ import annotations
+
+import signal
+from typing import TYPE_CHECKING
+
+import psycopg
+import pytest
+
+from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.fault.test_cluster_change import begin, go_on
+from tests.fault.test_cluster_kill import check
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from tests.fault.cluster_load import Load
+
+SECONDS = 40
+
+
+@pytest.fixture(scope="module")
+def switched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[ClusterProcess, Load]]:
+    flags = "--num-groups", "1"
+    with running_cluster(tmp_path_factory.mktemp("lives"), 3, *flags) as cluster:
+        load = begin(cluster)
+        try:
+            query(cluster.nodes[1], "ALTER GROUP 1 SPLIT")
+            wait_for(lambda: cluster.logs().count("(life ") >= 3, SECONDS, "three lives")
+            go_on(load)
+        finally:
+            load.stop()
+        yield cluster, load
+
+
+@pytest.fixture
+def cluster(switched: tuple[ClusterProcess, Load]) -> Iterator[ClusterProcess]:
+    yield switched[0]
+    for node in switched[0].nodes:
+        node.close_connections()
+
+
+def test_clients_see_nothing_of_the_switch(switched: tuple[ClusterProcess, Load]) -> None:
+    cluster, load = switched
+    check(cluster, load)
+    assert not load.errors
+
+
+def test_what_is_written_and_analysed_is_counted_everywhere(cluster: ClusterProcess) -> None:
+    query(cluster.nodes[0], "CREATE TABLE counted (a int)")
+    for node in cluster.nodes:
+        query(node, "INSERT INTO counted VALUES (1), (2)")
+        query(node, "ANALYZE counted")
+    text = "SELECT n_tup_ins, analyze_count FROM pg_stat_user_tables WHERE relname = 'counted'"
+    wait_for(lambda: all(query(n, text) == [(6, 3)] for n in cluster.nodes), SECONDS, "the sums")
+
+
+def test_sessions_outlast_the_leader(cluster: ClusterProcess) -> None:
+    leader = cluster.leader()
+    run = next(node for node in cluster.nodes if node is not leader).connect().execute
+    run("CREATE TEMP TABLE own AS SELECT 1 AS a; LISTEN news; SELECT pg_advisory_lock(1)")
+    run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM own")
+    assert leader.stop() == 0
+    leader.start()
+    assert run("SELECT * FROM own").fetchall() == [(1,)]
+    run("COMMIT")
+    assert query(leader, "SELECT pg_try_advisory_lock(1)") == [(False,)]
+
+
+def test_a_barred_process_returns_without_what_it_held(cluster: ClusterProcess) -> None:
+    leader = cluster.leader()
+    silent = next(node for node in cluster.nodes if node is not leader)
+    plain, begun, writer, listener = (silent.connect() for _ in range(4))
+    plain.execute("CREATE TABLE barred (a int)")
+    begun.execute("BEGIN; SELECT 1")
+    writer.execute("BEGIN; INSERT INTO barred VALUES (1)")
+    listener.execute("LISTEN news")
+    silent.signal(signal.SIGSTOP)
+    try:
+        query(leader, "ALTER TABLE barred ADD b int; INSERT INTO barred VALUES (2, 2)")
+    finally:
+        silent.signal(signal.SIGCONT)
+    with pytest.raises(psycopg.errors.SerializationFailure):
+        writer.execute("COMMIT")
+    for connection in (plain, begun, writer):
+        assert connection.execute("SELECT * FROM barred").fetchall() == [(2, 2)]
+    with pytest.raises(psycopg.errors.AdminShutdown):
+        listener.execute("SELECT 1")
