@@ -1,0 +1,120 @@
+"""Four nodes that hold only their share: the rows are found, shown, sampled and saved from any."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from typing import TYPE_CHECKING, Any
+
+import psycopg
+import pytest
+
+from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.e2e.node_process import NodeProcess
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+ROWS = 2000
+TOTAL = "SELECT count(*), sum(id) FROM item"
+WHOLE = [(ROWS, ROWS * (ROWS + 1) // 2)]
+HELD = "SELECT group_id, role, members FROM [SHOW RAFT GROUPS] WHERE role <> 'none' AND vshards > 0"
+
+
+def is_spread(nodes: list[NodeProcess], copies: int) -> bool:
+    """Tell whether each group with rows has so many voters and no other replica, evenly."""
+    held = [query(node, HELD) for node in nodes]
+    counts = Counter(row[0] for rows in held for row in rows)
+    return (
+        1 not in counts
+        and {*counts.values(), *(row[2] for rows in held for row in rows)} == {copies}
+        and max(map(len, held)) - min(map(len, held)) <= 1
+        and all(any(row[1] == "leader" for row in rows) for rows in held)
+    )
+
+
+def spread(cluster: ClusterProcess, copies: int) -> None:
+    query(cluster.nodes[0], f"ALTER CLUSTER SET replication_factor = {copies}")
+    wait_for(lambda: is_spread(cluster.running(), copies), 60, f"{copies} replicas of each group")
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+    flags = "--num-groups", "0", "--replication-factor", "1", "--set", "autovacuum_naptime=1"
+    with running_cluster(tmp_path_factory.mktemp("placement"), 4, *flags) as running:
+        first = running.nodes[0]
+        spread(running, 1)
+        query(first, "CREATE TABLE item (id serial PRIMARY KEY, n int DEFAULT 0)")
+        query(first, f"INSERT INTO item (n) SELECT 0 FROM generate_series(1, {ROWS})")
+        yield running
+
+
+def test_every_node_finds_and_shows_the_groups_that_it_lacks(cluster: ClusterProcess) -> None:
+    spread(cluster, 1)
+    for node in cluster.nodes:
+        assert query(node, TOTAL) == WHOLE
+        lacking = query(node, "SELECT * FROM [SHOW RAFT GROUPS] WHERE role = 'none' AND vshards > 0")
+        assert len(lacking) == 3
+        shown = dict(query(node, f"SHOW RAFT GROUP {lacking[0][0]}"))
+        assert shown["leader_id"] == shown["members"] == str(lacking[0][2])
+        plan = [line for (line,) in query(node, f"EXPLAIN ANALYZE {TOTAL}")]
+        assert sum("Data Group" in line for line in plan) >= 4
+    query(cluster.nodes[3], "VACUUM")
+
+
+def test_statistics_are_of_rows_that_are_elsewhere_too(cluster: ClusterProcess) -> None:
+    spread(cluster, 1)
+    node = cluster.nodes[1]
+    query(node, "CREATE TABLE visit (t int, n int, PRIMARY KEY (t, n)) WITH (distribute_by = 't')")
+    query(node, "INSERT INTO visit SELECT 7, generate_series(1, 500)")
+    known = "SELECT reltuples FROM pg_class WHERE relname = 'visit' AND reltuples > 0"
+    assert wait_for(lambda: query(node, known), 30, "an automatic ANALYZE") == [(500,)]
+
+
+def test_replicas_come_go_and_come_again_and_no_block_fails(cluster: ClusterProcess) -> None:
+    done = 0
+
+    def work_until_spread(connection: psycopg.Connection[Any], copies: int) -> bool:
+        nonlocal done
+        with connection.transaction():
+            connection.execute("UPDATE item SET n = n + 1 WHERE id <= 20")
+            is_over = is_spread(cluster.nodes, copies)
+        done += 1
+        return is_over
+
+    with psycopg.connect(cluster.nodes[2].dsn(), autocommit=True) as connection:
+        for copies in (3, 1, 3):
+            connection.execute(f"ALTER CLUSTER SET replication_factor = {copies}")
+            wait_for(lambda n=copies: work_until_spread(connection, n), 60, f"{copies} replicas")
+    assert query(cluster.nodes[0], "SELECT sum(n) FROM item") == [(20 * done,)]
+
+
+def test_too_few_machines_are_told_and_all_works(cluster: ClusterProcess) -> None:
+    node = cluster.nodes[0]
+    assert "warning" not in dict(query(node, "SHOW CLUSTER"))
+    query(node, "ALTER CLUSTER SET replication_factor = 5")
+    assert "add 1 more" in dict(query(node, "SHOW CLUSTER"))["warning"]
+    assert query(node, TOTAL) == WHOLE
+
+
+def test_a_stale_read_finds_the_last_replica_of_a_group(cluster: ClusterProcess) -> None:
+    spread(cluster, 3)
+    with psycopg.connect(cluster.nodes[0].dsn(), autocommit=True) as reader:
+        reader.execute("SET nodedb.read_consistency = eventual")
+
+        def is_stale() -> bool:
+            return "as of" in str(reader.execute(f"EXPLAIN ANALYZE {TOTAL}").fetchall())
+
+        def read() -> Any:
+            with contextlib.suppress(psycopg.errors.CannotConnectNow):
+                return reader.execute(TOTAL).fetchall()
+
+        wait_for(is_stale, 20, "closed timestamps")
+        for node in cluster.nodes[2:]:
+            node.kill()
+        try:
+            assert wait_for(read, 30, "an answer of the minority") == WHOLE
+        finally:
+            cluster.start([2, 3])
+    assert query(cluster.nodes[3], TOTAL) == WHOLE
