@@ -23,6 +23,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from tests.simulation import ledger
+from tests.simulation.living import LivingWorld
 from tests.simulation.moves import LoneWorld, MovingWorld
 from tests.simulation.placement import PlacementWorld
 from tests.simulation.spreading import SpreadingWorld
@@ -35,6 +36,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "transactions": TransactionWorld,
     "hasty": HastyWorld,
     "placement": PlacementWorld,
+    "lives": LivingWorld,
     "spreading": SpreadingWorld,
     "moves": MovingWorld,
     "lone": LoneWorld,
