@@ -17,6 +17,8 @@ class MetadataAccess(Protocol):
 
     leader_term: int
     """In which this process is the metadata leader, 0 if it is not."""
+    vacant_since: float
+    """Nobody has served as the leader between then and that term."""
     on_begin: list[Callable[[], None]]
     on_end: list[Callable[[], None]]
 

@@ -30,14 +30,16 @@ class LifeKeeper:
         self._host = host
         self._calls = calls
         self._now = now
-        self.leases = LifeLeases(now())
+        self.leases = LifeLeases(host.vacant_since)
         self._is_over = False
         self._is_ending = False
 
     def begin(self) -> None:
         """Find out who is there."""
+        taking_over = min(self._now() - self._host.vacant_since, ELECTION_SECONDS / 2)
+        seconds = ELECTION_SECONDS + taking_over
         for life in sorted(self._host.cluster.living):
-            in_background(self._probe(Silence(life, is_awaited=False, seconds=ELECTION_SECONDS)))
+            in_background(self._probe(Silence(life, is_awaited=False, seconds=seconds)))
 
     def stop(self) -> None:
         """End with the term."""

@@ -65,6 +65,9 @@ class DataLeadership:
         self.on_begin: list[Callable[[], None]] = []
         self.on_end: list[Callable[[], None]] = []
         self.leader_term_count = 0
+        self.vacant_since = 0.0
+        """Nobody has served as the leader between then and this node's term."""
+        self._elected_in = 0
         self._replicator = replicator
         self._transactions = transactions
         self._metadata = metadata
@@ -196,6 +199,8 @@ class DataLeadership:
         """Look at both groups after a turn of the replicator, and once in each tick."""
         data, meta = self._data, self._meta
         leads = self._leads()
+        if data.is_leader and data.term != self._elected_in:
+            self._elected_in, self.vacant_since = data.term, self._now()
         if self.leader_term and (not leads or data.term != self.leader_term):
             self._end()
         if (
@@ -329,7 +334,7 @@ class DataLeadership:
     def _end(self) -> None:
         extra = {"term": self.leader_term}
         _LOGGER.info("this node no longer leads the data (term %d)", self.leader_term, extra=extra)
-        self.leader_term = 0
+        self.leader_term, self.vacant_since = 0, self._now()
         self._transactions.end_leader_term()
         for callback in self.on_end:
             callback()

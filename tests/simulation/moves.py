@@ -100,6 +100,7 @@ class MovingMember(PlacementMember):
         super().start()
         groups = {group_id: self.machines[group_id] for group_id in DATA_GROUPS}
         stored: Any = SimpleNamespace(groups=groups, collect_in=self._collect_in)
+        self.follower_reads = SimpleNamespace(newest_pairs={})
         self.directory = self.placing.directory
         member: Any = self
         self._open_collection(self.manager)

@@ -5,7 +5,10 @@ import pytest
 
 from cluster.metadata.command import (
     BATCH_DEPTH_MAX,
+    AbortChange,
     Batch,
+    BeginLife,
+    CatalogChangeAt,
     CatalogChangeWithRows,
     CatalogCommand,
     CatalogFence,
@@ -16,6 +19,7 @@ from cluster.metadata.command import (
     DescriptorDrainStart,
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
+    EndLife,
     FinishDecommission,
     ForgetDecisions,
     FoundCluster,
@@ -101,6 +105,10 @@ GOLDEN: list[tuple[Command, str]] = [
     ),
     (CatalogFence(4, 2), "0293180402"),
     (ForgetDecisions((1, 300)), "0292199201cd012c"),
+    (BeginLife(3, 2), "02931e0302"),
+    (EndLife(9), "02921f09"),
+    (CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), "02983cc40178010203040506"),
+    (AbortChange(7), "02923d07"),
 ]
 
 
@@ -114,7 +122,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == list(range(1, 30))
+    assert sorted(tags) == [*range(1, 32), 60, 61]
 
 
 def test_what_version_1_wrote_is_still_read() -> None:
