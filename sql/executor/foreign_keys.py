@@ -569,6 +569,7 @@ async def parent_rows(
     looked_up = [
         tuple([_converted(parent, referenced[at], key[at]) for at in order]) for key in whole
     ]
+    await context.store.catch_up()
     store = context.store.parents() if for_child else context.store.current()
     if index_id == PRIMARY_INDEX_ID:
         rows = await store.get_many(parent, looked_up)
@@ -587,6 +588,7 @@ async def referencing_rows(
     child = constraint.child
     columns = constraint.key.columns
     wanted = set(keys)
+    await context.store.catch_up()
     store = context.store.current()
     rows: list[Row] = []
     found = _child_index(child, columns)

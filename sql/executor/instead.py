@@ -76,6 +76,7 @@ class RuleNode(PlanNode):
         try:
             for number, step in enumerate(self.children):
                 if number:
+                    await context.store.catch_up()
                     context.store = context.store.following()
                 operator = step.open(context)
                 try:

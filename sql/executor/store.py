@@ -253,6 +253,9 @@ class Store(Protocol):
         committed since are not there.
         """
 
+    async def catch_up(self) -> None:
+        """Have ``current``, ``parents`` and ``following`` show all that is committed by now."""
+
     def current(self) -> Store:
         """Return a view for constraint checks.
 

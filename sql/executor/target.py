@@ -171,6 +171,7 @@ class TargetCode:
             await self._cascade(find, assigned, context)
             return
         # A command of its own: what triggers have done to the rows so far is in its past.
+        await context.store.catch_up()
         context.store = context.store.following()
         with context.session.programs.referential_action(self.table.owner):
             await self._cascade(find, assigned, context)

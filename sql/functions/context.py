@@ -112,9 +112,6 @@ class SessionServices(Protocol):
     async def terminate_backend(self, process_id: int, timeout_ms: int) -> bool:
         """End another session; wait so long for its end."""
 
-    def blocking_process_ids(self, process_id: int) -> list[int]:
-        """Return the sessions that keep one waiting for a lock."""
-
     def backend_fact(self, rows: SequenceOf[Row], backend_id: int, fact: str) -> Datum:
         """Return what ``pg_stat_get_backend_<fact>`` says of a session in pg_stat_activity."""
 
@@ -127,12 +124,12 @@ class SessionServices(Protocol):
     def system_rows(self, view: str) -> list[tuple[Datum, ...]]:
         """Rows of live system views.
 
-        pg_locks, pg_settings, pg_prepared_statements, pg_cursors, pg_stat_statements,
+        pg_settings, pg_prepared_statements, pg_cursors, pg_stat_statements,
         pg_stat_progress_create_index, in the column order of their VirtualTable.
         """
 
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
-        """Rows of live system views that all nodes add to: pg_stat_activity, pg_stat_database."""
+        """Rows of live system views that all nodes add to, such as pg_stat_activity and pg_locks."""
 
     def current_transaction_id(self) -> int:
         """Return the transaction's number, assigning one (txid_current)."""

@@ -544,14 +544,19 @@ async def _terminate_backend(
     return await context.session.terminate_backend(process_id, timeout_ms)
 
 
+async def _blockers(context: ExecutionContext, process_id: int) -> list[int]:
+    rows = await context.cluster_rows("blockers")
+    return next((blockers() for waiting, blockers in rows if waiting == process_id), [])
+
+
 @implements("pg_blocking_pids(int4)", context=True)
-def _blocking_pids(context: ExecutionContext, process_id: int) -> ArrayValue:
-    return ArrayValue(tuple(context.session.blocking_process_ids(process_id)))
+async def _blocking_pids(context: ExecutionContext, process_id: int) -> ArrayValue:
+    return ArrayValue(tuple(await _blockers(context, process_id)))
 
 
 @implements("pg_isolation_test_session_is_blocked(int4,_int4)", context=True)
-def _is_blocked(context: ExecutionContext, process_id: int, by: ArrayValue) -> bool:
-    return not set(by.elements).isdisjoint(context.session.blocking_process_ids(process_id))
+async def _is_blocked(context: ExecutionContext, process_id: int, by: ArrayValue) -> bool:
+    return not set(by.elements).isdisjoint(await _blockers(context, process_id))
 
 
 # Live session views, by the functions below them.
@@ -587,8 +592,8 @@ for _fact in (
 
 
 @implements("pg_lock_status()", context=True)
-def _lock_status(context: ExecutionContext) -> list[tuple[Datum, ...]]:
-    return context.session.system_rows("pg_locks")
+async def _lock_status(context: ExecutionContext) -> list[tuple[Datum, ...]]:
+    return list(await context.cluster_rows("pg_locks"))
 
 
 def _database_fact(column: int) -> Callable[[ExecutionContext, int], Awaitable[Datum]]:

@@ -298,6 +298,9 @@ class DictStore:
     def parents(self) -> DictStore:
         return self.current()
 
+    async def catch_up(self) -> None:
+        pass
+
     def current(self) -> DictStore:
         return CurrentView(self)
 
