@@ -9,9 +9,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
+from cluster.metadata.data import LIVES_VERSION
+from nodedb.kv.hidden_vshards import HiddenVshards
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.local_leader import LocalLeader
 from nodedb.kv.moving_group import MovingGroup
+from nodedb.kv.vshard_fences import CopyNotes
 from nodedb.txn import part, relocation
 from nodedb.txn.gateway_transactions import GatewayTransactions
 from nodedb.txn.local_groups import NotAtHand
@@ -19,7 +22,9 @@ from nodedb.txn.relocation import Relocation
 from nodedb.txn.router import Router
 from nodedb.txn.routing import Routing
 from nodedb.txn.store import StatementStore
-from tests.simulation.moves import OLD_VERSION, MovingWorld
+from tests.simulation.living import LivingWorld
+from tests.simulation.moves import MOVES, OLD_VERSION, MovingWorld
+from tests.simulation.transactions import DATA_GROUPS
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -164,4 +169,37 @@ CANARIES: dict[str, type[MovingWorld]] = {
     "fence logged at the old version": _replacing(
         relocation, "LOGGED_FENCE_VERSION", OLD_VERSION, OldWorld
     ),
+}
+
+
+class RestlessWorld(LivingWorld):
+    """Every process coordinates; vshards move all the time, in batches of three rows."""
+
+    name = " WORLD=restless"
+    cluster_version = LIVES_VERSION
+    node_count = 0
+    change_count = 0
+
+    def run(self) -> World:
+        with patch.object(MovingGroup, "batch_rows", 3):
+            return super().run()
+
+    def _plan(self) -> None:
+        super()._plan()
+        for _ in range(MOVES):
+            self.time.later(self.random.uniform(0, self.safety_seconds - 2), self.move_vshards)
+
+    def _misplaced(self) -> str:
+        for group_id in DATA_GROUPS:
+            leader = self.newest_leader(group_id)
+            if leader is not None and leader.machines[group_id].records.vshard_fences.hidden.stray:
+                return f"group {group_id} has rows to sweep"
+        return super()._misplaced()
+
+
+CANARIES |= {
+    "writes during a hidden copy are not noted": _replacing(
+        CopyNotes, "add", lambda *_: None, RestlessWorld
+    ),
+    "copied and stray rows show": _replacing(HiddenVshards, "at", lambda *_: set(), RestlessWorld),
 }

@@ -34,6 +34,8 @@ SEEDS = {
     "children looked for before the lock": 1,
     "staged at the old version": 4,
     "fence logged at the old version": 1,
+    "writes during a hidden copy are not noted": 1,
+    "copied and stray rows show": 1,
 }
 """The seed that caught it last. Every change of the protocol shifts what a seed does."""
 TRIES = 60
