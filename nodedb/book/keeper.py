@@ -156,6 +156,7 @@ class BookKeeper:
         channel.post(m.Survey())
         if self.is_open:
             self._list_proxies(life)
+            channel.post(m.AllListed())
         else:
             self._untold.add(life)
 
@@ -166,7 +167,6 @@ class BookKeeper:
             channel.post(m.PlaceProxy(entry.name, entry.want, entry.attempt))
             if entry.attempt:
                 entry.missing.add(life)
-        channel.post(m.AllListed())
 
     def _bar(self, life: int) -> None:
         self._channels.pop(life).close()
@@ -186,6 +186,7 @@ class BookKeeper:
         wanted, self._wanted = self._wanted, {}
         for entry in sorted(wanted.values(), key=lambda each: each.want.since_us):
             self._on_want(entry)
+        self._post_all(m.AllListed())  # Not before: the proxies of waiters keep their places.
         self._give_ids()
 
     # Entries

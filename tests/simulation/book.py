@@ -135,6 +135,11 @@ class BookProcess:
         time.later(seconds, run)
         return call
 
+    def die(self) -> None:
+        """Do nothing more, also when the collector closes its sessions' coroutines."""
+        self.is_dead = True
+        self.locks._grant_waiters = lambda _: None
+
     def soon(self, callback: Callable[[], None]) -> None:
         self.later(0.0, callback)
 
@@ -387,6 +392,13 @@ class BookWorld:
 
     def run(self) -> None:
         """Work under faults; then all must come to its end, and leave nothing behind."""
+        try:
+            self._run()
+        finally:
+            for process in self.processes.values():
+                process.die()
+
+    def _run(self) -> None:
         self.is_stormy = True
         for process in self.processes.values():
             self._open_sessions(process)
@@ -419,7 +431,7 @@ class BookWorld:
             case "bar":
                 self.new_life(node_id)
             case _:
-                process.is_dead = True
+                process.die()
                 again = self.processes[node_id] = BookProcess(self, node_id)
                 self.new_life(node_id)
                 self._open_sessions(again)

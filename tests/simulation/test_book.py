@@ -163,7 +163,7 @@ def test_a_holder_is_suspected_only_while_somebody_waits_for_it() -> None:
 
 def test_a_keeper_out_of_reach_ends_the_wait() -> None:
     world = BookWorld(0)
-    world.processes[1].is_dead = True
+    world.processes[1].die()
     locking = Locker(world, 2).lock(SHARE)
     world.pass_time(11.0)
     world.processes[2].table_locks.book.tick()
