@@ -57,8 +57,10 @@ class GroupDirectory:
         core = replica.core
         if core.term < term:
             return leader_id
-        # One that was taken out of its group hears of no leader any more.
-        return core.leader_id or (0 if self.is_member(group_id) else leader_id)
+        # Only a voter that knows no leader has a reason: others may just not have been told.
+        return core.leader_id or (
+            0 if self._node_id in self.configuration_of(group_id).voters else leader_id
+        )
 
     def term_of(self, group_id: int) -> int:
         """Return the newest term of a group that is known."""
@@ -172,7 +174,7 @@ class BulletinExchange:
 
     def answer(self, sender: int, payload: bytes) -> bytes:
         """Take another process's bulletin, and return that of this one."""
-        self._board.take(sender, decode_bulletin(payload))
+        self._take(sender, payload)
         return encode_bulletin(self._own)
 
     def _on_answer(self, node_id: int, number: int, answer: Waiter[bytes]) -> None:
@@ -181,7 +183,16 @@ class BulletinExchange:
             self._retry_at[node_id] = self._replicator.now() + RETRY_SECONDS
             return
         self._delivered[node_id] = number
-        self._board.take(node_id, decode_bulletin(answer.value))
+        self._take(node_id, answer.value)
+
+    def _take(self, sender: int, payload: bytes) -> None:
+        bulletin, known = decode_bulletin(payload), self._board.bulletins.get(sender)
+        self._board.take(sender, bulletin)
+        if known is None or known.incarnation < bulletin.incarnation:
+            # A learner that has started while its group slept would never hear of a leader.
+            for group_id, replica in self._replicator.replicas.items():
+                if replica.core.is_quiescent and sender in replica.core.progress:
+                    self._replicator.read_index(group_id)
 
     def _led(self) -> tuple[LedGroup, ...]:
         before = {led.group_id: led for led in self._own.led}

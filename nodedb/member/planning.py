@@ -95,7 +95,7 @@ class PlacementPlanner:
         bulletins, before = self._directory.board.bulletins, self._focus.machine_id
         rates: Counter[int] = Counter()
         for node in nodes:
-            if node.is_live and node.node_id in bulletins:
+            if node.is_live and node.state == "active" and node.node_id in bulletins:
                 rates[node.machine] += bulletins[node.node_id].statement_rate
         self._focus.observe(rates, self._now())
         focus = self._focus.machine_id

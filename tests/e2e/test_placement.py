@@ -11,6 +11,7 @@ import pytest
 
 from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess
+from tests.e2e.test_backup import back_up, restore
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -54,7 +55,9 @@ def test_every_node_finds_and_shows_the_groups_that_it_lacks(cluster: ClusterPro
     spread(cluster, 1)
     for node in cluster.nodes:
         assert query(node, TOTAL) == WHOLE
-        lacking = query(node, "SELECT * FROM [SHOW RAFT GROUPS] WHERE role = 'none' AND vshards > 0")
+        lacking = query(
+            node, "SELECT * FROM [SHOW RAFT GROUPS] WHERE role = 'none' AND vshards > 0"
+        )
         assert len(lacking) == 3
         shown = dict(query(node, f"SHOW RAFT GROUP {lacking[0][0]}"))
         assert shown["leader_id"] == shown["members"] == str(lacking[0][2])
@@ -70,6 +73,15 @@ def test_statistics_are_of_rows_that_are_elsewhere_too(cluster: ClusterProcess) 
     query(node, "INSERT INTO visit SELECT 7, generate_series(1, 500)")
     known = "SELECT reltuples FROM pg_class WHERE relname = 'visit' AND reltuples > 0"
     assert wait_for(lambda: query(node, known), 30, "an automatic ANALYZE") == [(500,)]
+
+
+def test_a_backup_and_a_restore_find_all_groups(cluster: ClusterProcess, tmp_path: Path) -> None:
+    spread(cluster, 1)
+    back_up(cluster.nodes[1], tmp_path / "saved")
+    restore(cluster.nodes[3], tmp_path / "saved", "--database", "nodedb=copy")
+    with cluster.nodes[2].connect(dbname="copy") as connection:
+        assert connection.execute(TOTAL).fetchall() == WHOLE
+        assert connection.execute("SELECT nextval('item_id_seq')").fetchall() > [(ROWS,)]
 
 
 def test_replicas_come_go_and_come_again_and_no_block_fails(cluster: ClusterProcess) -> None:

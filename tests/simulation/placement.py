@@ -228,13 +228,14 @@ class PlacementWorld(World):
             return "the metadata group has no leader"
         known = leader.metadata.cluster.nodes
         active = {node_id for node_id, node in known.items() if node.state == "active"}
+        machines = set(map(leader.metadata.cluster.machine_of, active))
         for node_id, record in known.items():
             if record.state in ("learner", "draining"):
                 return f"node {node_id} is still {record.state}"
         for group_id in self.groups:
             leader = self.newest_leader(group_id)
             voters = set(leader.core(group_id).configuration.voters) if leader else set()
-            if not voters or not voters <= active or (len(voters) % 2 == 0 and len(active) > 4):
+            if not voters or not voters <= active or (len(voters) % 2 == 0 and len(machines) > 4):
                 return f"group {group_id} has the voters {sorted(voters)} of {sorted(active)}"
         return ""
 

@@ -161,6 +161,10 @@ class SpreadingWorld(PlacementWorld):
         self._order(Batch((*(FoundGroup(g, (1,)) for g in SPREAD), ReassignVshards(ranges))))
         self.time.later(0.5, self._found_groups)
 
+    def _operate(self) -> None:
+        if self.random.random() < 0.1:  # The first two groups have a world of their own.
+            super()._operate()
+
     def _write_some(self) -> None:
         group_id = self.random.choice(SPREAD)
         for _ in range(self.random.choice((1, 1, 10))):
