@@ -213,7 +213,9 @@ class ServedCommits(ServedLocks):
             return None
 
     def _commit_at_once(self, request: r.Commit, _life: int) -> Waiter[r.Answer] | None:
-        if not request.life or not (request.lock_lease or self._would_know(request)):
+        if not request.life or self.has_ended(request.life):
+            return None
+        if not (request.lock_lease or self._would_know(request)):
             return None
         pending = self._validate_at_once(request)
         return None if pending is None else self._number(request, pending)

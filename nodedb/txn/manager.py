@@ -243,9 +243,7 @@ class TransactionManager(RunningTransactions):
         """Give up all locks of a transaction that has lost some, and is to be restarted."""
         if self.router is not None and self.has_lives:
             self.router.leave(transaction)
-            self.locks.release_all(transaction)
-        if self.has_lives:
-            self.table_locks.follow(transaction)
+            self.table_locks.release_all(transaction)
 
     # The end
 
@@ -357,6 +355,8 @@ class TransactionManager(RunningTransactions):
             self.router.gateway_transactions.readmit(transaction)
         transaction.forget_writes()
         self.locks.release_all(transaction)
+        if self.has_lives:
+            self.table_locks.follow(transaction)
         completion = transaction.completion
         # One whose fate is unknown may yet be committed in this term: it keeps its name.
         if completion is not None and not transaction.is_unknown:
