@@ -137,10 +137,12 @@ class CoordinatedGroup(Leaseholder):
             return r.Refused(r.NOT_SERVED, detail="the transaction is being brought to its end")
         outcome = records.outcome(transaction_id)
         if isinstance(request, r.Commit):
-            if outcome is None and records.covers(transaction_id):
+            if outcome is None and self._would_know(request):
                 # A try that is still on its way finds the mark.
                 records.note_refused(transaction_id)
                 outcome = 0
+            elif not outcome and request.groups and not self._would_know(request):
+                outcome = None  # The mark may be of a late question.
         elif not outcome and not records.was_prepared(transaction_id):
             outcome = None  # It was prepared here once: the mark, if any, is of a late question.
         return r.Ended(r.FORGOTTEN if outcome is None else outcome)

@@ -155,7 +155,7 @@ def a_commit_comes_after_its_life() -> None:
     world.do(world.third.lives.all_applied(0))
     world.network.heal()
     wait_for(world, lambda: task.done)
-    assert task.outcome == "40001"
+    assert task.outcome in ("40001", "40003")
 
 
 def an_old_snapshot_is_read_under_a_new_leader() -> None:
