@@ -78,7 +78,7 @@ class LifeCalls:
         named = life.to_bytes(_LIFE_BYTES, "big") + payload
         answer = await self._transport.call(address, method, named, CALL_SECONDS)
         if answer[:1] == _FAILED:
-            raise _error_of(*_failure.decode(answer[1:]))
+            raise error_of(*_failure.decode(answer[1:]))
         return answer[1:]
 
     def drop_unwanted(self) -> None:
@@ -143,7 +143,8 @@ async def _answer(handler: LifeHandler, peer: Peer, named: bytes) -> bytes:
         raise RemoteError("", str(error)) from error
 
 
-def _error_of(sqlstate: str, message: str, detail: str, hint: str) -> errors.SqlError:
+def error_of(sqlstate: str, message: str, detail: str = "", hint: str = "") -> errors.SqlError:
+    """Return the error that another process has told of; without a SQLSTATE, LeaderChanged."""
     if not sqlstate:
         return LeaderChanged()
     for kind in vars(errors).values():

@@ -60,7 +60,13 @@ class LifeKeeper:
             or not self.leases.grant(record.life, self._now())
         ):
             raise RemoteError("", "it grants no lease")
-        return m.LifeReply(record.life, host.cluster.applied_index)
+        return m.LifeReply(record.life, self._needed_index)
+
+    @property
+    def _needed_index(self) -> int:
+        """The last entry that statements rely on: a replica that lags behind others may serve."""
+        cluster = self._host.cluster
+        return max(cluster.lives_version, cluster.catalog_order.index)
 
     def suspect(self, life: int, *, is_awaited: bool) -> None:
         """See to it that a life ends if its process is silent."""
@@ -87,7 +93,7 @@ class LifeKeeper:
         """Return a process's answer, None once its life has ended."""
         host, life = self._host, silence.life
         # One that cannot follow the metadata group holds others up as a silent one does.
-        payload = m.encode(m.ProbeLife(life, max(index, host.cluster.applied_index)))
+        payload = m.encode(m.ProbeLife(life, max(index, self._needed_index)))
 
         def is_wanted() -> bool:
             return not self._is_over and life in host.cluster.living

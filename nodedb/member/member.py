@@ -34,9 +34,11 @@ from cluster.swim.config import SwimSettings
 from cluster.swim.driver import SwimDriver
 from cluster.swim.member import Member as SwimMember
 from cluster.swim.member import MemberState
-from cluster.transport.api import RemoteError, TransportError
+from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
 from cluster.transport.config import WIRE_VERSION
 from cluster.transport.methods import METADATA_PROPOSE, PING
+from nodedb.errors import LeaderChanged
+from nodedb.lives.calls import error_of
 from nodedb.member.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
 from nodedb.member.directory import GroupDirectory
 from nodedb.member.follower_reads import FollowerReads
@@ -50,7 +52,7 @@ from nodedb.member.view import LiveClusterView
 from nodedb.member.yielding import STEP_SECONDS, Yielding
 from nodedb.supervisor import Supervisor, loop_result
 from nodedb.waiter import Waiter
-from sql.errors import CannotConnectNow, SqlError
+from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -72,8 +74,9 @@ if TYPE_CHECKING:
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
-PROPOSE_SECONDS_MAX: Final = 10.0
-PROPOSE_ATTEMPTS: Final = 5
+PROPOSE_SECONDS_MAX: Final = 5.0
+PROPOSE_ATTEMPTS: Final = 12
+PAUSE_SECONDS_MAX: Final = 0.5
 UPDATE_PERIOD_SECONDS: Final = 0.5
 CATALOG_SECONDS_MAX: Final = 60.0
 LONELY_SECONDS: Final = 3.0
@@ -488,21 +491,35 @@ class ClusterMember:
             if core.is_leader:
                 return await self._propose_here(command)
             address = self.address_of(core.leader_id) if core.leader_id else None
-            if address is not None:
-                answer = await self.transport.call(
-                    address, METADATA_PROPOSE, encode_command(command), PROPOSE_SECONDS_MAX
-                )
-                index = msgspec.msgpack.decode(answer, type=_Proposed).index
-                if index:
-                    await self.lives.applied(index)
-                    return index
+            if address is not None and (index := await self._propose_at(address, command)):
+                await self.lives.applied(index)
+                return index
             pause: Waiter[None] = Waiter()
-            self.schedule.later(0.05 * 2**attempt, partial(_wake, pause))
+            self.schedule.later(min(0.05 * 2**attempt, PAUSE_SECONDS_MAX), partial(_wake, pause))
             await pause
         raise CannotConnectNow(
             "the metadata group has no leader",
             detail=f"Group {METADATA_GROUP} has no quorum, or is electing.",
         )
+
+    async def _propose_at(self, address: str, command: Command) -> int:
+        """Return the entry's index, 0 if there surely is none."""
+        payload = encode_command(command)
+        try:
+            answer = await self.transport.call(
+                address, METADATA_PROPOSE, payload, PROPOSE_SECONDS_MAX
+            )
+        except PeerUnavailable:
+            return 0
+        except RemoteError as error:
+            if error.code in ("", LeaderChanged.sqlstate):
+                return 0
+            raise error_of(error.code, error.message) from error
+        except TransportError as error:
+            raise StatementCompletionUnknown(
+                "the leader of the metadata group was lost before it answered"
+            ) from error
+        return msgspec.msgpack.decode(answer, type=_Proposed).index
 
     async def _propose_here(self, command: Command) -> int:
         return await self.propose_as_leader(command)
