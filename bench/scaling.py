@@ -25,10 +25,12 @@ Usage: ``python -m bench.scaling [--compare nodes] [--rows select,update] [--sca
 import argparse
 import contextlib
 import os
+import re
 import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -38,7 +40,7 @@ import psycopg
 
 from bench.limits import limited
 from bench.servers import Server, Unavailable, cpu_seconds, find_program
-from bench.side_by_side import ROOT, machine, pgbench, write_report
+from bench.side_by_side import ROOT, machine, write_report
 from tests.e2e.cluster_process import ClusterProcess, wait_for
 from tests.e2e.node_process import NodeProcess
 from tests.lib.small_disk import small_disk
@@ -50,6 +52,7 @@ MIB = 1 << 20
 DISK_FLAGS = ("--disk-reserve-bytes", str(32 * MIB), "--wal-segment-bytes", str(4 * MIB))
 LARGE_TENANT_ROWS = 35_000
 BATCH_ROWS = 500
+_PROGRESS = re.compile(r"^progress: (\S+) s, (\S+) tps", re.MULTILINE)
 _ACCOUNT = "random(1, 100000 * :scale)"
 _CHANGE = "UPDATE pgbench_accounts SET abalance = abalance"
 SCRIPTS = {
@@ -162,25 +165,46 @@ def fill(server: Server, scale: int) -> None:
 
 
 def measure(
-    servers: list[Server], row: str, seconds: float, options: argparse.Namespace
+    servers: list[Server], row: str, seconds: int, options: argparse.Namespace
 ) -> Throughput:
-    """Run a row's load at all nodes of a side, within their limits."""
+    """Run a row's load at all nodes of a side; the limits begin once the clients are at work."""
     ids = process_ids(servers)
-    with (
-        tempfile.NamedTemporaryFile("w") as script,
-        limited(ids, options.cores, PERIOD_US),
-        ThreadPoolExecutor(len(servers)) as pool,
-    ):
-        print(SCRIPTS.get(row, ""), file=script, flush=True)
-        flags = ["-f", script.name, "-s", str(options.scale)]
-        if row in BUILT_IN:
-            flags = ["-b", BUILT_IN[row]]
-        load = pgbench("-M", "prepared", "-j", "1", *flags, clients=options.clients // len(servers))
-        before = [cpu_seconds(each) for each in ids]
-        paces = list(pool.map(lambda server: load(server, seconds), servers))
-        used = [cpu_seconds(each) - start for each, start in zip(ids, before, strict=True)]
-    rate, count = map(sum, zip(*paces, strict=True))
-    return Throughput(rate, sum(used) * 1e6 / count, max(used) / sum(used))
+    command = [find_program("pgbench"), "-n", "-M", "prepared", "-P", "1"]
+    command += [
+        "-c",
+        str(options.clients // len(servers)),
+        "-T",
+        str(WARM_UP_SECONDS + seconds + 1),
+    ]
+    command += ["-b", BUILT_IN[row]] if row in BUILT_IN else ["-f", "-", "-s", str(options.scale)]
+    with ThreadPoolExecutor(len(servers)) as pool:
+        loads = [pool.submit(_rate, command, row, server, seconds) for server in servers]
+        time.sleep(WARM_UP_SECONDS - 0.5)
+        with limited(ids, options.cores, PERIOD_US):
+            time.sleep(0.5)
+            before = [cpu_seconds(each) for each in ids]
+            time.sleep(seconds)
+            used = [cpu_seconds(each) - start for each, start in zip(ids, before, strict=True)]
+            rate = sum(load.result() for load in loads)
+    return Throughput(rate, sum(used) * 1e6 / (rate * seconds), max(used) / sum(used))
+
+
+def _rate(command: list[str], row: str, server: Server, seconds: int) -> float:
+    """Run pgbench; returns its transactions a second, by its reports after the warm-up."""
+    done = subprocess.run(
+        command,
+        input=SCRIPTS.get(row, ""),
+        env=server.environment(),
+        capture_output=True,
+        text=True,
+        timeout=seconds * 4 + 60,
+        check=False,
+    )
+    reports = [(float(at), float(rate)) for at, rate in _PROGRESS.findall(done.stderr)]
+    rates = [rate for at, rate in reports if 0 < round(at) - WARM_UP_SECONDS <= seconds]
+    if done.returncode or not rates:
+        raise RuntimeError(f"pgbench: {done.stderr.strip()[-800:]}")
+    return statistics.mean(rates)
 
 
 def rows_that_fit(shape: ClusterShape, options: argparse.Namespace) -> int:
@@ -215,8 +239,6 @@ def compare(name: str, options: argparse.Namespace) -> Iterator[tuple[str, list[
         for servers in sides:
             fill(servers[0], options.scale)
         for row in loads:
-            for servers in sides:
-                measure(servers, row, WARM_UP_SECONDS, options)
             rounds = [
                 [measure(servers, row, options.seconds, options) for servers in sides]
                 for _ in range(options.rounds)
@@ -252,7 +274,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--scale", type=int, default=40, help="of pgbench")
     parser.add_argument("--clients", type=int, default=96, help="of all nodes together")
     parser.add_argument("--cores", type=float, default=0.25, help="of each process; 0: all share")
-    parser.add_argument("--seconds", type=float, default=10, help="length of one run")
+    parser.add_argument("--seconds", type=int, default=10, help="length of one run")
     parser.add_argument("--rounds", type=int, default=3, help="runs per side; the median counts")
     parser.add_argument("--disk-mib", type=int, default=384, help="of each node, for room")
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")

@@ -118,7 +118,8 @@ class TcpTransport:
         if not self.identity.address:
             self.identity.address = join_address(host, bound)
         self._sweep_timer = loop.call_later(self.settings.ping_interval_seconds, self._sweep)
-        if self.credentials is None:
+        # The processes of a machine by itself speak over loopback, with a secret of their own.
+        if self.credentials is None and not (self.settings.secret and host == "127.0.0.1"):
             _LOGGER.warning("INSECURE: nodes speak without encryption on %s", self.identity.address)
         return bound
 
