@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.e2e.cluster_process import ClusterProcess, query, wait_for
 from tests.e2e.test_cluster_relocation import SEED, Transfers, groups, make_accounts, moving
 
 if TYPE_CHECKING:
@@ -20,8 +20,12 @@ ROWS, ROW_BYTES = 12_000, 4000
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
     flags = "--num-groups", "0", "--replication-factor", "1"
-    with running_cluster(tmp_path_factory.mktemp("spreading"), 3, *flags) as cluster:
-        yield cluster
+    cluster = ClusterProcess(tmp_path_factory.mktemp("spreading"), 3, *flags)
+    try:
+        yield cluster.start()
+    finally:
+        cluster.close()
+        print(cluster.logs())
 
 
 def leaders(cluster: ClusterProcess) -> dict[int, int]:

@@ -258,7 +258,8 @@ def run_alone(*plans: Plan) -> list[Report]:
         cluster = make_cluster(Path(folder), plans[0])
         try:
             cluster.start()
-            wait_for(cluster.is_whole, READY_SECONDS, "voter on every node")
+            if plans[0].replication_factor == 3:
+                wait_for(cluster.is_whole, READY_SECONDS, "voter on every node")
             reports = run_together(cluster, list(plans))
             for report in reports:
                 if report.findings:
