@@ -55,11 +55,12 @@ _SESSION_VIEWS: Final = frozenset(
         "pg_cursors",
         "pg_stat_statements",
         "pg_stat_ssl",
-        "pg_stat_progress_create_index",
         "nodedb_ddl_audit",
     )
 )
-_CLUSTER_VIEWS: Final = frozenset(("pg_locks", "pg_stat_activity", "pg_stat_database"))
+_CLUSTER_VIEWS: Final = frozenset(
+    ("pg_locks", "pg_stat_activity", "pg_stat_database", "pg_stat_progress_create_index")
+)
 """All nodes add to their rows."""
 
 
