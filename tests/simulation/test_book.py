@@ -69,10 +69,15 @@ CANARIES = {
 @pytest.mark.parametrize("name", CANARIES)
 def test_canary_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(*CANARIES[name])
-    with pytest.raises(Violation) as caught:
-        for seed in range(TRIES):
+    for seed in range(TRIES):
+        try:
             BookWorld(seed).run()
-    print(f"{name}: seed {seed}: {caught.value}")
+        except Violation as caught:
+            print(f"{name}: seed {seed}: {caught}")
+            # The rules are about safety: that somebody hangs is not what they prevent.
+            if name[0].isdigit() != ("for ever" in str(caught)):
+                return
+    pytest.fail("not caught")
 
 
 class Locker:
