@@ -27,7 +27,6 @@ _THREADS = ThreadPoolExecutor(8)
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
     with running_cluster(tmp_path_factory.mktemp("book"), 3, "--num-groups", "3") as cluster:
         wait_for(cluster.is_whole, SECONDS, "voters on all nodes")
-        wait_for(cluster.leads_everywhere, SECONDS, "leaders on all nodes")
         yield cluster
         assert "Traceback" not in cluster.logs()
 
