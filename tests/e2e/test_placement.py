@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess
+from tests.e2e.cluster_process import ClusterProcess, query, wait_for
 from tests.e2e.test_backup import back_up, restore
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
+
+    from tests.e2e.node_process import NodeProcess
 
 ROWS = 2000
 TOTAL = "SELECT count(*), sum(id) FROM item"
@@ -43,12 +44,16 @@ def spread(cluster: ClusterProcess, copies: int) -> None:
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
     flags = "--num-groups", "0", "--replication-factor", "1", "--set", "autovacuum_naptime=1"
-    with running_cluster(tmp_path_factory.mktemp("placement"), 4, *flags) as running:
-        first = running.nodes[0]
+    running = ClusterProcess(tmp_path_factory.mktemp("placement"), 4, *flags)
+    try:
+        first = running.start().nodes[0]
         spread(running, 1)
         query(first, "CREATE TABLE item (id serial PRIMARY KEY, n int DEFAULT 0)")
         query(first, f"INSERT INTO item (n) SELECT 0 FROM generate_series(1, {ROWS})")
         yield running
+    finally:
+        running.close()
+        print(running.logs())
 
 
 def test_every_node_finds_and_shows_the_groups_that_it_lacks(cluster: ClusterProcess) -> None:

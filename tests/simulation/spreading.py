@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from cluster.follower_read import Pair
 from cluster.ids import METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import copies_wanted
 from cluster.metadata.command import (
@@ -31,12 +32,13 @@ from cluster.raft.core import RaftCore
 from cluster.raft.message import NO_ENTRY, Configuration
 from nodedb.kv.removal import floor_of
 from nodedb.kv.replicator import Replicator
+from nodedb.member.follower_reads import FollowerReads
 from nodedb.member.local_replicas import LocalReplicas
 from tests.lib.raft_checks import History, Violation
 from tests.simulation.node import Machine, make_replicator
 from tests.simulation.placement import PlacementMember, PlacementWorld, _applied, _join
 from tests.simulation.snapshots import Snapshots
-from tests.simulation.world import World
+from tests.simulation.world import TIGHT, World
 
 SPREAD = (2, 3, 4, 5)
 FURTHER = {6: 1, 7: 4}
@@ -54,8 +56,11 @@ class SpreadingMember(PlacementMember):
         self.groups: dict[int, Any] = {}
         self.statement_count = 0
         if self.world.keeps_logs:  # So that a replica which comes back reads all of its past.
-            self.replicator.log_room.kept_entries = 10_000
+            self.replicator.log_room.compact = lambda _: None
         nothing = SimpleNamespace(forget=lambda _: None)
+        self.reads = self.world.reads_type(
+            self.replicator, None, self.metadata, None, None, self, str, self.placing.directory
+        )
         member: Any = SimpleNamespace(
             directory=self.placing.directory,
             placing=self.placing,
@@ -63,7 +68,7 @@ class SpreadingMember(PlacementMember):
             schedule=self,
             transport=SimpleNamespace(on_call=self._on_call, call=self._call),
             address_of=str,
-            follower_reads=nothing,
+            follower_reads=self.reads,
             snapshots=nothing,
         )
         router: Any = SimpleNamespace(local=SimpleNamespace(leaders={}))
@@ -88,6 +93,16 @@ class SpreadingMember(PlacementMember):
         self.statement_count += 100 * (self.world.busy == self.node_id)
         super()._place()
         self.replicas.tick()
+        self._read_stale()
+
+    def _read_stale(self) -> None:
+        """What a replica takes for closed it has (rule 82); here an index is its own timestamp."""
+        for group_id in SPREAD:
+            index = self.world.acknowledged_max[group_id]
+            self.reads.take_pair(Pair(group_id, term=1, timestamp=index, index=index))
+            closed = self.reads.closed_in(group_id)
+            if closed and closed > self.replicator.applied_index(group_id):
+                raise Violation(f"group {group_id}: node {self.node_id} lacks what it would read")
 
     def has_log(self, group_id: int) -> bool:
         return bool(self.wal.last_index(group_id) or self.engine.applied(group_id)[0])
@@ -101,7 +116,21 @@ class SpreadingMember(PlacementMember):
         self.replicator.start_group(group_id, machine, Configuration(voters, ()))
         self.world.histories[group_id].on_restart(self.node_id)
         self.cores.append((group_id, self.core(group_id)))
+        if was_here and self.random.random() < 0.3:
+            self._cut_off_amid_its_past(self.core(group_id), 1000)
         return machine
+
+    def _cut_off_amid_its_past(self, core: RaftCore, looks: int) -> None:
+        """Leave a replica alone that has just read of a time in which it was the only voter."""
+        world = self.world
+        if world.is_healed or not looks:
+            return
+        if core.configuration.voters == (self.node_id,):
+            cut = {(other, self.node_id) for other in world.nodes}
+            world.network.cut |= cut
+            world.time.later(3, lambda: world.network.cut.difference_update(cut))
+        else:
+            self.later(0.0005, lambda: self._cut_off_amid_its_past(core, looks - 1))
 
     def collect_in(self, leader: Any) -> None:
         pass
@@ -131,11 +160,14 @@ class SpreadingWorld(PlacementWorld):
     member_type = SpreadingMember
     name = " WORLD=spreading"
     change_count = 16
+    reads_type: Any = FollowerReads
 
     def __init__(self, seed: int, size: int = 0) -> None:
         super().__init__(seed, size)
         self.snapshots = _SnapshotsOfThoseHere(self)
         self.keeps_logs = self.random.random() < 0.5
+        if self.keeps_logs:
+            self.config = TIGHT
         self.counts: Counter[str] = Counter()
         self.busy = 0
         self.is_healed = False
@@ -244,3 +276,12 @@ class _ForgetsItsPast(Replicator):
 class WithoutFloorWorld(SpreadingWorld):
     def make_replicator(self, node: Any) -> Replicator:
         return make_replicator(node, _ForgetsItsPast)
+
+
+class _KeepsWhatWasClosed(FollowerReads):
+    def forget(self, group_id: int) -> None:
+        pass
+
+
+class KeepsClosedWorld(SpreadingWorld):
+    reads_type = _KeepsWhatWasClosed
