@@ -1,0 +1,25 @@
+"""A few seeds of replicas that come and go; ``make sim WORLD=spreading`` for the many."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.lib.raft_checks import Violation
+from tests.simulation.spreading import KeepsClosedWorld, SpreadingWorld, WithoutFloorWorld
+
+
+@pytest.mark.parametrize("seed", [1, 2, 5])
+def test_no_checker_fires(seed: int) -> None:
+    world = SpreadingWorld(seed)
+    world.run()
+    assert world.counts["removed"]
+    assert world.counts["opened again"]
+
+
+@pytest.mark.parametrize(
+    ("world", "words"),
+    [(WithoutFloorWorld, "leader completeness|election safety"), (KeepsClosedWorld, "would read")],
+)
+def test_the_mistake_is_caught(world: type[SpreadingWorld], words: str) -> None:
+    with pytest.raises(Violation, match=words):
+        [world(seed).run() for seed in range(5, 45)]
