@@ -138,6 +138,8 @@ class Part(DistributedTransaction):
         self.lock_count = 0
         """Numbers its requests for locks (rule 75)."""
         self.wait: RowWait | None = None
+        self.absent: tuple[bytes, int] | None = None
+        """A key that was to be locked and has no row, and the command that has found it so."""
         self.unlocking_count = 0
         """So many requests that give locks back are on their way."""
         self.left: dict[bytes, list[tuple[int, bytes | None]]] = {}
@@ -315,6 +317,7 @@ class Part(DistributedTransaction):
 
     def give_back(self, released: Sequence[Hashable]) -> None:
         """Let go of the rows among the last entries of ``Transaction.held``."""
+        self.absent = None
         changed: dict[bytes, int] = {}
         for entry in reversed(released):
             if isinstance(entry, StrongerLock) and entry.key in self.modes:

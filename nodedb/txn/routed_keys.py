@@ -47,7 +47,6 @@ class RoutedKeys:
     """One statement's: as of ``timestamp``, with what commands before ``before_command`` wrote."""
 
     __slots__ = (
-        "_absent",
         "_ahead",
         "_found",
         "_locks",
@@ -75,8 +74,6 @@ class RoutedKeys:
         """Where rows are locked if every process coordinates; what follows is for that case."""
         self.settled: frozenset[bytes] = _NO_KEYS
         """Keys that nobody was changing when they were looked at, since the last wait."""
-        self._absent: tuple[bytes, int] | None = None
-        """A key that was to be locked and has no row, and the command that has found it so."""
         self._found = -1
         """``Granted.found`` of the last wait."""
         self._ahead: tuple[deque[ShardedKey], int] | None = None
@@ -120,8 +117,8 @@ class RoutedKeys:
         if not transaction.is_snapshot:
             if version is not None:
                 return version[1]
-            if self._absent is not None and self._absent == (key, transaction.command):
-                self._absent = None
+            if part.absent == (key, transaction.command):
+                part.absent = None
                 return None
             if transaction.is_gateway:
                 raise NotAtHand  # Where rows are is known for sure at the coordinator.
@@ -253,7 +250,7 @@ class RoutedKeys:
             not granted.lock_lease or self.part.known[key][1] is None or self.has_left(key)
         ):
             self.release_since(transaction, mark)
-            self._absent = key, transaction.command
+            self.part.absent = key, transaction.command
 
     async def successor(self, key: bytes, since: int) -> bytes | None:
         """Ask the leaders which key a row has for this statement that had this one earlier."""
