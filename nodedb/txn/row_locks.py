@@ -11,6 +11,7 @@ Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Iso
 
 from __future__ import annotations
 
+from inspect import CO_COROUTINE, currentframe
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.fibers import own_fiber
@@ -22,7 +23,7 @@ from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, Transaction
 from sql.catalog.keys import key_positions
 from sql.errors import LockNotAvailable, SerializationFailure
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
-from sql.functions.long_calls import TakesLong
+from sql.functions.long_calls import GIVING_UP, TakesLong
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Sequence, Sized
@@ -457,9 +458,14 @@ class RowLocks:
 
 
 def _on_own_fiber(work: Coroutine[Any, None, bytes | None]) -> bytes | None:
-    """Await something amid a plain function of a statement. Raises TakesLong on the fast path."""
-    fiber = own_fiber()
-    if fiber is None:
+    """Await something amid a plain function of a statement.
+
+    The short ways get TakesLong and decline: they have no timestamp, and maybe no fiber.
+    """
+    fiber, frame = own_fiber(), currentframe()
+    while frame and frame.f_code not in GIVING_UP and not frame.f_code.co_flags & CO_COROUTINE:
+        frame = frame.f_back
+    if fiber is None or frame is None or frame.f_code in GIVING_UP:
         work.close()
         raise TakesLong
     try:

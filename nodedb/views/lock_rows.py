@@ -119,20 +119,12 @@ async def lock_rows(session: SessionContext) -> list[Row]:
     """Return the rows of pg_locks."""
     node = session.node
     if node.transactions.lock_waits.cluster is None:
-        return own_lock_rows(session)
-    rows = [row for report in await reports(session, "locks", report_locks) for row in report]
+        rows = await report_locks(node)
+    else:
+        rows = [row for each in await reports(session, "locks", report_locks) for row in each]
     waits, names = await waits_of(session)
     for requests in waits.values():
         rows += _waiting_rows(node, requests[0], names)
-    return rows
-
-
-def own_lock_rows(session: SessionContext) -> list[Row]:
-    """Return the same where one process has all locks."""
-    node = session.node
-    locks, rows = node.transactions.locks, _held_rows(node)
-    for request in locks.waiting():
-        rows += _waiting_rows(node, request, locks.names)
     return rows
 
 
@@ -162,10 +154,6 @@ async def blocker_rows(session: SessionContext) -> list[Row]:
 
 async def report_locks(node: NodeContext) -> list[Row]:
     """Return the rows of what the sessions of a process hold."""
-    return _held_rows(node)
-
-
-def _held_rows(node: NodeContext) -> list[Row]:
     rows: list[Row] = []
     for other in node.all_sessions():
         rows += _own_rows(other)

@@ -21,7 +21,7 @@ from nodedb.execution.preparing import plan_restored
 from nodedb.variables.settings import BY_NAME
 from nodedb.views.activity_rows import activity_rows
 from nodedb.views.cluster_rows import SYSTEM_ROWS, view_rows
-from nodedb.views.lock_rows import blocker_rows, lock_rows, own_lock_rows
+from nodedb.views.lock_rows import blocker_rows, lock_rows
 from nodedb.views.tls_rows import tls_rows
 from sql.catalog.descriptor import Database
 from sql.errors import InsufficientPrivilege, SqlError
@@ -231,7 +231,6 @@ def _ddl_audit(session: SessionContext) -> list[Row]:
 
 
 _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
-    "pg_locks": own_lock_rows,
     "pg_settings": _settings,
     "pg_prepared_statements": _prepared,
     "pg_cursors": _cursors,

@@ -114,13 +114,13 @@ def test_locking_in_one_order_is_no_deadlock(cluster: ClusterProcess) -> None:
 def test_a_silent_process_loses_its_rows(cluster: ClusterProcess, sessions: list[Session]) -> None:
     a, _, c = sessions
     leader = cluster.leader()
-    silent = [node for node in cluster.nodes if node is not leader][-1].process
+    silent = [node for node in cluster.nodes if node is not leader][-1]
     run(c, "BEGIN; UPDATE r SET v = 'c'")
-    silent.send_signal(signal.SIGSTOP)
+    silent.signal(signal.SIGSTOP)
     try:
         run(a, "UPDATE r SET v = v || 'a'")
     finally:
-        silent.send_signal(signal.SIGCONT)
+        silent.signal(signal.SIGCONT)
     c.send("COMMIT")
     assert answer_of(c).sqlstate == "40001"
     assert run(a, "SELECT DISTINCT v FROM r").rows == [["a"]]

@@ -33,7 +33,7 @@ from nodedb.txn.part import Part
 from nodedb.txn.transaction import Transaction
 from nodedb.txn.waiting import LockWaits
 from nodedb.waiter import Interrupts, Waiter
-from sql.errors import DeadlockDetected, LockNotAvailable, QueryCanceled, SqlError
+from sql.errors import LockNotAvailable, QueryCanceled, SqlError
 from tests.lib.raft_checks import Violation
 from tests.simulation.virtual_time import Call, VirtualTime
 
@@ -113,10 +113,13 @@ class LockingProcess:
 
     async def call(self, node_id: int, payload: bytes) -> bytes | None:
         other = self.world.nodes[node_id]
+        await self.coordinator.pause(self.world.chance.choice((0, 0, 0.2)))
         return await self._call(other, partial(other.deadlocks.answer, payload))
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
         other = self.world.nodes[group_id]
+        if isinstance(request, r.Unlock) and self.world.chance.random() < 0.03:
+            await self.coordinator.pause(1.0)
         answer = await self._call(other, partial(other.answer, r.encode(request)))
         if answer is None:
             raise r.Unanswered
@@ -158,8 +161,6 @@ class LockingProcess:
                 world.outcomes["ok"] += 1
             except SqlError as error:
                 world.outcomes[error.sqlstate] += 1
-                if world.is_orderly and isinstance(error, DeadlockDetected):
-                    world.trouble = f"a deadlock that never stood: {error.detail}"
             self.transactions.remove(transaction)
             await part.rollback()
 
@@ -217,11 +218,11 @@ class LockingWorld:
             self.time.later(self.chance.uniform(0, FAULTY_SECONDS), self._strike)
         self.time.run_until(self.time.now + FAULTY_SECONDS, self._check)
         self.is_faulty = False
-        self.time.run_until(self.time.now + HEALING_SECONDS, self._check)
-        for node in self.nodes.values():
-            if node.transactions or len(node.leader.locks):
-                self.trouble = f"node {node.node_id} has transactions or locks left"
-        self._check()
+        deadline = self.time.now + HEALING_SECONDS
+        while any(node.transactions or len(node.leader.locks) for node in self.nodes.values()):
+            if self.time.now > deadline:
+                self.trouble = "transactions or locks are left"
+            self.time.run_until(self.time.now + 1, self._check)
         return self
 
     def _strike(self) -> None:
@@ -233,6 +234,8 @@ class LockingWorld:
 
     def _check(self) -> None:
         for node in self.nodes.values():
+            if self.is_orderly and node.deadlocks._victim_count:
+                self.trouble = "a victim of a deadlock that never stood"
             for transaction in node.transactions:
                 self._check_held(transaction.part)
             for holder in node.leader._holders:

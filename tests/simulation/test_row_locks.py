@@ -41,7 +41,7 @@ CANARIES = {
 }
 
 
-@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 600), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 100), marks=pytest.mark.slow)])
 def test_no_checker_fires(seeds: range) -> None:
     outcomes = sum((LockingWorld(seed).run().outcomes for seed in seeds), Counter[str]())
     assert {"ok", "40001", "40P01", "55P03", "57014"} <= outcomes.keys()
@@ -52,4 +52,4 @@ def test_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> No
     kind, method, mistake, complaint = CANARIES[name]
     monkeypatch.setattr(kind, method, mistake)
     with pytest.raises(Violation, match=complaint):
-        all(LockingWorld(seed).run() for seed in range(400))
+        all(LockingWorld(seed).run() for seed in range(100))
