@@ -145,7 +145,10 @@ class Leaseholder(ServedCommits):
             other = relying or self.pending.writer_of(keys)
             if other is None:
                 break
-            if request.groups and not other.spans and self._now() > deadline:
+            is_late = request.groups and not other.spans and self._now() > deadline
+            if is_late or request.presumed is not None:
+                if not self._would_know(request):
+                    return r.Ended(r.FORGOTTEN)
                 raise Refusal(r.CONFLICT)
             await self._wait_for(other, deadline)
         term = self._serve()
@@ -243,6 +246,8 @@ class Leaseholder(ServedCommits):
             other = self.pending.writer_of(keys) or self.pending.holder_in(request.spans)
             if other is None:
                 break
+            if request.presumed is not None:
+                raise Refusal(r.CONFLICT)
             # A long transaction waits for no short one for longer than this, so it can be awaited.
             if self._now() > deadline and (request.spans or not other.spans):
                 raise Refusal(r.CONFLICT)

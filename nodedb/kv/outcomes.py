@@ -125,6 +125,9 @@ class TransactionRecords:
         self._remembered = deque()
         self._known_since = last_timestamp
 
+    def save(self) -> None:
+        """Write what has changed into the engine's open transaction, before its commit."""
+
     def outcome(self, transaction_id: int) -> int | None:
         """Return a transaction's commit timestamp, 0 if it was aborted, None if unknown."""
         decision = self.decisions.get(transaction_id)

@@ -35,9 +35,9 @@ class Pending:
     """One transaction; ``since`` is when it was last heard of, on the leader's monotonic clock."""
 
     __slots__ = (
-        "_followers",
         "_sorted",
         "bound",
+        "followers",
         "holds",
         "keys",
         "primary",
@@ -64,7 +64,7 @@ class Pending:
         self.since = since
         self.primary = NOT_PREPARED
         """The group whose log has the decision, once the transaction is prepared."""
-        self._followers: list[Waiter[None]] = []
+        self.followers: list[Waiter[None]] = []
 
     @property
     def is_prepared(self) -> bool:
@@ -83,12 +83,12 @@ class Pending:
     def settled(self) -> Waiter[None]:
         """Return a waiter that is done when the outcome is applied, or the leader changes."""
         follower: Waiter[None] = Waiter()
-        self._followers.append(follower)
+        self.followers.append(follower)
         return follower
 
     def settle(self) -> None:
         """Wake whoever waits."""
-        followers, self._followers = self._followers, []
+        followers, self.followers = self.followers, []
         for follower in followers:
             follower.set_result(None)
 
@@ -100,7 +100,7 @@ class PendingTable:
         self._all: dict[int, Pending] = {}
         self._marks: dict[bytes, Pending] = {}
         self._long: dict[int, Pending] = {}
-        self._holding: dict[int, Pending] = {}
+        self.holding: dict[int, Pending] = {}
 
     def __len__(self) -> int:
         """Return how many there are."""
@@ -124,7 +124,7 @@ class PendingTable:
             self._long[pending.transaction_id] = pending
         self._all[pending.transaction_id] = pending
         if pending.holds:
-            self._holding[pending.transaction_id] = pending
+            self.holding[pending.transaction_id] = pending
 
     def remove(self, transaction_id: int) -> None:
         """Free what a transaction has marked and held, and wake who waits for it."""
@@ -134,8 +134,9 @@ class PendingTable:
         for key in pending.keys:
             del self._marks[key]
         self._long.pop(transaction_id, None)
-        self._holding.pop(transaction_id, None)
-        pending.settle()
+        self.holding.pop(transaction_id, None)
+        if pending.followers:
+            pending.settle()
 
     def replace(self, prepared: Sequence[Pending]) -> None:
         """Forget everything but these: the leader has changed. Then wake who waits for the rest."""
@@ -143,7 +144,7 @@ class PendingTable:
         self._all.clear()
         self._marks.clear()
         self._long.clear()
-        self._holding.clear()
+        self.holding.clear()
         for pending in prepared:
             self.add(pending)
         for pending in everybody:
@@ -180,7 +181,7 @@ class PendingTable:
 
     def holder_in(self, spans: Collection[Range]) -> Pending | None:
         """Return a transaction that relies on what some key of these ranges was."""
-        for pending in self._holding.values():
+        for pending in self.holding.values():
             assert pending.holds is not None
             if any(pending.holds.overlaps(start, end) for start, end in spans):
                 return pending
@@ -188,7 +189,7 @@ class PendingTable:
 
     def holder_of(self, keys: Collection[bytes], but: int) -> Pending | None:
         """Return a transaction other than ``but`` that relies on what one of the keys was."""
-        for transaction_id, pending in self._holding.items():
+        for transaction_id, pending in self.holding.items():
             if transaction_id != but:
                 assert pending.holds is not None
                 if pending.holds.find(keys) is not None:

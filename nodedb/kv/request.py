@@ -27,6 +27,8 @@ from nodedb.kv.request_locks import Touch as Touch  # noqa: PLC0414
 from nodedb.kv.request_locks import Unlock as Unlock  # noqa: PLC0414
 from nodedb.kv.sequence_requests import DrawnValues, DrawValues
 
+Presumed = list[tuple[bytes, bytes | None]]
+
 
 class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
     """The payloads of keys as of a timestamp; the answer is ``Payloads``."""
@@ -111,6 +113,9 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """The newest timestamp known when this left; 0: the sender does not know ``BEFORE_TERM``."""
     groups: tuple[int, ...] = ()
     """The other groups: it is prepared there, with the same ``issued``, and this decides."""
+    presumed: Presumed | None = None
+    """It has no locks, and waits for nobody: ``CONFLICT`` unless these keys hold these payloads,
+    and nobody has locked what it writes."""
 
 
 class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
@@ -127,7 +132,8 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     spans: tuple[Range, ...] = ()
     """Where its writes were staged: they, and its locks, lie within these."""
     renewed: int = 0
-    """As of ``Commit``."""
+    presumed: Presumed | None = None
+    """Both as of ``Commit``."""
 
 
 class Stage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=19):

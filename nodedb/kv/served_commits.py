@@ -87,11 +87,17 @@ class ServedCommits(ServedLocks):
             raise Refusal(r.ABORTED, detail="the request is too old")
         keys = [key for _, key, _ in request.writes]
         self._check_lock_lease(request, keys)
+        if request.presumed is not None:
+            if self.is_handing_over:
+                raise Refusal(r.CONFLICT)
+            for key, payload in request.presumed:
+                if self.group.newest(key) != payload:
+                    raise Refusal(r.CONFLICT)
         holds = None
         if request.reads or request.ranges:
             self._check_reads(request.reads, request.ranges, request.snapshot)
             holds = ReadSet.of(request.reads, request.ranges)
-        if self._relying_on(request, keys) is not None:
+        if self.pending.holding and self._relying_on(request, keys) is not None:
             raise Refusal(r.CONFLICT)
         spans = (
             ReadSet.of((), request.spans)
@@ -108,17 +114,18 @@ class ServedCommits(ServedLocks):
         Without locks here its commit must have begun under this leader: another one may have
         refused it for good, and nobody would know.
         """
+        holder = self._holders.get(request.transaction_id)
         if request.lock_lease:
-            if not self._holders.has_lock_lease(request.transaction_id, request.lock_lease):
+            if holder is None or holder.lock_lease != request.lock_lease:
                 raise Refusal(r.LOCK_LEASE_OVER)
         elif not self._began:
             raise Refusal(r.NOT_SERVED, detail="its leader has just begun")
         elif (request.renewed or request.issued) < self._began:
             # Who knows that very timestamp has asked later.
             raise Refusal(r.BEFORE_TERM if request.renewed else r.LOCK_LEASE_OVER)
-        holder = self._holders.get(request.transaction_id)
         # Entries of indexes that are not unique have no lock, but that of their row.
-        if self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
+        mode = ROW_SHARE_LOCK if request.presumed is None else ROW_UPDATE
+        if self._holders.locks.is_taken(keys, mode, holder):
             raise Refusal(r.LOCK_LEASE_OVER)
 
     def _relying_on(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> Pending | None:
@@ -171,8 +178,10 @@ class ServedCommits(ServedLocks):
                 spans=request.spans,
             )
         holder = self._holders.get(request.transaction_id)
-        modes = {} if holder is None else holder.modes
-        written = set(pending.keys)
+        modes = {} if holder is None else holder.modes.copy()
+        for key in pending.keys:
+            if modes.get(key) == ROW_UPDATE:
+                del modes[key]
         return Intent(
             request.transaction_id,
             pending.bound,
@@ -180,7 +189,7 @@ class ServedCommits(ServedLocks):
             request.writes,
             request.reads,
             request.ranges,
-            tuple((k, mode) for k, mode in modes.items() if mode != ROW_UPDATE or k not in written),
+            tuple(modes.items()),
         )
 
     def _prepared(self, pending: Pending, primary: int, term: int) -> r.Answer:

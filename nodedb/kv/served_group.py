@@ -86,6 +86,8 @@ class ServedGroup:
         self._records = group.records
         self.has_ended: Callable[[int], bool] = lambda _: False
         """Tells whether this process has applied the end of a life (rule 73)."""
+        self.is_handing_over = False
+        """Another process is about to lead: newcomers are kept out."""
         self._term = 0
         self._began = 0
         """A timestamp from after the term's beginning, 0 until it is there."""
@@ -149,8 +151,8 @@ class ServedGroup:
         holder = self._holders.add(intent.transaction_id)
         keys = [key for _, key, _ in intent.writes]
         for key, mode in {**dict.fromkeys(keys, ROW_UPDATE), **dict(intent.locks)}.items():
-            is_free = self._holders.take(holder, key, mode)
-            assert is_free, "two prepared transactions have locked one key"
+            # Two may meet where one writes without a lock, and the other gave up waiting for that.
+            self._holders.take(holder, key, mode)
         holds = ReadSet.of(intent.reads, intent.ranges)
         spans = ReadSet.of((), intent.spans) if isinstance(intent, LongIntent) else None
         pending = Pending(intent.transaction_id, intent.bound, keys, holds, self._now(), spans)

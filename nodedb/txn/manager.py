@@ -351,8 +351,10 @@ class TransactionManager(RunningTransactions):
         if transaction.reads is not None:
             self._forget_reads(transaction)
         if self.router is not None:
-            self.router.leave(transaction)
-            self.router.gateway_transactions.readmit(transaction)
+            if transaction.part is not None:
+                self.router.leave(transaction)
+            if not self.has_lives:
+                self.router.gateway_transactions.readmit(transaction)
         transaction.forget_writes()
         self.locks.release_all(transaction)
         if self.has_lives:

@@ -34,7 +34,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.kv.local_leader import LocalLeader
+    from nodedb.kv.request import Presumed
     from nodedb.txn.part import Part
+    from nodedb.txn.presumed_keys import PresumedKeys
     from nodedb.txn.router import Router
     from nodedb.txn.transaction import Transaction
 
@@ -56,7 +58,10 @@ def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
     """Begin to commit a short transaction of nothing but rows; it is done in a later turn."""
     if transaction.completion is not None and transaction.writes:
         requests.record(transaction, transaction.completion)
-    begun = _begin(router, transaction)
+    keys = transaction.presumed
+    begun = (
+        _begin(router, transaction) if keys is None else _begin_presuming(router, transaction, keys)
+    )
     if begun is not None and not begun.done:
         return begun
     waiter: Waiter[int] = Waiter()
@@ -114,6 +119,19 @@ def _begin(router: Router, transaction: Transaction) -> Waiter[int] | None:
     ):
         return None
     return ShortCommit(coordinator, part, writes)
+
+
+def _begin_presuming(router: Router, transaction: Transaction, keys: PresumedKeys) -> Waiter[int]:
+    writes: dict[int, list[Write]] = {}
+    presumed: dict[int, Presumed] = {}
+    for key, (_, payload, vshard, _) in transaction.writes.items():
+        group_id = router.routing.group_at(vshard)
+        if group_id not in writes:
+            writes[group_id], presumed[group_id] = [], []
+        writes[group_id].append((vshard, key, payload))
+        if key in keys.payloads:
+            presumed[group_id].append((key, keys.payloads[key]))
+    return ShortCommit(router.coordinator, keys, writes, presumed)
 
 
 def _propose(

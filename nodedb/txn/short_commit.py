@@ -48,12 +48,25 @@ class ShortCommit(Waiter[int]):
     After an error the caller frees the locks.
     """
 
-    __slots__ = ("_issued", "_leaders", "_left", "_others", "_part", "_primary", "_writes")
+    __slots__ = (
+        "_issued",
+        "_leaders",
+        "_left",
+        "_others",
+        "_part",
+        "_presumed",
+        "_primary",
+        "_writes",
+    )
 
     def __init__(
-        self, leaders: LeaderRequests, part: CommittingPart, writes: dict[int, list[Write]]
+        self,
+        leaders: LeaderRequests,
+        part: CommittingPart,
+        writes: dict[int, list[Write]],
+        presumed: dict[int, r.Presumed] | None = None,
     ) -> None:
-        """Begin it, with the writes of each group; it may have failed at once."""
+        """Begin it, with what it writes and presumes in each group; it may have failed at once."""
         Waiter.__init__(self)
         self._leaders = leaders
         self._part = part
@@ -65,6 +78,7 @@ class ShortCommit(Waiter[int]):
         else:
             primary = next(iter(writes))
         self._primary, self._writes = primary, writes[primary]
+        self._presumed = presumed[primary] if presumed else None
         groups = writes | part.lock_leases
         if part.reads:
             groups.update((group_id, 0) for group_id, reads in part.reads.items() if reads)
@@ -78,7 +92,17 @@ class ShortCommit(Waiter[int]):
             reads, ranges = self._reads_in(group_id) if part.reads else ((), ())
             held, written = part.lock_leases.get(group_id, 0), writes.get(group_id, [])
             request = r.Prepare(
-                part.id, held, issued, part.snapshot, primary, written, reads, ranges, (), issued
+                part.id,
+                held,
+                issued,
+                part.snapshot,
+                primary,
+                written,
+                reads,
+                ranges,
+                (),
+                issued,
+                presumed[group_id] if presumed else None,
             )
             send = leaders.send if part.trace is None else self._send_traced
             send(group_id, request, partial(self._on_prepare, group_id, request))
@@ -113,6 +137,7 @@ class ShortCommit(Waiter[int]):
             life=part.life,
             renewed=self._leaders.newest.value,  # The timestamp has to be above the others' bounds.
             groups=self._others,
+            presumed=self._presumed,
         )
         send = self._leaders.send if part.trace is None else self._send_traced
         send(primary, request, partial(self._on_commit, request))

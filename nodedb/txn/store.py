@@ -36,6 +36,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from nodedb.txn.presumed_keys import PresumedKeys
     from sql.executor.store import (
         LockStrength,
         Store,
@@ -115,6 +116,11 @@ class StatementStore(RowReads):
         return StatementStore(self._manager, transaction, timestamp, before_command, None, routed)
 
     # Writing
+
+    def presume(self, keys: PresumedKeys) -> None:
+        """Write one row without locks, which keeps its key; no index is deferrable or in work."""
+        self._transaction.presumed = keys
+        self._versions = self._locks = keys  # type: ignore[assignment]  # such a row takes no more
 
     async def insert(self, access: TableAccess, rows: Sequence[Row]) -> None:
         """Insert rows with their index entries; UniqueViolation (23505) on a key that exists.

@@ -1,4 +1,4 @@
-"""Timestamps where every process coordinates: one request for all who ask in a turn of the loop.
+"""Timestamps where every process coordinates: one request for all who have asked since the last.
 
 Nobody joins a request that has left, and nothing that orders is fetched ahead (PROTOCOL rule 5). A
 timestamp is used only when the definitions, places and lives of its time are known here.
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
     from nodedb.kv.exchange import OnAnswer
-    from nodedb.schedule import Schedule
+    from nodedb.schedule import Schedule, Timer
     from nodedb.txn.leader_requests import LeaderRequests
 
 NAME_COUNT: Final = 8192
@@ -28,6 +28,8 @@ ROWID_COUNT: Final = 256
 ROWID_SECONDS: Final = 0.25
 BEHIND_SECONDS: Final = 2.0
 """How long timestamps wait for this process's replica of the metadata group."""
+AWAY_SECONDS: Final = 0.05
+"""How long a request waits for the answer to the one before: so under load they grow."""
 POLL_SECONDS: Final = 0.002
 
 
@@ -79,6 +81,7 @@ class BatchedTimestamps:
         self.recent = 0
         """The newest timestamp that was asked for here."""
         self._gathering: TimestampBatch | None = None
+        self._away: tuple[TimestampBatch, Timer] | None = None
         self._name = self._names_end = 0
         self._rowid = self._rowids_end = 0
         self._rowids_until = -math.inf
@@ -88,7 +91,8 @@ class BatchedTimestamps:
         batch = self._gathering
         if batch is None:
             batch = self._gathering = TimestampBatch()
-            self._way.flush_soon()
+            if self._away is None:
+                self._way.flush_soon()
         return batch
 
     def renew(self) -> bool:
@@ -129,14 +133,24 @@ class BatchedTimestamps:
 
     def flush(self) -> None:
         """Have the request leave, if there is one."""
-        batch, self._gathering = self._gathering, None
-        if batch is not None:
+        batch = self._gathering
+        if batch is not None and self._away is None:
+            self._gathering = None
+            self._away = batch, self._schedule.later(AWAY_SECONDS, self._make_way)
             if self._names_end - self._name <= NAME_COUNT // 2:
                 batch.name_count = NAME_COUNT
             request = r.TakeTimestamps(batch.name_count + batch.rowid_count + len(batch.waiters))
             self._way.send(request, partial(self._on_answer, batch, BEHIND_SECONDS))
 
+    def _make_way(self) -> None:
+        self._away = None
+        if self._gathering is not None:
+            self._way.flush_soon()
+
     def _on_answer(self, batch: TimestampBatch, seconds: float, answer: r.Answer | None) -> None:
+        if self._away is not None and self._away[0] is batch:
+            self._away[1].cancel()
+            self._make_way()
         if not isinstance(answer, r.GivenTimestamps) or seconds < 0:
             for waiter in batch.waiters:
                 waiter.set_error(r.Unanswered("no timestamps are to be had"))

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from nodedb.kv.locks import LockRequest
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.txn.part import Part
+    from nodedb.txn.presumed_keys import PresumedKeys
     from sql.catalog.descriptor import Index
     from sql.errors import UniqueViolation
 
@@ -144,6 +145,7 @@ class Transaction:
         "log_waits_ms",
         "moves",
         "part",
+        "presumed",
         "process_id",
         "reads",
         "snapshot",
@@ -189,6 +191,8 @@ class Transaction:
         """The first and last key of each index that is in ``encoded``, by the index's prefix."""
         self.part: Part | None = None
         """Its locks and reads in the data groups, where there are several."""
+        self.presumed: PresumedKeys | None = None
+        """In place of that, if it takes no locks of rows."""
         self.cleared: list[bytes] = []
         self.unchecked: dict[bytes, UniqueCheck] = {}
         self.deferred: dict[bytes, UniqueCheck] = {}

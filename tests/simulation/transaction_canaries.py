@@ -72,7 +72,7 @@ class HoldReleased(Leaseholder):
     async def _prepare(self, request: r.Prepare) -> r.Answer:
         answer = await super()._prepare(request)
         if isinstance(answer, r.Prepared):
-            self.pending._holding.pop(request.transaction_id, None)
+            self.pending.holding.pop(request.transaction_id, None)
         return answer
 
 
@@ -96,7 +96,7 @@ class OneGroupReadsNotHeld(Leaseholder):
     def _validate(self, request: r.Commit | r.Prepare) -> Pending:
         pending = super()._validate(request)
         if isinstance(request, r.Commit):
-            self.pending._holding.pop(request.transaction_id, None)
+            self.pending.holding.pop(request.transaction_id, None)
         return pending
 
 

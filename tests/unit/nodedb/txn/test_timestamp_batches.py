@@ -8,6 +8,7 @@ from nodedb.kv import request as r
 from nodedb.kv.served_group import NewestTimestamp
 from nodedb.txn.leader_requests import LeaderRequests
 from nodedb.txn.timestamp_batches import (
+    AWAY_SECONDS,
     BEHIND_SECONDS,
     NAME_COUNT,
     POLL_SECONDS,
@@ -64,6 +65,7 @@ def test_an_answer_that_was_overtaken_sets_nothing_back() -> None:
     for _ in range(2):
         way.batches.allocate()
         way.schedule.run()
+        way.schedule.advance(AWAY_SECONDS)
     way.answer(1)
     recent, rowid = way.batches.recent, way.batches.take_rowids(1)
     way.answer()
