@@ -204,10 +204,6 @@ class Services:
         """End another session, and wait for its end if there is a timeout."""
         return await backends.terminate_backend(self._session, process_id, timeout_ms)
 
-    def blocking_process_ids(self, process_id: int) -> list[int]:
-        """Return the sessions that keep one waiting for a lock."""
-        return activity_rows.blocking_process_ids(self._session.node, process_id)
-
     def backend_fact(self, rows: SequenceOf[Row], backend_id: int, fact: str) -> Datum:
         """Return what ``pg_stat_get_backend_<fact>`` says of a session in pg_stat_activity."""
         return activity_rows.backend_fact(rows, backend_id, fact)
