@@ -14,7 +14,7 @@ from nodedb.errors import SurelyNotCommitted
 from nodedb.kv import request as r
 from nodedb.kv.locks import ROW_EXCLUSIVE
 from nodedb.session.fast_path_base import FastStatement
-from nodedb.session.fast_path_routed import RoutedChange, RoutedInsert, RoutedWrite
+from nodedb.session.fast_path_rows import FastWrite
 from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.presumed_keys import PresumedKeys
 from nodedb.txn.store import StatementStore
@@ -36,8 +36,19 @@ ROW_BYTES_MAX: Final = 1 << 14
 """Of what is presumed, which travels twice, and of what is written."""
 
 
-class LoneWrite(RoutedWrite):
-    """What ``LoneInsert`` and ``LoneChange`` add to the statements that lock."""
+class LoneWrite(FastWrite):
+    """INSERT is nothing but a commit, UPDATE and DELETE a read and a commit; subclasses lock."""
+
+    __slots__ = (
+        "_committing",
+        "_given",
+        "_locking_runs",
+        "_may_presume",
+        "_penalty",
+        "_reading",
+        "_router",
+        "_row_key",
+    )
 
     def __init__(
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
@@ -61,7 +72,7 @@ class LoneWrite(RoutedWrite):
         """Ask for the row, or begin the commit."""
         session = self._session
         if session.block.state != "idle" or not self._may_presume:
-            return super().run_with(parameters)
+            return FastWrite.run_with(self, parameters)
         cluster, leaders = self._node.metadata.cluster, self._router.coordinator
         if (
             self._locking_runs
@@ -75,7 +86,7 @@ class LoneWrite(RoutedWrite):
             or not (self._stands() and self._leadership.may_serve)
         ):
             self._locking_runs = max(self._locking_runs - 1, 0)
-            return super().run_with(parameters)
+            return FastWrite.run_with(self, parameters)
         self._given = parameters
         now = self._begin()
         context = self._context(parameters, now, now)
@@ -116,7 +127,7 @@ class LoneWrite(RoutedWrite):
             session.block.abandon()
             return self._lock_instead()
         if reading is None:
-            return super().finish(failure)
+            return FastStatement.finish(self, failure)
         self._reading, answer = None, reading.value
         error = failure or reading.error if answer is None else None
         session.is_running = False
@@ -133,7 +144,7 @@ class LoneWrite(RoutedWrite):
         self._locking_runs = self._penalty
         self._penalty = min(2 * self._penalty + 2, LOCKING_RUNS_MAX)
         parameters, self._given = self._given, ()
-        return super().run_with(parameters)
+        return FastWrite.run_with(self, parameters)
 
     def _presume(self, payload: bytes | None, context: Any) -> FastPathOutcome:
         """Write the row that has this payload, or a new one, and begin the commit."""
@@ -181,11 +192,3 @@ class LoneWrite(RoutedWrite):
         if self.columns is not None:
             self.rows = (point.project(row, context),)
         return row
-
-
-class LoneInsert(LoneWrite, RoutedInsert):
-    """INSERT: nothing but its commit."""
-
-
-class LoneChange(LoneWrite, RoutedChange):
-    """UPDATE and DELETE: a read and a commit."""
