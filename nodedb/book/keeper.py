@@ -85,7 +85,7 @@ class BookKeeper:
         )
 
     def follow_lives(self, lives: Collection[int]) -> None:
-        """Take note of who lives now."""
+        """Take note of who lives; never by an entry behind the one that a later keeper began with."""
         for life in sorted(set(lives) - self._channels.keys()):
             self._greet(life)
         for life in sorted(self._channels.keys() - set(lives)):
@@ -184,9 +184,12 @@ class BookKeeper:
         for life in self._channels:
             self._list_proxies(life)
         wanted, self._wanted = self._wanted, {}
-        for entry in sorted(wanted.values(), key=lambda each: each.want.since_us):
+        line = sorted(wanted.values(), key=lambda each: each.want.since_us)
+        for entry in line:
+            self._place_proxies(entry)  # Whose turn it was under the last keeper steps back.
+        self._post_all(m.AllListed())
+        for entry in line:
             self._on_want(entry)
-        self._post_all(m.AllListed())  # Not before: the proxies of waiters keep their places.
         self._give_ids()
 
     # Entries

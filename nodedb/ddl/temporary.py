@@ -18,6 +18,7 @@ from nodedb.kv.keys import storage_prefix
 from sql.ast.ddl import Drop
 from sql.ast.query import QualifiedName
 from sql.catalog.descriptor import SUPERUSER_ID, Schema, Table
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
@@ -68,8 +69,17 @@ async def drop_temporary(session: SessionContext) -> None:
     await drop_schema(session, schema)
 
 
+async def try_to_drop_temporary(session: SessionContext) -> None:
+    """Drop it and commit, for a session that is over; else ``nodedb.member`` sees to it later."""
+    try:
+        await drop_temporary(session)
+        await session.block.commit()
+    except SqlError:
+        session.rollback()
+
+
 async def drop_schema(session: SessionContext, schema: Schema) -> None:
-    """Do the same with the temporary schema of any session in this one's database."""
+    """Drop the temporary schema of any session in this one's database."""
     drop = Drop("schema", (QualifiedName(schema.name),), if_exists=True, behavior="cascade")
     notice_count = len(session.notices)
     with acting_as(session, SUPERUSER_ID):

@@ -43,6 +43,7 @@ class Booking:
         self._early: tuple[int, Letter] | None = None
         """A keeper's first letter to a life that this process had not heard of yet."""
         self._lives_version = 0
+        self._fence = (0, 0)
 
     def attach(self) -> None:
         """Follow lives and leaders from now on."""
@@ -104,6 +105,7 @@ class Booking:
             )
             keeper.locks.on_wait = self._transactions.lock_waits.note_wait
             keeper.locks.names = self._transactions.locks.names
+            self._fence = self._metadata.cluster.fence
             self._follow_lives()
         self._sessions.schema_changes.resume()
 
@@ -120,7 +122,8 @@ class Booking:
             self._schedule.soon(self._follow_lives)
 
     def _follow_lives(self) -> None:
-        if self._locks.keeper is not None:
+        # A life that began under a later leader must not read this one's book.
+        if self._locks.keeper is not None and self._metadata.cluster.fence == self._fence:
             self._locks.keeper.follow_lives(self._lives.living().values())
 
     def _tick(self) -> None:

@@ -21,7 +21,7 @@ from nodedb.context import roles
 from nodedb.context.api import Notice, Notification, Result, ResultColumn, StatementDescription
 from nodedb.context.portals import close_execution, rewind
 from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_type
-from nodedb.ddl.temporary import drop_temporary
+from nodedb.ddl.temporary import drop_temporary, try_to_drop_temporary
 from nodedb.execution import admission, constraints, cursors, preparing, restart
 from nodedb.gateway.plan_cache import is_dml
 from nodedb.session import fast_path_async, placing, reading, running
@@ -453,8 +453,9 @@ class Session:
         for waiter in session.on_end:
             waiter.set_result(True)
         session.node.forget(session)
-        transactions = session.node.transactions
-        if transactions.life if transactions.has_lives else session.leadership.may_serve:
+        if session.node.transactions.has_lives:
+            await try_to_drop_temporary(session)
+        elif session.leadership.may_serve:
             # What it made elsewhere is dropped by its executor there.
             await drop_temporary(session)
             await session.block.commit()

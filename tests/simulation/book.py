@@ -163,7 +163,9 @@ class BookProcess:
             in_background(self._begin_life(life))
         if locks.book is not None:
             locks.book.hear()
-        if locks.keeper is not None:
+        applied = self.replica.cluster.applied_index
+        edition = max((each for each in self.world.editions if each <= applied), default=0)
+        if locks.keeper is not None and locks.keeper._edition == edition:
             locks.keeper.follow_lives(self.replica.lives.values())
 
     async def _begin_life(self, life: int) -> None:
@@ -218,6 +220,7 @@ class BookProcess:
 
     def lead(self) -> None:
         edition = self.world.append(NOTHING)
+        self.world.editions.append(edition)
         self.apply_up_to(edition)
         for process in self.world.processes.values():
             if (old := process.table_locks.keeper) is not None:
@@ -333,6 +336,7 @@ class BookWorld:
         self.log: list[tuple[Command, dict[int, int]]] = []
         self.truth = Replica()
         self.numbers = itertools.count(1)
+        self.editions: list[int] = []
         self.homes: dict[int, int] = {}
         self.holders: dict[Transaction, list[tuple[Any, int]]] = {}
         self.committed: dict[int, int] = {}
