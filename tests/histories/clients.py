@@ -55,6 +55,8 @@ class Record:
     expected: frozenset[str] = frozenset()
     counts: Counter[str] = field(default_factory=Counter)
     errors: Counter[str] = field(default_factory=Counter)
+    refusals: Counter[str] = field(default_factory=Counter)
+    """Why statements got 57P03."""
     surprises: list[str] = field(default_factory=list)
     acknowledged_at: list[float] = field(default_factory=list)
     """Monotonic times at which writes were acknowledged, in order."""
@@ -69,6 +71,8 @@ class Record:
         """Count an error and return its state; keep it if no client should see such."""
         state = state_of(error)
         self.errors[state] += 1
+        if state == "57P03":
+            self.refusals[getattr(error, "detail", None) or str(error)] += 1
         if isinstance(error, TimeoutError):
             self.surprises.append(f"no answer within {ANSWER_SECONDS_MAX:.0f} s: {doing}")
         elif state not in ALWAYS_ALLOWED | self.expected:

@@ -105,6 +105,7 @@ class Report:
         errors = ", ".join(f"{count} {state}" for state, count in sorted(record.errors.items()))
         lines = [
             f"{plan.workload} at {plan.level}, seed {plan.seed}: {counts}; errors: {errors or 0}",
+            *(f"  57P03, {n} times: {why}" for why, n in record.refusals.most_common(SHOWN)),
             *self.findings[:SHOWN],
             f"{len(self.findings)} findings",
         ]
