@@ -27,7 +27,6 @@ from nodedb.admin.range_rows import report_load, rows_of
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_version import require_version
 from nodedb.context.reports import LoadReport
-from nodedb.kv.group import DataGroup
 from nodedb.waiter import Interrupts, Runner
 from sql.errors import (
     ActiveSqlTransaction,
@@ -310,27 +309,6 @@ async def _order(node: NodeContext, command: FoundGroup | WantVshards | Batch) -
     refusal = node.metadata.refusal(index)
     if refusal:
         raise ObjectNotInPrerequisiteState(refusal)
-
-
-def migration_rows(session: SessionContext) -> list[Row]:
-    """List the vshards that are to move. How far that is, the node that moves them knows."""
-    node = session.node
-    relocation = node.transactions.relocation_status()
-    rows: list[Row] = []
-    for vshard, target in sorted(node.metadata.cluster.wanted.items()):
-        source = node.metadata.cluster.group_of_vshard(vshard)
-        replica = node.transactions.replicator.replicas.get(source)
-        machine: Any = None if replica is None else replica.machine
-        size = machine.vshard_bytes[vshard] if isinstance(machine, DataGroup) else None
-        phase = elapsed = active = error = None
-        if relocation is not None:
-            is_active = vshard in relocation.vshards
-            phase = relocation.phase if is_active else "waiting"
-            elapsed = int(relocation.seconds * 1000) if is_active else None
-            active = "yes" if is_active else "no"
-            error = relocation.refusal or None
-        rows.append((vshard, phase, elapsed, active, source, target, size, error))
-    return rows
 
 
 async def moving_rows(session: SessionContext) -> list[Row]:

@@ -213,6 +213,7 @@ class DataGroup:
 
         Called before each engine commit.
         """
+        self.records.save()
         state = _State(
             self.last_timestamp,
             self.watermark,

@@ -13,6 +13,7 @@ long as that one's lock lease does, then until its outcome; so a lost mover leav
 
 from __future__ import annotations
 
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import move_requests as m
@@ -41,6 +42,7 @@ CLOSE_SECONDS: Final = 0.3
 POLL_SECONDS: Final = 0.005
 CUT_SECONDS: Final = 4.0
 """A cut that is not prepared so long after its fence is given up."""
+_vshard_of: Final = itemgetter(0)
 _READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate
 
 
@@ -244,7 +246,12 @@ class MovingGroup(CopyingGroup):
         return answer
 
     def _validate(self, request: r.Commit | r.Prepare) -> Pending:
-        if not self.fences.closed:
+        fences = self.fences
+        if not fences.closed or (
+            not fences.standing
+            and request.writes  # Or they may have been staged.
+            and fences.gone.isdisjoint(map(_vshard_of, request.writes))
+        ):
             return super()._validate(request)
         fence = self.fences.standing.get(request.transaction_id)
         if fence is None:

@@ -38,7 +38,7 @@ from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.move_requests import PinVshards
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
-from nodedb.txn.part import Part, interruptible
+from nodedb.txn.part import Part
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError
@@ -156,10 +156,6 @@ class Relocation:
             return False
         part.vshards_locked.add(vshard)
         return True
-
-    async def follow(self, transaction: Transaction) -> None:
-        """Wait a moment before routing again what a group has refused as moved."""
-        await interruptible(self._coordinator.pause(FOLLOW_SECONDS), transaction.interrupts)
 
     async def hold_writes(self, transaction: Transaction, part: Part) -> None:
         """Keep the vshards that a transaction is about to commit in where they are."""

@@ -268,6 +268,11 @@ def run_alone(*plans: Plan) -> list[Report]:
                     keep(report, cluster, kept)
                     report.findings.append(f"history and logs: {kept}")
             return reports
+        except BaseException:
+            kept = Path(tempfile.mkdtemp(prefix="nodedb-logs-"))
+            (kept / "nodes.log").write_text(cluster.logs())
+            print(f"logs: {kept}", file=sys.stderr)
+            raise
         finally:
             cluster.close()
 
