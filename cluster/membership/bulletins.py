@@ -65,7 +65,7 @@ class BulletinBoard:
         """The processes that lack room, with what they say of it."""
         self.plan = PlacementPlan()
         self.version = 0
-        """Rises with each bulletin that is taken."""
+        """Rises with news of groups or of the plan."""
 
     def take(self, sender: int, bulletin: Bulletin) -> None:
         """Note a bulletin, unless a later one of its sender is known."""
@@ -77,7 +77,8 @@ class BulletinBoard:
                 if self.leaders[led.group_id] == (led.term, sender):
                     self.leaders[led.group_id] = led.term, 0
         self.bulletins[sender] = bulletin
-        self.version += 1
+        if known is None or (known.led, known.plan) != (bulletin.led, bulletin.plan):
+            self.version += 1
         self.full.pop(sender, None)
         if bulletin.lack_of_room:
             self.full[sender] = bulletin.lack_of_room

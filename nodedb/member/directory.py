@@ -119,6 +119,15 @@ class GroupDirectory:
         return ""
 
 
+def own_lack(replicator: Replicator) -> str:
+    """Say why this process's store takes no more rows, "" if it does."""
+    try:
+        replicator.ensure_room(0)
+    except DiskFull as error:
+        return error.detail or error.message
+    return ""
+
+
 class BulletinExchange:
     """Brings this process's bulletin to all others, which answer with theirs.
 
@@ -151,7 +160,7 @@ class BulletinExchange:
     def publish(self, plan: PlacementPlan | None) -> None:
         """Bring the bulletin up to date, and send it to whoever lacks it."""
         own, now = self._own, self._replicator.now()
-        news = replace(own, led=self._led(), plan=plan, lack_of_room=self._lack_of_room())
+        news = replace(own, led=self._led(), plan=plan, lack_of_room=own_lack(self._replicator))
         if news != own:
             self._news_number = own.number + 1
         rate = self._rate(now)
@@ -209,13 +218,6 @@ class BulletinExchange:
                 led = LedGroup(group_id, core.term, configuration, as_of)
             found.append(led)
         return tuple(found)
-
-    def _lack_of_room(self) -> str:
-        try:
-            self._replicator.ensure_room(0)
-        except DiskFull as error:
-            return error.detail or error.message
-        return ""
 
     def _rate(self, now: float) -> int:
         since, before = self._counted

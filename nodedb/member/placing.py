@@ -34,7 +34,7 @@ from cluster.metadata.command import (
 from cluster.metadata.settings import YIELDS_BECAUSE, value_of
 from cluster.metadata.topology import processes_of
 from nodedb.kv.fault_points import pass_no_step
-from nodedb.member.directory import GroupDirectory
+from nodedb.member.directory import GroupDirectory, own_lack
 from nodedb.member.planning import PlacementPlanner
 from nodedb.member.yielding import TRANSACTIONS_SECONDS_MAX, yields
 
@@ -53,6 +53,8 @@ _LOGGER: Final = logging.getLogger("nodedb.placing")
 PERIOD_SECONDS: Final = 0.1
 REST_SECONDS: Final = 1.0
 """So long a node whose groups all sleep leaves them alone, unless it hears news of a node."""
+CALM_SECONDS: Final = 0.5
+"""Between two steps while groups are busy, but stay as they are."""
 WARN_SECONDS: Final = 60.0
 _SAFE_VOTERS: Final = 3
 REPEAT_SECONDS: Final = 2.0
@@ -90,6 +92,8 @@ class Placing:
         self._settled: dict[int, object] = {}
         """What the groups in which nothing was to be done looked like."""
         self._looked_at: object = None
+        self._seen: object = None
+        self._seen_since = self._stepped_at = 0.0
         self._lack = ""
         self._warn_at = replicator.now() + WARN_SECONDS
         self._look_at = 0.0
@@ -109,7 +113,10 @@ class Placing:
 
     def step(self) -> None:
         """Take the next step in each group led here."""
-        nodes, now = self._nodes(), self._replicator.now()
+        now = self._replicator.now()
+        if self._metadata.cluster.has_lives and self._is_calm(now):
+            return
+        nodes = self._nodes()
         if self._publish is not None and self._metadata.cluster.has_lives:
             self._publish(self._planner.plan(nodes))
         news = nodes, self.directory.board.version
@@ -128,6 +135,22 @@ class Placing:
         if self._replicator.replicas[METADATA_GROUP].core.is_leader:
             self._record(nodes)
             self._warn_of_lack(now)
+
+    def _is_calm(self, now: float) -> bool:
+        """Tell, cheaply, whether a step can be left out: all have been alike for a while."""
+        cluster = self._metadata.cluster
+        seen = (
+            (cluster.topology_version, cluster.routing_version, cluster.settings_version),
+            self.directory.board.version,
+            own_lack(self._replicator),
+            [(c.term, c.leader_id, c.configuration) for c in self._replicator.raft.cores.values()],
+        )
+        if seen != self._seen:
+            self._seen, self._seen_since = seen, now
+        if now - self._seen_since > REPEAT_SECONDS and now - self._stepped_at < CALM_SECONDS:
+            return True
+        self._stepped_at = now
+        return False
 
     def _warn_of_lack(self, now: float) -> None:
         """Say once that machines are missing, when they have had time to join."""

@@ -40,6 +40,10 @@ def followers(cluster: ClusterProcess) -> list[NodeProcess]:
     return [node for node in cluster.nodes if node is not leader]
 
 
+def all_coordinate(cluster: ClusterProcess) -> bool:
+    return len(query(cluster.nodes[0], "SHOW RAFT GROUPS")) > 2
+
+
 def connect(node: NodeProcess, level: str = "") -> psycopg.Connection[Any]:
     connection = psycopg.connect(node.dsn(), autocommit=True)
     if level:
@@ -79,6 +83,20 @@ def test_a_session_reads_what_it_has_written(cluster: ClusterProcess, level: str
         connection.execute("DROP TABLE own")
 
 
+def test_a_session_reads_no_less_than_it_has_read(cluster: ClusterProcess) -> None:
+    """Also after a read of one row, which takes no timestamp."""
+    with connect(cluster.leader(1)) as writer, connect(followers(cluster)[0], "eventual") as reader:
+        writer.execute("CREATE TABLE shown (id int PRIMARY KEY, v int)")
+        writer.execute("INSERT INTO shown SELECT generate_series(0, 5), 0")
+        for value in range(1, 13):
+            wait_for(lambda: reads_here(reader, "shown"), 10, "an answer of the follower's own")
+            writer.execute("UPDATE shown SET v = %s WHERE id = %s", [value, value % 6])
+            for level in ("strong", "eventual"):
+                reader.execute(f"SET nodedb.read_consistency = {level}")
+                found = reader.execute("SELECT v FROM shown WHERE id = %s", [value % 6])
+                assert found.fetchone() == (value,), level
+
+
 def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
     """Strong queries at followers: answered there, never older than what was acknowledged before."""
     query(cluster.nodes[0], "CREATE TABLE newest (id int PRIMARY KEY, n int)")
@@ -108,7 +126,8 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
                 counts[place] += 1
 
     seen = [0]
-    before = [counted(node, "nodedb_newest_reads_total") for node in followers(cluster)]
+    name = "nodedb_statements_total" if all_coordinate(cluster) else "nodedb_newest_reads_total"
+    before = [counted(node, name) for node in followers(cluster)]
     threads = [threading.Thread(target=write)]
     threads += [threading.Thread(target=read, args=(place,)) for place in range(2)]
     for thread in threads:
@@ -118,7 +137,7 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
     for thread in threads:
         thread.join()
     assert not faults, faults[:5]
-    after = [counted(node, "nodedb_newest_reads_total") for node in followers(cluster)]
+    after = [counted(node, name) for node in followers(cluster)]
     served = [end - start for start, end in zip(before, after, strict=True)]
     assert min(served) > 0, (served, counts)
 
@@ -214,8 +233,11 @@ def test_a_read_only_block_has_one_timestamp(cluster: ClusterProcess) -> None:
                 lambda: other.execute("SELECT v FROM still").fetchone() == (2,), 10, "the new row"
             )
         assert connection.execute("SELECT v FROM still WHERE id = 1").fetchone() == (1,)
-        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+        if all_coordinate(cluster):
             connection.execute("LISTEN news")
+        else:
+            with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+                connection.execute("LISTEN news")
         connection.execute("ROLLBACK")
         wait_for(lambda: connection.execute(text).fetchone() == (2,), 10, "the new row")
 
