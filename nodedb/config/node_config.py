@@ -90,7 +90,7 @@ class NodeConfig:
     machine_store: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
     """Under a supervisor: the node's directory, in which this process has ``store``."""
     machine_id: int = dataclasses.field(default=0, metadata=_NO_SETTING)
-    """For a further process that has yet to join: the id of its machine's first one."""
+    """For a further process: the id of its machine's first one."""
     join_token: str = dataclasses.field(default="", metadata=_NO_SETTING, repr=False)
     """What the first process has issued for it."""
     neighbours: tuple[tuple[int, str], ...] = dataclasses.field(default=(), metadata=_NO_SETTING)

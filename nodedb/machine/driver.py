@@ -207,6 +207,7 @@ class MachineSupervisor:
 
     def _seat(self, number: int, channel: int) -> Seat:
         invitation = self._roster.posts[number].invitation
+        machine_id, _ = self._neighbours.get(FIRST_PROCESS, (0, ""))
         return Seat(
             number=number,
             count=self._roster.count,
@@ -221,7 +222,7 @@ class MachineSupervisor:
             neighbours=tuple(self._neighbours.values()),
             memory_bytes=process_limits(self._config.memory_bytes).resident,
             is_enclosed=self._is_enclosed,
-            machine_id=0 if invitation is None else invitation.machine_id,
+            machine_id=machine_id if invitation is None else invitation.machine_id,
             join_token="" if invitation is None else invitation.join_token,
         )
 

@@ -64,7 +64,7 @@ class NotifyCalls:
         self._schedule = schedule
         self._is_watching = False
         self._serial = self._number = 0
-        self._heard_number = (0, 0)
+        self._heard_number = self._heard_last = (0, 0)
         self._heard_serials: dict[int, int] = {}
 
     def attach(self) -> None:
@@ -116,6 +116,10 @@ class NotifyCalls:
             raise LeaderChanged
         self._number += 1
         numbered = (self._leader_term(), self._number), announcement
+        self._take(*numbered)
+        if self._heard_last != (announcement.life, announcement.serial):
+            # A stray of an earlier try: a process that has started since would take it for news.
+            return _encode({})
         try:
             return _encode(await self._lives.ask_all(NOTIFY_DELIVER, _encode(numbered)))
         except LeaderChanged as error:
@@ -123,11 +127,14 @@ class NotifyCalls:
 
     async def _hear(self, _node_id: int, _life: int, payload: bytes) -> bytes:
         if payload:
-            number, heard = _numbered.decode(payload)
-            if self._is_new(number, heard):
-                self._heard_number, self._heard_serials[heard.life] = number, heard.serial
-                self._hub.deliver(heard.database_id, heard.process_id, heard.notifications)
+            self._take(*_numbered.decode(payload))
         return _encode(self._hub.backlog)
+
+    def _take(self, number: tuple[int, int], heard: _Announcement) -> None:
+        if self._is_new(number, heard):
+            self._heard_number, self._heard_last = number, (heard.life, heard.serial)
+            self._heard_serials[heard.life] = heard.serial
+            self._hub.deliver(heard.database_id, heard.process_id, heard.notifications)
 
     def _is_new(self, number: tuple[int, int], heard: _Announcement) -> bool:
         return number > self._heard_number and heard.serial > self._heard_serials.get(heard.life, 0)

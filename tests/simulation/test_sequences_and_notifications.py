@@ -1,0 +1,151 @@
+"""Every process draws from one sequence and notifies, while leaders crash, pause and are cut off.
+
+The lock in the book is played by the world: the next sender goes when the last has returned, or its
+life has ended.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections import defaultdict
+from functools import partial
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from nodedb.member.notify_calls import NotifyCalls
+from nodedb.member.sequence_calls import SequenceCalls
+from nodedb.txn.sequences import Sequences
+from nodedb.waiter import Interrupts, Runner
+from sql.catalog.descriptor import Sequence
+from sql.errors import SqlError
+from tests.lib.raft_checks import Violation
+from tests.simulation.calls import raise_bugs
+from tests.simulation.living import LivingMember
+from tests.simulation.test_lives import Calm
+
+SEEDS = range(1, 5)
+COUNTER = Sequence(
+    id=200,
+    name="s",
+    schema_id=2200,
+    type_oid=20,
+    start=1,
+    increment=1,
+    min_value=1,
+    max_value=1 << 60,
+)
+
+
+class SharingMember(LivingMember):
+    """Stands for the sessions of a process, and for its hub."""
+
+    world: SharingWorld
+    backlog = (0, 0)
+
+    def start(self) -> None:
+        super().start()
+        self.sequences = Sequences(self.manager)
+        self.leadership.on_begin.append(self.sequences.forget_all)
+        metadata = SimpleNamespace(catalog={COUNTER.id: COUNTER})
+        SequenceCalls(
+            self.sequences, metadata, self.leadership, self.lives, self.groups.calls
+        ).attach()
+        NotifyCalls(self, self.lives, lambda: self.leadership.leader_term, self).attach()
+        for work in (self._draw, self._notify):
+            self.repeat("client", 0.1, partial(self._begin, work))
+
+    def _begin(self, work: Any) -> None:
+        if self.world.is_busy and self.manager.has_lives and self.lives.may_serve:
+            Runner(work(), raise_bugs).step()
+
+    async def _draw(self) -> None:
+        drawn = self.world.drawn
+        before = max(drawn, default=0)
+        with contextlib.suppress(SqlError):
+            value, _ = await self.sequences.home.draw(COUNTER, Interrupts())
+            if value <= before or value in drawn:
+                self.world.wrong.append(f"{value} is drawn twice, or after {before}")
+            drawn.add(value)
+
+    async def _notify(self) -> None:
+        world, life = self.world, self.lives.life
+        if world.holder and world.holder not in world.ended_at:
+            self.lives.suspect(world.holder)
+            return
+        world.holder, world.commit_count = life, world.commit_count + 1
+        number = world.commit_count
+        listening = world.listening()
+        await self.announcer.announce(1, number, [("channel", "")])
+        if life not in world.ended_at:
+            world.holder = 0
+            for each in listening & world.listening():
+                if number not in world.heard[each]:
+                    world.wrong.append(f"{number} is not heard")
+
+    def deliver(self, _database_id: int, number: int, _notifications: object) -> None:
+        heard = self.world.heard[self.lives.life]
+        if self.lives.life and heard and number <= heard[-1]:
+            self.world.wrong.append(f"{number} is heard after {heard[-1]}")
+        heard.append(number)
+
+
+class SharingWorld(Calm):
+    member_type = SharingMember
+    is_busy = False
+
+    def __init__(self, seed: int) -> None:
+        print(f"seed {seed}")
+        super().__init__(seed)
+        self.drawn: set[int] = set()
+        self.heard: dict[int, list[int]] = defaultdict(list)
+        self.holder = self.commit_count = 0
+        self.wrong: list[str] = []
+
+    def listening(self) -> set[int]:
+        lives = {node.lives.life for node in self.nodes.values() if node.is_running}
+        return lives - {0, *self.ended_at}
+
+    def strike(self) -> None:
+        self.is_busy = True
+        members = [self.nodes[node_id] for node_id in self.founders]
+        for _ in range(6):
+            self.network.loss, self.network.duplication, self.network.delay_max = 0.02, 0.05, 0.02
+            self.pass_time(self.random.uniform(2, 4))
+            node = self.random.choice(members + 3 * [n for n in members if n.manager.leader_term])
+            seconds = self.random.uniform(1, 6)
+            crash = partial(node.crash, power_loss=True)
+            self.random.choice(
+                (crash, partial(node.freeze, seconds), partial(self.isolate, node))
+            )()
+            self.pass_time(seconds)
+            self.network.cut.clear()
+            if not node.is_running:
+                node.start()
+            if self.wrong:
+                raise Violation(self.wrong[0])
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_values_grow_and_notifications_come_once_and_in_order(seed: int) -> None:
+    world = SharingWorld(seed)
+    world.strike()
+    assert len(world.drawn) > 100
+    assert world.commit_count > 10
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "broken", "sign"),
+    [
+        (Sequences, "forget_all", lambda _: None, "is drawn twice"),
+        (NotifyCalls, "_is_new", lambda *_: True, "is heard after"),
+    ],
+)
+def test_a_canary_is_caught(
+    monkeypatch: pytest.MonkeyPatch, owner: type, name: str, broken: Any, sign: str
+) -> None:
+    monkeypatch.setattr(owner, name, broken)
+    with pytest.raises(Violation, match=sign):
+        for seed in SEEDS:
+            SharingWorld(seed).strike()
