@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.data import FIRST_LIFE
 from nodedb.admin import backends
 from nodedb.context.assignment import assign, check_examine
 from nodedb.ddl.ddl import open_sequence
@@ -233,14 +234,14 @@ class Services:
         self._before_effect()
         current = self._session.block.ensure_transaction(self._session.query_start)
         self._session.numbered_transaction = current.id
-        return current.id
+        return _number_of(current.life, current.id)
 
     def assigned_transaction_id(self) -> int | None:
         """Return the transaction's number if it has needed one so far."""
         transaction = self._session.block.transaction
         if transaction is None or not has_transaction_id(self._session):
             return None
-        return transaction.id
+        return _number_of(transaction.life, transaction.id)
 
     def relation_size(self, relation_id: int) -> int:
         """Return bytes stored for a relation, approximately."""
@@ -264,3 +265,8 @@ class Services:
 
 def _wake(waiter: Waiter[None]) -> None:
     waiter.set_result(None)
+
+
+def _number_of(life: int, transaction_id: int) -> int:
+    """Return a number that no other process gives: the life is what PostgreSQL calls epoch."""
+    return (max(life - FIRST_LIFE, 0) << 32) + transaction_id
