@@ -85,7 +85,7 @@ class BookKeeper:
         )
 
     def follow_lives(self, lives: Collection[int]) -> None:
-        """Take note of who lives; never by an entry behind the one that a later keeper began with."""
+        """Take note of who lives; by no entry after the one that a later keeper began with."""
         for life in sorted(set(lives) - self._channels.keys()):
             self._greet(life)
         for life in sorted(self._channels.keys() - set(lives)):
