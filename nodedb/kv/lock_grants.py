@@ -78,8 +78,9 @@ class LockGrants(MovingGroup):
     def take_at_once(self, request: TakeLocks, life: int = 0) -> Granted | None:
         """Grant all of a request if nothing is in its way; None, and what was free may be taken."""
         del life
-        keys = request.keys
-        if not self.is_serving() or self.pending.writer_of(keys) is not None:
+        keys, core = request.keys, self._core
+        is_serving = core.term == self._term and core.may_serve(self._now())
+        if not is_serving or self.pending.writer_of(keys) is not None:
             return None
         versions = list(map(self.group.newest_version, keys))
         if request.present_at and not _is_present(versions[0], request):

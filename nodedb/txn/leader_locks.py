@@ -46,13 +46,13 @@ class LeaderLocks:
         self._part = part
         self._pause = self._unserved_until = 0.0
 
-    def try_plainly(self, key: bytes, vshard: int, mode: int, present_at: int = 0) -> bool:
+    def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
         """Lock a key whose leader is here, if nothing stands in the way."""
         group_id, vshards = self._route(key, vshard)
         leader = self._router.local.leaders.get(group_id)
         if leader is None or not leader.is_leading:
             return False
-        granted = leader.take_at_once(self._request(group_id, [key], vshards, mode, 0, present_at))
+        granted = leader.take_at_once(self._request(group_id, [key], vshards, mode, 0, 0))
         if granted is None:
             return False
         self._hold(group_id, key, vshard, mode, granted)
@@ -103,13 +103,19 @@ class LeaderLocks:
 
     def ask_for(
         self, key: bytes, vshard: int, mode: int, purpose: str, present_at: int = 0
-    ) -> RowWait:
-        """Send the first request for a key; ``take_if_free`` or ``wait_for`` has to follow."""
+    ) -> RowWait | None:
+        """Ask for a key; None: it is locked. Else ``take_if_free`` or ``wait_for`` must follow."""
         part, transaction = self._part, self._transaction
         group_id, vshards = self._route(key, vshard)
         is_timed = transaction.lock_timeout_ms or transaction.log_waits_ms
         wait_ms = self._poll_ms(0.0, is_logged=False) if is_timed else POLL_MS
         request = self._request(group_id, [key], vshards, mode, wait_ms, present_at)
+        leader = self._router.local.leaders.get(group_id)
+        if leader is not None and (granted := leader.take_at_once(request)) is not None:
+            self._hold(group_id, key, vshard, mode, granted)
+            if granted.left:
+                part.note_left(granted.left)
+            return None
         since = self._router.running.lock_waits.clock.monotonic()
         part.wait = RowWait(request, vshard, purpose, since, group_id, part.send(group_id, request))
         return part.wait

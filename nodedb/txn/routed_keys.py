@@ -189,7 +189,8 @@ class RoutedKeys:
         self.settled, self._found = _NO_KEYS, -1
         if self.part.modes.get(key, 0) < mode:
             wait = self.at_leaders.ask_for(key, vshard, mode, purpose)
-            self._found = (await self.at_leaders.wait_for(wait)).found
+            if wait is not None:
+                self._found = (await self.at_leaders.wait_for(wait)).found
         if self._ahead is not None and self._ahead[1] == mode:
             ahead, modes = self._ahead[0], self.part.modes
             while ahead and modes.get(ahead[0][0], 0) >= mode:
@@ -221,9 +222,11 @@ class RoutedKeys:
         locks, transaction = self.at_leaders, self.transaction
         assert locks is not None
         present_at = self.timestamp if transaction.is_snapshot else TIMESTAMP_MAX
-        if self.part.modes.get(key, 0) >= mode or locks.try_plainly(key, vshard, mode, present_at):
+        if self.part.modes.get(key, 0) >= mode:
             return None
         wait = locks.ask_for(key, vshard, mode, purpose, present_at)
+        if wait is None:
+            return None
         done: Waiter[None] = Waiter()
 
         def answered() -> None:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.admin.gathering import let_others_run, reports
 from nodedb.catalog import acl
 from nodedb.context.reports import SESSIONS_MAX, SLICE_SESSIONS, ActivityRow, SessionsReport
-from nodedb.kv.lock_waits import blockers_of, wait_of
+from nodedb.kv.lock_waits import wait_of
 from nodedb.statement_text import without_passwords
 from nodedb.views.lock_rows import has_transaction_id, waits_of
 from sql.catalog.descriptor import Database, Role
@@ -219,16 +219,6 @@ def _clipped(session: SessionContext, bytes_max: int | None) -> str:
     if len(text) * 4 <= limit:
         return text
     return text.encode()[:limit].decode(errors="ignore")
-
-
-def blocking_process_ids(node: NodeContext, process_id: int) -> list[int]:
-    """Return the sessions that keep one waiting: who has the lock, and who is in line before it."""
-    locks = node.transactions.locks
-    request = locks.request_of(str(process_id))
-    if request is None:
-        return []
-    blockers = blockers_of(request, locks.names)
-    return list(dict.fromkeys(int(owner.deadlock_name) for owner in blockers))
 
 
 # Functions on one backend; backends are numbered by their process ids.

@@ -185,11 +185,7 @@ def _channels(session: SessionContext) -> list[Row]:
     return [(channel,) for channel in session.node.notifications.channels(session)]
 
 
-def _index_builds(session: SessionContext) -> list[Row]:
-    return session.node.schema_changes.rows()
-
-
-async def _all_index_builds(session: SessionContext) -> list[Row]:
+async def _index_builds(session: SessionContext) -> list[Row]:
     return await session.node.schema_changes.all_rows(session.interrupts)
 
 
@@ -238,13 +234,12 @@ _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "pg_stat_ssl": tls_rows,
     "pg_listening_channels": _channels,
     "nodedb_ddl_audit": _ddl_audit,
-    "pg_stat_progress_create_index": _index_builds,
     "start time": _start_time,
     "written rows": _written_rows,
 }
 _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "pg_locks": lock_rows,
-    "pg_stat_progress_create_index": _all_index_builds,
+    "pg_stat_progress_create_index": _index_builds,
     "blockers": blocker_rows,
     "pg_stat_activity": activity_rows,
     "pg_stat_database": _databases,

@@ -192,8 +192,8 @@ class LockingProcess:
         if len(keys) > 1:
             await locks.try_all({key: KEYS[key] for key in keys}, mode, in_order=True)
         for key in keys:
-            if part.modes.get(key, 0) < mode and not locks.try_plainly(key, KEYS[key], mode):
-                await locks.wait_for(locks.ask_for(key, KEYS[key], mode, "locking"))
+            if part.modes.get(key, 0) < mode and (wait := locks.ask_for(key, KEYS[key], mode, "")):
+                await locks.wait_for(wait)
 
 
 class LockingWorld:
