@@ -164,6 +164,11 @@ class TcpTransport:
         for link in self._links.values():
             link.put_away()
 
+    def on_evidence(self, address: str) -> None:
+        """Take that a peer was heard in another way: there is no reason to wait with dialling."""
+        if (link := self._links.get(address)) is not None:
+            link.on_evidence(self.now())
+
     def set_pins(self, pins: Mapping[int, str]) -> None:
         """Demand, per node id, that the certificate has this SPKI pin; others need none."""
         self._pins = dict(pins)

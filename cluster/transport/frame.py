@@ -170,12 +170,20 @@ class FrameDecoder:
 
     def frames(self) -> list[Frame]:
         """Take out every complete frame."""
+        end = self._end
+        if end >= HEADER_BYTES and not (self._start or self.error):
+            # Mostly one whole frame has come, and nothing is wrong with it.
+            view = self._view
+            version, kind, tag, length, number, argument, sequence, crc = _HEADER.unpack_from(view)
+            if end - HEADER_BYTES == length <= self.payload_bytes_max and version == self.version:
+                payload = bytes(view[HEADER_BYTES:end])
+                is_next = sequence == self._sequence + 1 and kind in FRAME_TYPES
+                if is_next and crc == crc32(payload, crc32(view[:_CHECKED_BYTES])):
+                    self._sequence, self._end = sequence, 0
+                    return [(kind, tag, number, argument, payload)]
         frames: list[Frame] = []
         while (frame := self.next_frame()) is not None:
             frames.append(frame)
-            if self._start == self._end:
-                self._start = self._end = 0
-                break
         return frames
 
     def next_frame(self) -> Frame | None:

@@ -81,6 +81,7 @@ class PeerSession:
         self._calls: dict[int, PendingCall] = {}
         self._calls_running = 0
         self._next_number = 1
+        self._first_after_silence = 0
         self._streams: dict[int, StreamEnd] = {}
         self._heard_count = 0
         self._silent_intervals = 0
@@ -208,19 +209,18 @@ class PeerSession:
             self._environment.counters.messages_dropped += 1
             return False
         self._environment.counters.messages_sent += 1
-        self._outbox.add((f.MESSAGE, kind, 0, 0, payload))
-        if not self._is_receiving:
-            self.flush()
+        frame = (f.MESSAGE, kind, 0, 0, payload)
+        if self._is_receiving:
+            self._outbox.add(frame)
+        else:
+            self._send_now(frame)
         return True
 
     def send_duplex(self, payload: bytes) -> None:
         """Send a frame of the duplex; its owner bounds how much is under way."""
         self._environment.counters.messages_sent += 1
-        frame = (f.DUPLEX, 0, 0, 0, payload)
-        if self._io is not None and not self._is_paused and not self._outbox.queue_bytes:
-            self._emit([frame])
-        elif not self.lost_by:
-            self._send(frame)
+        if not self.lost_by:
+            self._send_now((f.DUPLEX, 0, 0, 0, payload))
 
     async def call(self, method: int, payload: bytes, timeout_seconds: float) -> bytes:
         """Send a request and wait for its answer; see ``api.Transport.call``."""
@@ -331,6 +331,13 @@ class PeerSession:
         self._environment.counters.bytes_sent += len(data)
         io.write(data)
 
+    def _send_now(self, frame: f.Frame) -> None:
+        if self._io is None or self._is_paused or self._outbox.queue_bytes or self._gate_out:
+            self._outbox.add(frame)
+            self.flush()
+        else:
+            self._write([frame])
+
     def _send(self, frame: f.Frame) -> None:
         self._outbox.add(frame)
         self._flush_soon()
@@ -382,8 +389,9 @@ class PeerSession:
                     return
         finally:
             self._is_receiving = False
-        if not self._outbox.is_empty:
-            self.flush()
+        if self._outbox.is_empty:
+            return
+        self.flush()
         if not self._is_dialler and not self._outbox.has_room(0) and self._io is not None:
             # The peer does not read its answers. Only the accepter may wait so: if both sides
             # stopped reading, nobody would ever go on.
@@ -479,7 +487,9 @@ class PeerSession:
             and timeout_seconds >= self._environment.settings.ping_interval_seconds
         )
         self._end_call(call, CallUnanswered(f"{self.address}: no answer to {name} {within}"))
-        if is_silent:
+        # Calls that have waited side by side have met one silence.
+        if is_silent and call.number >= self._first_after_silence:
+            self._first_after_silence = self._next_number
             self._on_silent_call()
 
     def _end_call(self, call: PendingCall, error: Exception | None) -> None:

@@ -1,6 +1,7 @@
 """Requests and answers on one connection between two processes: one frame for each turn. No I/O.
 
-A frame is MessagePack of ``[last cut, requests, answers]``; the first names the sender's routing.
+A frame is MessagePack of ``[last cut, newest, requests, answers]``. The first names the sender's
+routing; the second is a timestamp at or above all commits that the answers show (PROTOCOL rule 48).
 A request is ``[number, group, life, request]``, an answer ``[number, answer]``, with nil where the
 request has failed and nobody knows what it did.
 
@@ -25,6 +26,7 @@ from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
     from cluster.transport.api import Duplex
+    from nodedb.kv.served_group import NewestTimestamp
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")
 ANSWER_SECONDS: Final = 8.0
@@ -38,7 +40,7 @@ Answering = Callable[[int, r.Request, int, int], r.Answer | Waiter[r.Answer]]
 _Asked = tuple[int, int, int, r.Request]
 _Answered = tuple[int, r.Answer | None]
 _encode: Final = msgspec.msgpack.Encoder().encode
-_decode: Final = msgspec.msgpack.Decoder(tuple[int, list[_Asked], list[_Answered]]).decode
+_decode: Final = msgspec.msgpack.Decoder(tuple[int, int, list[_Asked], list[_Answered]]).decode
 
 
 class Exchange:
@@ -52,6 +54,7 @@ class Exchange:
     def __init__(
         self,
         duplex: Duplex,
+        newest: NewestTimestamp,
         answer: Answering,
         on_due: Callable[[Exchange], None],
     ) -> None:
@@ -59,6 +62,7 @@ class Exchange:
         """Whom the owner takes the peer for."""
         self.is_lost = False
         self._duplex = duplex
+        self._newest = newest
         self._answer = answer
         self._on_due = on_due
         self._is_due = False
@@ -99,7 +103,7 @@ class Exchange:
     def _send(self, last_cut: int, requests: list[_Asked], answers: list[_Answered]) -> None:
         """Send one frame; or, where that cannot be made, one for each, so that one fails alone."""
         try:
-            payload = _encode((last_cut, requests, answers))
+            payload = _encode((last_cut, self._newest.value, requests, answers))
         except (MemoryError, OverflowError, TypeError):
             _LOGGER.exception("a frame for node %d could not be encoded", self.node_id)
             payload = b""
@@ -112,7 +116,7 @@ class Exchange:
             for asked in requests:
                 self._send(last_cut, [asked], [])
         elif answers:
-            self._duplex.send_duplex(_encode((last_cut, [], [(answers[0][0], None)])))
+            self._duplex.send_duplex(_encode((last_cut, 0, [], [(answers[0][0], None)])))
         else:
             detail = f"A request to another node has at most {self.frame_bytes_max} bytes."
             self._deliver([(requests[0][0], r.Refused(r.TOO_LONG, detail=detail))])
@@ -125,11 +129,13 @@ class Exchange:
             self._deliver([(number, None) for number in self._waiting])
             return
         try:
-            last_cut, requests, answers = _decode(payload)
+            last_cut, newest, requests, answers = _decode(payload)
         except msgspec.MsgspecError as error:
             self._duplex.violate(f"a frame of requests cannot be read: {error}")
             return
         if answers:
+            if newest > self._newest.value:
+                self._newest.observe(newest)
             self._deliver(answers)
         carry_out = self._answer
         for number, group_id, life, request in requests:

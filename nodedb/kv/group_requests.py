@@ -1,7 +1,7 @@
 """Requests to the groups' leaders where every process coordinates: who is asked, and who answers.
 
 A group that is led here is asked by a plain call; another one over the ``Exchange`` with its
-leader, whose frame leaves at the end of the turn. A leader first tries its ``at_once`` handlers;
+leader, whose frame leaves after the turn. A leader first tries its ``at_once`` handlers;
 only what those decline gets a coroutine.
 """
 
@@ -14,6 +14,7 @@ from cluster.ids import METADATA_GROUP
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv import request as r
 from nodedb.kv.exchange import Exchange, note_failure
+from nodedb.kv.gathering import Gathering
 from nodedb.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -22,10 +23,12 @@ if TYPE_CHECKING:
     from cluster.transport.api import Duplex
     from nodedb.kv.exchange import OnAnswer
     from nodedb.kv.local_leader import LocalLeader
+    from nodedb.kv.served_group import NewestTimestamp
     from nodedb.schedule import Schedule
 
 EXPIRE_SECONDS: Final = 0.25
 """How often requests are looked at while some wait."""
+FRAME_TURNS: Final = 1
 _NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
 
 
@@ -86,15 +89,16 @@ class GroupRequests:
         self._watched: dict[Exchange, None] = {}
         """Those that may have requests waiting; a timer runs while there are some."""
         self._due: list[Exchange] = []
-        self._is_flush_due = False
+        self._is_closing = False
+        self._gathering = Gathering(schedule, now, self._flush, FRAME_TURNS)
 
     def serve(self, kind: type, handler: Callable[[Any, int], r.Answer | Waiter[r.Answer]]) -> None:
         """Have ``handler(request, life)`` answer a kind of request to the metadata group."""
         self._handlers[kind] = handler
 
-    def make_exchange(self, duplex: Duplex) -> Exchange:
+    def make_exchange(self, newest: NewestTimestamp, duplex: Duplex) -> Exchange:
         """Return this end of a connection."""
-        return Exchange(duplex, self._answer, self._on_due)
+        return Exchange(duplex, newest, self._answer, self._on_due)
 
     # Asking
 
@@ -150,24 +154,25 @@ class GroupRequests:
     # The turn's frames
 
     def flush_soon(self) -> None:
-        """Have ``before_flush`` called, and the frames sent, at the end of this turn."""
-        if not self._is_flush_due:
-            self._is_flush_due = True
-            self._schedule.soon(self._flush)
+        """Have ``before_flush`` called, and the frames sent, after this turn."""
+        self._gathering.begin()
 
     def _on_due(self, exchange: Exchange) -> None:
         self._due.append(exchange)
-        if not self._is_flush_due:
-            self.flush_soon()
+        if len(self._due) == 1 and not self._is_closing:
+            self._gathering.begin()
 
     def _flush(self) -> None:
-        self._is_flush_due = False
-        for callback in self.before_flush:
-            callback()
-        due, self._due = self._due, []
-        last_cut = self._last_cut()
-        for exchange in due:
-            exchange.flush(last_cut)
+        self._is_closing = True
+        try:
+            for callback in self.before_flush:
+                callback()
+        finally:
+            self._is_closing = False
+            due, self._due = self._due, []
+            last_cut = self._last_cut()
+            for exchange in due:
+                exchange.flush(last_cut)
 
     # Answering
 

@@ -31,6 +31,7 @@ from nodedb.errors import StorageError, StorageFull
 from nodedb.kv.applier import DISK_RETRY_SECONDS, Applier
 from nodedb.kv.fates import leave_unknown, refuse, surely_not_applied, too_long
 from nodedb.kv.fault_points import PassPlace, pass_none
+from nodedb.kv.gathering import Gathering
 from nodedb.kv.log_room import LONG_ENTRY_BYTES, LogRoom
 from nodedb.kv.outside import Nobody, Outside
 from nodedb.kv.removal import remove_replica, settle_removal
@@ -58,6 +59,8 @@ if TYPE_CHECKING:
     from nodedb.storage.wal import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
+LOG_TURNS: Final = 4
+"""Entries that are shared wait for so many turns: more than frames, so peers work meanwhile."""
 UNKNOWN_AFTER_SECONDS: Final = 5.0
 """How long after losing leadership an entry may wait for its fate before that is unknown."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
@@ -117,6 +120,7 @@ class Replicator:
         self._pending: list[_Proposal] = []
         self._bundles: list[list[_Proposal]] = []
         """Those of them that were proposed together."""
+        self._gathering = Gathering(schedule, now, self.flush, LOG_TURNS)
         self._closers: list[Callable[[], None]] = []
         self._is_turn_due = False
         self._is_retry_due = False
@@ -251,9 +255,9 @@ class Replicator:
         return waiters
 
     def before_flush(self, close: Callable[[], None]) -> None:
-        """Have something called once, at the last moment at which it can propose for this turn."""
+        """Have something called once, at the last moment at which it can propose for a flush."""
         self._closers.append(close)
-        self._take_turn()
+        self._gathering.begin()
 
     def check_size(self, payload: bytes) -> None:
         """Raise ConfigurationLimitExceeded (53400) for what does not fit into one entry.

@@ -6,6 +6,7 @@ is a call of its own, which nodes of earlier releases understand (PROTOCOL rule 
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -59,10 +60,13 @@ class GroupCalls(GroupRequests):
         self._replica_reads = ReplicaReads(member, transactions)
         self._fencing = fencing
         self._decided = decided
-        self._transport.own_duplex = self.make_exchange
 
     def attach(self) -> None:
         """Begin to answer."""
+        router = self._transactions.router
+        assert router is not None
+        self._routing = router.routing
+        self._transport.own_duplex = partial(self.make_exchange, router.coordinator.newest)
         self._transport.on_call(DATA_GROUP, self._on_request)
         self.serve(r.Status, lambda request, _life: begin_answer(self._decided.status(request)))
 
@@ -86,8 +90,7 @@ class GroupCalls(GroupRequests):
         return exchange
 
     def _last_cut(self) -> int:
-        router = self._transactions.router
-        return 0 if router is None else router.routing.last_cut
+        return self._routing.last_cut
 
     # One coordinator
 

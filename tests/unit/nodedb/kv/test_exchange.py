@@ -10,6 +10,7 @@ import pytest
 
 from nodedb.kv import request as r
 from nodedb.kv.exchange import ANSWER_SECONDS, WAITING_MAX, Exchange
+from nodedb.kv.served_group import NewestTimestamp
 from nodedb.waiter import Waiter
 
 
@@ -23,7 +24,8 @@ class End:
         self.late: list[tuple[Waiter[r.Answer], bytes]] = []
         self.heard: list[tuple[bytes, r.Answer | None]] = []
         self.due: list[Exchange] = []
-        self.exchange = kind(self, self._answer, self.due.append)
+        self.newest = NewestTimestamp()
+        self.exchange = kind(self, self.newest, self._answer, self.due.append)
 
     def send_duplex(self, payload: bytes) -> None:
         self.frames.append(payload)
@@ -71,7 +73,9 @@ def test_a_turn_has_one_frame_for_requests_and_answers() -> None:
     one.ask(b"late", b"fails", b"a")
     assert one.send_to(two) == 1
     two.ask(b"b")
+    two.newest.observe(12)
     assert two.send_to(one) == 1
+    assert one.newest.value == 12
     assert one.heard == [(b"fails", None), (b"a", r.Payloads([b"a"]))]
     assert one.done == [(b"b", 7, 99)]
     two.late[0][0].set_result(r.Done())
@@ -84,7 +88,7 @@ def test_the_bytes_of_a_frame() -> None:
     one = End()
     one.exchange.ask(2, r.Read((b"k",), 5), 7, print)
     one.flush()
-    assert one.frames.pop().hex(" ") == "93 63 91 94 01 02 07 93 01 91 c4 01 6b 05 90"
+    assert one.frames.pop().hex(" ") == "94 63 00 91 94 01 02 07 93 01 91 c4 01 6b 05 90"
 
 
 def test_what_is_too_long_fails_alone() -> None:
