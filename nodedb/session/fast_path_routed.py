@@ -14,7 +14,8 @@ from nodedb.execution.point import blind_mode, lock_row, purpose_of
 from nodedb.kv import request as r
 from nodedb.kv.locks import ACCESS_SHARE, ROW_UPDATE
 from nodedb.session.fast_path_base import NO_ROWS
-from nodedb.session.fast_path_rows import FastRead, FastWrite
+from nodedb.session.fast_path_rows import FastRead
+from nodedb.session.lone_writes import LoneWrite
 from nodedb.txn.transaction import COMMAND_STEP, PAYLOAD
 from nodedb.waiter import Waiter
 from sql.errors import SqlError
@@ -132,7 +133,7 @@ class RoutedRead(FastRead):
         return True
 
 
-class RoutedWrite(FastWrite):
+class RoutedWrite(LoneWrite):
     """A write that stops where it has asked for locks, and is begun again when they are there."""
 
     __slots__ = ("_locking", "_parameters", "_row", "_was_stopped")
