@@ -1,8 +1,8 @@
 """The transactions of ``tests.simulation.transactions``, committed as where all coordinate.
 
 Timestamps come in batches, leaders answer without a coroutine where they can, and the last group
-decides. Some transactions also write a key without its lock, as rows of a table without a key are.
-``CANARIES`` are such worlds with one mistake each.
+decides. Some transactions also write a key without its lock, as rows of a table without a key are;
+some lock nothing. ``CANARIES`` are such worlds with one mistake each.
 """
 
 from __future__ import annotations
@@ -16,6 +16,8 @@ from nodedb.kv.effects import CommitSteps
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.leaseholder import Leaseholder
 from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
+from nodedb.txn.refusals import conflict
+from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.timestamp_batches import BatchedTimestamps, TimestampBatch
 from nodedb.waiter import Runner, Waiter
 from tests.simulation import transaction_canaries as mistakes
@@ -64,9 +66,31 @@ class LivingTransaction(DistributedTransaction):
         return await super().commit(check_life)
 
 
+class PresumingTransaction(LivingTransaction):
+    """Only looks where others lock, and commits if its keys are still as they were."""
+
+    async def _lock_in(self, group_id: int, keys: Any, _wait_seconds: float) -> r.Locked:
+        (answer,) = await self._all([(group_id, r.Look(tuple(key for key, _ in keys)))])
+        assert isinstance(answer, r.Locked)
+        return answer
+
+    async def commit(self, _check_life: Any = None) -> int:
+        if any(key not in self._writes.get(g, ()) for key, g in self.places.items()):
+            raise conflict()  # Nothing would keep a key as it is that is not written.
+        if not self._writes:
+            return 0
+        writes = {group_id: list(each.values()) for group_id, each in self._writes.items()}
+        presumed: dict[int, r.Presumed] = {group_id: [] for group_id in DATA_GROUPS}
+        for key, group_id in self.places.items():
+            presumed[group_id].append((key, self.known[key][1]))
+        return await ShortCommit(self._coordinator, self, writes, presumed)
+
+
 class LivingCoordinator(Coordinator):
     async def begin(self, level: Level) -> DistributedTransaction:
-        return LivingTransaction(self, await self.timestamp(10.0), level)
+        timestamp = await self.timestamp(10.0)
+        kind = LivingTransaction if (timestamp >> 18) % 5 else PresumingTransaction
+        return kind(self, timestamp, level)
 
 
 class SimulatedWay:
@@ -172,6 +196,13 @@ class NoDecision(Leaseholder):
         return await super()._status(request)
 
 
+class PresumptionTrusted(Leaseholder):
+    """Does not look whether keys hold what was presumed (rule 84)."""
+
+    def _validate(self, request: r.Commit | r.Prepare) -> Pending:
+        return super()._validate(msgspec.structs.replace(request, presumed=None))
+
+
 class SnapshotFromReserve(LivingCoordinator):
     """Reads at the timestamp that was only to be a name (rule 5)."""
 
@@ -189,5 +220,6 @@ CANARIES: Final = {
     "last group keeps no decision": _world(leaseholder_type=NoDecision),
     "no mark before the last group commits": _world(leaseholder_type=mistakes.UnknownIsAborted),
     "last group holds no reads": _world(leaseholder_type=mistakes.OneGroupReadsNotHeld),
+    "presumption not checked": _world(leaseholder_type=PresumptionTrusted),
     "snapshot from the reserve": _world(coordinator_type=SnapshotFromReserve),
 }

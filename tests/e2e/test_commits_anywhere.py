@@ -1,0 +1,183 @@
+"""Snapshots and commits of clients at all nodes of a cluster in which every process coordinates."""
+
+import contextlib
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
+from typing import Any
+
+import psycopg
+import pytest
+
+from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.e2e.node_process import NodeProcess
+
+Client = psycopg.Connection[Any]
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+    with running_cluster(tmp_path_factory.mktemp("commits"), 3, "--num-groups", "3") as cluster:
+        wait_for(cluster.leads_everywhere, 60, "a leader on each node")
+        yield cluster
+
+
+def connect(node: NodeProcess) -> Client:
+    return psycopg.connect(node.dsn(), autocommit=True, prepare_threshold=0)
+
+
+@pytest.fixture
+def clients(cluster: ClusterProcess) -> Iterator[list[Client]]:
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(connect(node)) for node in cluster.nodes]
+
+
+def one(client: Client, text: str, *parameters: Any) -> Any:
+    return client.execute(text, parameters or None).fetchone()[0]
+
+
+def side_by_side(clients: list[Client], work: Callable[[Client], Any]) -> list[Any]:
+    with ThreadPoolExecutor(len(clients)) as pool:
+        return list(pool.map(work, clients))
+
+
+def test_every_way_to_read_shows_what_another_node_has_acknowledged(clients: list[Client]) -> None:
+    clients[0].execute("CREATE TABLE seen AS SELECT k, 0 AS v FROM generate_series(1, 9) k")
+    clients[0].execute("ALTER TABLE seen ADD PRIMARY KEY (k)")
+    for kind in ("stable", "volatile"):
+        body = "BEGIN RETURN (SELECT min(v) FROM seen); END"
+        clients[0].execute(
+            f"CREATE FUNCTION by_{kind}() RETURNS int {kind} LANGUAGE plpgsql AS '{body}'"
+        )
+    scripts = [
+        ["SELECT v FROM seen WHERE k = 3"],
+        ["SELECT min(v) FROM seen"],
+        ["SELECT by_stable()"],
+        ["SELECT by_volatile()"],
+        ["SELECT by_stable() FROM seen WHERE k = 3"],
+        ["UPDATE seen SET v = by_stable() WHERE k = 3 RETURNING v"],
+        ["BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT v FROM seen WHERE k = 3"],
+        ["BEGIN ISOLATION LEVEL SERIALIZABLE", "SELECT 1", "SELECT min(v) FROM seen"],
+        ["BEGIN", "DECLARE c CURSOR FOR SELECT v FROM seen", "FETCH c"],
+    ]
+    for *before, last in scripts * 2:
+        for place, reader in enumerate(clients):
+            value = one(clients[place - 1], "UPDATE seen SET v = v + 1 RETURNING v")
+            for text in before:
+                reader.execute(text)
+            assert one(reader, last) == value, (place, last)
+            reader.execute("COMMIT")
+
+
+def test_rows_without_a_key_get_ids_of_their_own_in_each_clients_order(
+    clients: list[Client],
+) -> None:
+    clients[0].execute("CREATE TABLE journal (client int, n int)")
+
+    def write(client: Client) -> None:
+        place = clients.index(client)
+        for n in range(20):
+            client.execute("INSERT INTO journal VALUES (%s, %s)", (place, n))
+        client.execute("INSERT INTO journal SELECT %s, generate_series(20, 2999)", (place,))
+
+    side_by_side(clients, write)
+    rows = clients[0].execute("SELECT client, n FROM journal").fetchall()
+    for place in range(len(clients)):
+        assert [n for client, n in rows if client == place] == list(range(3000))
+
+
+def test_writes_outside_blocks_lose_nothing_and_keep_keys_unique(clients: list[Client]) -> None:
+    clients[0].execute("CREATE TABLE member (id int PRIMARY KEY, code int UNIQUE, visits int)")
+    clients[0].execute("INSERT INTO member VALUES (-1, -1, 0)")
+    visit = "UPDATE member SET visits = visits + 1 WHERE id = %s RETURNING visits"
+
+    def write(client: Client) -> list[int]:
+        visits = []
+        for n in range(40):
+            own = 3 * n + clients.index(client)
+            with contextlib.suppress(psycopg.errors.UniqueViolation):
+                client.execute("INSERT INTO member VALUES (%s, %s, 0)", (own, n))
+                client.execute("UPDATE member SET code = %s WHERE id = %s", (100 + n // 2, own))
+                if n % 4 == 0:
+                    client.execute("DELETE FROM member WHERE id = %s", (own,))
+            visits.append(one(client, visit, -1))
+        return visits
+
+    assert sorted(n for each in side_by_side(clients, write) for n in each) == list(range(1, 121))
+    rows = clients[0].execute("SELECT code, id, visits FROM member").fetchall()
+    assert len({code for code, _, _ in rows}) == len(rows) > 10
+    by_code = "SELECT code, id, visits FROM member WHERE code = %s"
+    assert [row for n in range(-1, 120) for row in clients[1].execute(by_code, (n,))] == sorted(
+        rows
+    )
+
+
+def test_a_write_outside_a_block_waits_for_a_lock(clients: list[Client]) -> None:
+    holder, writer, watcher = clients
+    holder.execute("CREATE TABLE held (k int PRIMARY KEY, v int)")
+    holder.execute("INSERT INTO held VALUES (1, 0)")
+    add = "UPDATE held SET v = v + 1 WHERE k = %s RETURNING v"
+    assert [one(writer, add, 1) for _ in range(3)] == [1, 2, 3]
+    with ThreadPoolExecutor(1) as pool:
+        with holder.transaction():
+            holder.execute("SELECT * FROM held FOR SHARE")
+            added = pool.submit(one, writer, add, 1)
+            waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+            wait_for(lambda: one(watcher, waiting), 30, "the writer in line")
+            assert one(holder, "SELECT v FROM held") == 3
+        assert added.result() == 4
+
+
+def test_a_long_transaction_commits_away_from_the_metadata_leader(cluster: ClusterProcess) -> None:
+    leader = cluster.leader()
+    with connect(next(node for node in cluster.nodes if node is not leader)) as client:
+        client.execute("CREATE TABLE long (k int PRIMARY KEY)")
+        client.execute("INSERT INTO long SELECT generate_series(1, 60000)")
+    assert query(leader, "SELECT count(*) FROM long") == [(60_000,)]
+
+
+def test_statements_are_done_once_and_unseen_when_a_leader_is_killed(
+    cluster: ClusterProcess,
+) -> None:
+    victim, stop = cluster.leader(), Event()
+    query(victim, "CREATE TABLE tally (k int PRIMARY KEY, n int)")
+    query(victim, "CREATE TABLE ticket (k int PRIMARY KEY, code int UNIQUE)")
+    query(victim, "INSERT INTO tally SELECT generate_series(0, 19), 0")
+    survivors = [node for node in cluster.nodes if node is not victim]
+    texts = [
+        "UPDATE tally SET n = n + 1 WHERE k = %(n)s::int %% 10",
+        "UPDATE tally SET n = n + 1 WHERE k >= 10",
+        "INSERT INTO ticket VALUES (%(n)s, -%(n)s::int)",
+    ] * 2
+    counts = [0] * len(texts)
+
+    def write(place: int) -> None:
+        with connect(survivors[place % 2]) as client:
+            while not stop.is_set():
+                client.execute(texts[place], {"n": counts[place] * 7 + place})
+                counts[place] += 1
+
+    def let_all_go_on() -> None:
+        before = list(counts)
+        wait_for(
+            lambda: (
+                any(each.done() for each in writers)
+                or all(now > then + 5 for now, then in zip(counts, before, strict=True))
+            ),
+            60,
+            "commits of every client",
+        )
+
+    with ThreadPoolExecutor(len(texts)) as pool:
+        writers = [pool.submit(write, place) for place in range(len(texts))]
+        try:
+            let_all_go_on()
+            victim.kill()
+            let_all_go_on()
+        finally:
+            stop.set()
+    victim.start()
+    assert [each.exception() for each in writers] == [None] * len(texts)
+    sums = "SELECT sum(n) FILTER (WHERE k < 10), sum(n) FILTER (WHERE k >= 10) / 10.0"
+    found = query(survivors[0], f"{sums}, (SELECT count(*) FROM ticket) FROM tally")
+    assert found == [tuple(sum(counts[kind::3]) for kind in range(3))]
