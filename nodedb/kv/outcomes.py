@@ -85,6 +85,9 @@ class TransactionRecords:
         self._apply_writes = apply_writes
         self.intents: dict[int, Intent] = {}
         self.decisions: dict[int, Decision] = {}
+        self._saved_intents: dict[int, Intent] = {}
+        self._saved_decisions: dict[int, Decision] = {}
+        """Those in the engine: most come and go between two of its commits."""
         self.vshard_fences = VshardFences(meta)
         self.floor = 0
         self.fence = 0
@@ -113,6 +116,7 @@ class TransactionRecords:
             )
             for key, payload in scan(_DECISION, _DECISION + b"\xff" * 9, 1 << 20)
         }
+        self._saved_intents, self._saved_decisions = self.intents.copy(), self.decisions.copy()
         saved = self._meta.get(_FLOOR)
         self.floor = 0 if saved is None else int.from_bytes(saved, "big")
         saved = self._meta.get(_FENCE)
@@ -127,6 +131,18 @@ class TransactionRecords:
 
     def save(self) -> None:
         """Write what has changed into the engine's open transaction, before its commit."""
+        meta, intents, decisions = self._meta, self.intents, self.decisions
+        for name in self._saved_intents.keys() - intents.keys():
+            meta.delete(_key(_INTENT, name))
+        for name, intent in intents.items():
+            if self._saved_intents.get(name) is not intent:
+                meta.put(_key(_INTENT, name), encode_effects(intent))
+        for name in self._saved_decisions.keys() - decisions.keys():
+            meta.delete(_key(_DECISION, name))
+        for name, decision in decisions.items():
+            if self._saved_decisions.get(name) is not decision:
+                meta.put(_key(_DECISION, name), msgspec.msgpack.encode(decision))
+        self._saved_intents, self._saved_decisions = intents.copy(), decisions.copy()
 
     def outcome(self, transaction_id: int) -> int | None:
         """Return a transaction's commit timestamp, 0 if it was aborted, None if unknown."""
@@ -198,7 +214,6 @@ class TransactionRecords:
                 else:
                     slices = self._note_after(slices, step)
             elif isinstance(step, Intent):
-                self._meta.put(_key(_INTENT, step.transaction_id), encode_effects(step))
                 self.intents[step.transaction_id] = step
             else:
                 slices = self._end(step)
@@ -210,13 +225,10 @@ class TransactionRecords:
 
     def _note_commit(self, commit: OneGroupCommit) -> None:
         if isinstance(commit, DecidingCommit):
-            self._keep(commit.transaction_id, Decision(commit.commit_timestamp, commit.groups, 0))
+            decision = Decision(commit.commit_timestamp, commit.groups, 0)
+            self.decisions[commit.transaction_id] = decision
         else:
             self._remember(commit.transaction_id, commit.commit_timestamp)
-
-    def _keep(self, transaction_id: int, decision: Decision) -> None:
-        self.decisions[transaction_id] = decision
-        self._meta.put(_key(_DECISION, transaction_id), msgspec.msgpack.encode(decision))
 
     def _end(self, outcome: Outcome) -> Iterator[int] | None:
         """Apply the first outcome of a transaction; any other one changes nothing (rule 22)."""
@@ -245,15 +257,15 @@ class TransactionRecords:
         transaction_id = outcome.transaction_id
         was_prepared = self.intents.pop(transaction_id, None) is not None
         if was_prepared:
-            self._meta.delete(_key(_INTENT, transaction_id))
-            self.vshard_fences.end(transaction_id, outcome.commit_timestamp)
+            if self.vshard_fences.standing:
+                self.vshard_fences.end(transaction_id, outcome.commit_timestamp)
             if transaction_id in self._pieces.counts:
                 self._pieces.forget(transaction_id)
         if outcome.is_decision:
             decision = Decision(
                 outcome.commit_timestamp, outcome.groups, outcome.marked, was_prepared
             )
-            self._keep(transaction_id, decision)
+            self.decisions[transaction_id] = decision
         else:
             self._remember(transaction_id, outcome.commit_timestamp)
 
@@ -261,7 +273,6 @@ class TransactionRecords:
         for transaction_id in value.transaction_ids:
             decision = self.decisions.pop(transaction_id, None)
             if decision is not None:
-                self._meta.delete(_key(_DECISION, transaction_id))
                 self._remember(transaction_id, decision.commit_timestamp)
         if value.floor > self.floor:
             self.floor = value.floor

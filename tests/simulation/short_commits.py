@@ -74,6 +74,9 @@ class PresumingTransaction(LivingTransaction):
         assert isinstance(answer, r.Locked)
         return answer
 
+    async def scan(self, *_arguments: Any) -> Any:
+        raise conflict()  # It would rely on a lock for other keys than the locked one.
+
     async def commit(self, _check_life: Any = None) -> int:
         if any(key not in self._writes.get(g, ()) for key, g in self.places.items()):
             raise conflict()  # Nothing would keep a key as it is that is not written.
@@ -203,12 +206,14 @@ class PresumptionTrusted(Leaseholder):
         return super()._validate(msgspec.structs.replace(request, presumed=None))
 
 
-class SnapshotFromReserve(LivingCoordinator):
-    """Reads at the timestamp that was only to be a name (rule 5)."""
+class NoCatchingUp(LivingCoordinator):
+    """Reads at the timestamp that was asked for last, by whomever (rule 5)."""
 
     async def begin(self, level: Level) -> DistributedTransaction:
-        name = self._schedule.batches.take_name()
-        return LivingTransaction(self, name, level) if name else await super().begin(level)
+        recent = self._schedule.batches.recent
+        transaction = await super().begin(level)
+        transaction.snapshot = recent or transaction.snapshot
+        return transaction
 
 
 def _world(**types: type) -> type[HastyShortWorld]:
@@ -221,5 +226,5 @@ CANARIES: Final = {
     "no mark before the last group commits": _world(leaseholder_type=mistakes.UnknownIsAborted),
     "last group holds no reads": _world(leaseholder_type=mistakes.OneGroupReadsNotHeld),
     "presumption not checked": _world(leaseholder_type=PresumptionTrusted),
-    "snapshot from the reserve": _world(coordinator_type=SnapshotFromReserve),
+    "snapshot without catching up": _world(coordinator_type=NoCatchingUp),
 }
