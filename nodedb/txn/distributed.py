@@ -102,6 +102,7 @@ class DistributedTransaction:
     """Another node coordinates, and has named this one (``nodedb.txn.gateway_transactions``)."""
     life = 0
     """Of its process when it began, where every process coordinates."""
+    undecided_in = 0
     checked_at = 0
     """With lives: the timestamp that constraints are checked at (rule 81)."""
     is_long = False

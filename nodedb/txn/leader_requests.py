@@ -23,6 +23,8 @@ PAUSE_SECONDS_MIN: Final = 0.01
 PAUSE_SECONDS_MAX: Final = 0.3
 FRESH_SECONDS: Final = 10.0
 """A commit begins with a timestamp no older than that: abort marks are kept for a while only."""
+UNDECIDED_SECONDS: Final = 30.0
+"""Longer than a connection lasts that delivers nothing."""
 FORGET_SECONDS: Final = 0.1
 """For so long decisions are gathered that their primary may forget."""
 
@@ -75,6 +77,16 @@ class LeaderRequests:
         confirmed, self._confirmed = self._confirmed, {}
         for primary, names in confirmed.items():
             self.later(self.tell(primary, r.Forget(tuple(names))))
+
+    async def until_decided(self, primary: int, transaction_id: int) -> None:
+        """Wait until a commit that was given up has happened, or cannot any more (rule 18)."""
+        request = r.Status(transaction_id, known=self.newest.value)
+        deadline = self.now() + UNDECIDED_SECONDS
+        while (seconds := deadline - self.now()) > 0:
+            answer, _ = await self.until_served(primary, request, seconds)
+            if isinstance(answer, r.Ended) and answer.outcome >= 0:
+                return
+            await self.pause(PAUSE_SECONDS_MAX)
 
     async def tell(self, group_id: int, request: r.Request) -> None:
         """Have a request carried out whose answer says nothing new."""

@@ -26,7 +26,7 @@ from nodedb.txn.transaction import COMMAND_STEP, PAYLOAD, Mark, Transaction
 from sql.errors import StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable
 
     from nodedb.txn.relocation import RelocationStatus
     from nodedb.txn.router import Router
@@ -328,8 +328,21 @@ class TransactionManager(RunningTransactions):
             self._note_commit(transaction, is_counted=True)
         elif isinstance(error, StatementCompletionUnknown):
             transaction.is_unknown = True
-            transaction.part = None
+            part, transaction.part = transaction.presumed or transaction.part, None
+            if self.router is not None and part is not None and part.undecided_in:
+                leaders = self.router.coordinator
+                decided = leaders.until_decided(part.undecided_in, part.id)
+                leaders.later(self._keep_locks(transaction, decided))
         self._end(transaction)
+
+    async def _keep_locks(self, transaction: Transaction, decided: Awaitable[None]) -> None:
+        """Keep the tables of a commit as they are for as long as it may still come (rule 52)."""
+        held, transaction.held = transaction.held, []
+        try:
+            await decided
+        finally:
+            transaction.held = held
+            self.table_locks.release_all(transaction)
 
     def _note_commit(self, transaction: Transaction, *, is_counted: bool) -> None:
         self.commit_count += is_counted

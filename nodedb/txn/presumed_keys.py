@@ -17,11 +17,21 @@ if TYPE_CHECKING:
 class PresumedKeys:
     """One transaction's. Implements ``nodedb.txn.short_commit.CommittingPart``."""
 
-    __slots__ = ("id", "life", "lock_leases", "payloads", "reads", "snapshot", "trace")
+    __slots__ = (
+        "id",
+        "life",
+        "lock_leases",
+        "payloads",
+        "reads",
+        "snapshot",
+        "trace",
+        "undecided_in",
+    )
 
     def __init__(self, name: int, life: int) -> None:
         self.id = self.snapshot = name
         self.life = life
+        self.undecided_in = 0
         self.payloads: dict[bytes, bytes | None] = {}
         """Of keys that it writes."""
         self.lock_leases: dict[int, int] = {}

@@ -184,8 +184,6 @@ class RunningTransactions:
         if transaction.life != self.life:
             raise leader_has_changed()
 
-    check_leader_term = check_life
-
     def begin_leader_term(self, leader_term: int, oracle: TimestampOracle) -> None:
         """Begin to lead; the state is that of everything any earlier leader has acknowledged."""
         assert leader_term > 0

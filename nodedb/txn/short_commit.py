@@ -40,6 +40,8 @@ class CommittingPart(Protocol):
     lock_leases: dict[int, int]
     reads: dict[int, ReadSet]
     trace: TraceSpan | None
+    undecided_in: int
+    """The primary, once nobody knows what has become of it there."""
 
 
 class ShortCommit(Waiter[int]):
@@ -188,6 +190,7 @@ class ShortCommit(Waiter[int]):
             self._abort(error)
             return
         except StatementCompletionUnknown as error:
+            self._part.undecided_in = self._primary
             self.set_error(error)
             return
         match answer:

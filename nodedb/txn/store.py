@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _NO_MAKERS: Final[dict[int, Any]] = {}
+_ROWID_TRIES: Final = 16
 _SEEK_ROWS: Final = 8
 """From so many rows on, one look whether the range of their keys is empty pays off."""
 
@@ -164,7 +165,8 @@ class StatementStore(RowReads):
         """Insert one row as ``insert`` does; False when a key is locked by somebody else."""
         position = codec.rowid_position
         if position >= 0 and row[position] is None:
-            row = (*row[:position], self._take_rowids(1), *row[position + 1 :])
+            rowid = self._take_rowids(1) if self._routed is None else self._rowid_nearby(codec)
+            row = (*row[:position], rowid, *row[position + 1 :])
             if not codec.filled_indexes:
                 # Nobody else can know a fresh row id: there is nothing to lock or to look up.
                 clustering = codec.clustering_of(row)
@@ -195,6 +197,18 @@ class StatementStore(RowReads):
         if self._routed is None:
             return self._manager.allocate_timestamp(count)
         return self._routed.router.take_rowids(count)
+
+    def _rowid_nearby(self, codec: TableCodec) -> int:
+        """Return a row id; if it can be, one that adds no group to the commit. Raises NotAtHand."""
+        assert self._routed is not None
+        router, groups = self._routed.router, self._routed.part.lock_leases
+        if not groups or len(codec.table.clustering_key) > 1:
+            return router.take_rowids(1)
+        first = router.take_rowids(_ROWID_TRIES)
+        for rowid in range(first, first + _ROWID_TRIES):
+            if router.routing.group_at(vshard_of(codec.rows.key((rowid,))[6:])) in groups:
+                return rowid
+        return first
 
     async def _with_rowids(self, codec: TableCodec, rows: Sequence[Row]) -> list[Row]:
         position = codec.rowid_position

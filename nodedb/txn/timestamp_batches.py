@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from nodedb.txn.leader_requests import LeaderRequests
 
 NAME_COUNT: Final = 8192
-ROWID_COUNT: Final = 256
+ROWID_COUNT: Final = 2048
 ROWID_SECONDS: Final = 0.25
 BEHIND_SECONDS: Final = 2.0
 """How long timestamps wait for this process's replica of the metadata group."""

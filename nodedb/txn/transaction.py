@@ -216,15 +216,6 @@ class Transaction:
         """What it may write before it asks again."""
 
     @property
-    def leader_term(self) -> int:
-        """Its ``life``."""
-        return self.life
-
-    @leader_term.setter
-    def leader_term(self, life: int) -> None:
-        self.life = life
-
-    @property
     def has_rows(self) -> bool:
         """Tell whether its commit changes something in a data group."""
         return bool(self.writes or self.encoded or self.cleared)

@@ -51,6 +51,7 @@ def test_a_crash_amid_the_slices_of_an_outcome_leaves_it_to_be_applied_again() -
     slices = group.apply(outcome, 0)
     assert slices is not None
     next(slices)
+    group.save()
 
     again = DataGroup(1, engine)  # What a start finds if the engine was committed just then.
     assert again.records.outcome(5) is None
