@@ -107,6 +107,20 @@ def test_replicas_come_go_and_come_again_and_no_block_fails(cluster: ClusterProc
     assert query(cluster.nodes[0], "SELECT sum(n) FROM item") == [(20 * done,)]
 
 
+def test_leaders_follow_the_clients(cluster: ClusterProcess) -> None:
+    spread(cluster, 3)
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(node.connect()) for node in cluster.nodes]
+
+        def roles_after_load(busy: list[psycopg.Connection[Any]]) -> set[str]:
+            for client in busy * 100:
+                client.execute("SELECT n FROM item WHERE id = 1")
+            return {role for _, role, _ in clients[1].execute(HELD)}
+
+        wait_for(lambda: roles_after_load(clients[1:2]) == {"leader"}, 60, "leads at the busy node")
+        wait_for(lambda: "follower" in roles_after_load(clients), 60, "leads elsewhere")
+
+
 def test_too_few_machines_are_told_and_all_works(cluster: ClusterProcess) -> None:
     node = cluster.nodes[0]
     assert "warning" not in dict(query(node, "SHOW CLUSTER"))

@@ -26,6 +26,7 @@ from tests.simulation import ledger
 from tests.simulation.living import LivingWorld
 from tests.simulation.moves import LoneWorld, MovingWorld
 from tests.simulation.placement import PlacementWorld
+from tests.simulation.short_commits import HastyShortWorld, ShortWorld
 from tests.simulation.spreading import SpreadingWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
 from tests.simulation.world import World
@@ -36,6 +37,8 @@ WORLDS: Final[dict[str, type[World]]] = {
     "transactions": TransactionWorld,
     "hasty": HastyWorld,
     "placement": PlacementWorld,
+    "short": ShortWorld,
+    "hasty-short": HastyShortWorld,
     "lives": LivingWorld,
     "spreading": SpreadingWorld,
     "moves": MovingWorld,
