@@ -4,7 +4,7 @@ The statement has planned the index, ``delete_only``, into its transaction. Here
 together with the record of the build, and the build followed to its end by
 ``nodedb.schema_change``. What cancels the statement cancels the build, which then undoes itself
 (CONCURRENTLY leaves the invalid index, as PostgreSQL does); the statement's error is the build's.
-When this process no longer coordinates, the leader takes over the build.
+When this process no longer coordinates, another one takes over the build.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ the records that are left: builds go on from there with nobody to answer to, whe
 asked for CONCURRENTLY or not (nobody was told that the statement failed, and the index is wanted),
 and what a removed index left behind is cleared.
 
+Where every process coordinates, each looks when it begins a life, and the leader when a life has
+ended. A build's lock in the book tells whether somebody else runs it.
+
 A resumed build that fails does what the statement would have done, and says so in the log.
 """
 

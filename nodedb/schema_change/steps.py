@@ -13,8 +13,8 @@ neighbours ever work at the same time. Without ``delete_only`` a writer that doe
 would leave the entry of a row that it deletes, made by one that does.
 
 No list of steps is stored. After each step, and after a crash, the builder looks at what is there
-(``Observed``) and asks again. What a crash takes is the memory of having waited; but it takes
-the transactions to wait for with it.
+(``Observed``) and asks again. What a crash takes is the memory of having waited, so who goes on
+waits once more.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Indexes are built while clients of all nodes write, and go on where the lead goes."""
+"""Indexes are built while clients of all nodes write, and go on when the lead changes."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_clients_of_all_nodes_go_on_writing(tmp_path: Path, count: int) -> None:
 
 
 @pytest.mark.parametrize("count", [1, 3], ids=["one group", "three groups"])
-def test_it_follows_the_lead_back_to_who_had_it(tmp_path: Path, count: int) -> None:
+def test_it_goes_on_when_the_lead_returns_to_who_had_it(tmp_path: Path, count: int) -> None:
     with running_cluster(tmp_path, 3, "--fault-injection", "--num-groups", str(count)) as cluster:
         first = cluster.leader(1)
         make_rows(first)
@@ -48,7 +48,11 @@ def test_it_follows_the_lead_back_to_who_had_it(tmp_path: Path, count: int) -> N
         build = Statement(second, "CREATE INDEX t_v ON t (v)")
         wait_for(lambda: query(second, PROGRESS), 20, "a build under way")
         hand_over(cluster, second, first)
-        check_resumed(first, build)
+        if count == 1:
+            check_resumed(first, build, [first])
+        else:  # Every node coordinates, so the build stays with its client.
+            assert build.end() is None
+            check_built(first)
 
 
 def test_it_goes_on_when_the_only_group_is_split(tmp_path: Path) -> None:
@@ -58,7 +62,7 @@ def test_it_goes_on_when_the_only_group_is_split(tmp_path: Path) -> None:
         build = Statement(leader, "CREATE INDEX t_v ON t (v)")
         wait_for(lambda: query(leader, PROGRESS), 20, "a build under way")
         query(leader, "ALTER GROUP 1 SPLIT")
-        check_resumed(leader, build)
+        check_resumed(leader, build, cluster.nodes)
 
 
 def make_rows(node: NodeProcess) -> None:
@@ -66,12 +70,16 @@ def make_rows(node: NodeProcess) -> None:
     query(node, f"INSERT INTO t SELECT i, i % 1000 FROM generate_series(1, {ROWS}) i")
 
 
-def check_resumed(node: NodeProcess, build: Statement) -> None:
-    """Check that a node has ended a build of which its client heard nothing."""
+def check_resumed(node: NodeProcess, build: Statement, heirs: list[NodeProcess]) -> None:
+    """Check that one of some nodes has ended a build of which its client heard nothing."""
     assert isinstance(build.end(), psycopg.errors.StatementCompletionUnknown)
+    check_built(node)
+    assert any("resuming CREATE INDEX" in heir.log() for heir in heirs)
+
+
+def check_built(node: NodeProcess) -> None:
     wait_for(lambda: query(node, VALID) == [(True,)], 60, "the index")
     assert query(node, "SELECT count(*) FROM t WHERE v = 7") == [(ROWS // 1000,)]
-    assert "resuming CREATE INDEX" in node.log()
 
 
 def wait_for_writes(loads: list[Load]) -> None:
