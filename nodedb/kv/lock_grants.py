@@ -125,6 +125,7 @@ class LockGrants(MovingGroup):
         keys, newest = request.keys, self.group.newest_version
         if not request.wait_ms:
             await self._end_of_prepared(request)
+        await self._end_of_lockless(keys)
         known = self._holders.get(request.transaction_id)
         if request.present_at and (known is None or known.wait_number != request.number):
             if not _is_present(newest(keys[0]), request):
@@ -171,6 +172,16 @@ class LockGrants(MovingGroup):
         for name in sorted(names):
             while (pending := self.pending.get(name)) is not None and pending.is_prepared:
                 await self._wait_for(pending, deadline)
+
+    async def _end_of_lockless(self, keys: Sequence[bytes]) -> None:
+        """Wait for those who write keys without locks: the next leader would give them these."""
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while self.pending.writer_of(keys) is not None:
+            writers = filter(None, [self.pending.writer_of((key,)) for key in keys])
+            lockless = next((w for w in writers if not self._holders.get(w.transaction_id)), None)
+            if lockless is None:
+                return
+            await self._wait_for(lockless, deadline)
 
     async def _end_of_writes(self, keys: Sequence[bytes]) -> None:
         """Wait until no commit is on its way to some keys (rule 31)."""

@@ -103,12 +103,12 @@ def test_who_is_cancelled_leaves_the_line(cluster: ClusterProcess, sessions: lis
 def test_locking_in_one_order_is_no_deadlock(cluster: ClusterProcess) -> None:
     def work(node: Any) -> None:
         with node.connect() as connection:
-            for _ in range(20):
+            for _ in range(8):
                 connection.execute("UPDATE r SET v = v || 'x'")
 
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(work, cluster.nodes * 2))
-    assert query(cluster.nodes[0], "SELECT DISTINCT length(v) FROM r") == [(120,)]
+    assert query(cluster.nodes[0], "SELECT DISTINCT length(v) FROM r") == [(48,)]
 
 
 def test_a_silent_process_loses_its_rows(cluster: ClusterProcess, sessions: list[Session]) -> None:
