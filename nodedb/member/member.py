@@ -451,6 +451,7 @@ class ClusterMember:
             self._replicator.on_node_suspected(node_id)
         elif old is not None:
             _LOGGER.info("node %d is alive", node_id)
+            self.transport.on_evidence(self.address_of(node_id) or "")
 
     def _on_peer_lost(self, address: str) -> None:
         node_id = self._node_of(address)
