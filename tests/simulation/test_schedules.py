@@ -9,13 +9,14 @@ import msgspec
 import pytest
 
 from nodedb.kv import request as r
+from nodedb.kv.copying_group import COPY_SECONDS
 from nodedb.kv.effects import FinishPrepared, encode_effects
 from nodedb.kv.holders import SILENCE_SECONDS, Holders
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix
 from nodedb.kv.leaseholder import Leaseholder
 from nodedb.kv.local_leader import LocalLeader
 from nodedb.kv.locks import ROW_UPDATE
-from nodedb.kv.moving_group import NOTES_SECONDS, MovingGroup
+from nodedb.kv.moving_group import MovingGroup
 from nodedb.kv.vshard_fences import CopyNotes, VshardFences
 from nodedb.txn.distributed import Level
 from tests.lib.raft_checks import Violation
@@ -282,7 +283,7 @@ def test_only_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) 
 def test_a_move_that_is_called_off_leaves_no_fence_and_no_notes() -> None:
     scene = Scene()
     move_is_given_up(scene, is_lost=False)
-    scene.pass_time(1.1 * NOTES_SECONDS)
+    scene.pass_time(1.1 * COPY_SECONDS)
     assert not any(n.machines[g].notes for n in scene.nodes.values() for g in (1, 2, 3))
 
 
