@@ -223,6 +223,8 @@ class Election(Replication):
                 progress.checked_round = self._round
                 progress.checked_index = progress.next_index - 1
                 self._send_heartbeat(peer, self._round)
+        elif self.tells_commit_sparingly:
+            self._send_commit_index()
         self._maybe_quiesce(now)
 
     def _give_transfer_up(self, now: float) -> None:

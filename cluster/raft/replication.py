@@ -28,6 +28,8 @@ from cluster.raft.state import LEADER
 class Replication(Authority):
     """The leader's work. Invariant: ``commit_index`` is durable on a quorum."""
 
+    tells_commit_sparingly = False
+    """Peers that are sent nothing else hear of commits at the next tick, not at once."""
     _transfer_deadline = 0.0
     _timeout_now_is_sent = False
     _quiesce_round = 0
@@ -163,7 +165,7 @@ class Replication(Authority):
                 self._send_appends(peer, now)
         if durable_index > self.commit_index:
             self._maybe_commit(now)
-        if self.progress:
+        if self.progress and not self.tells_commit_sparingly:
             self._send_commit_index()
 
     def _send_appends(self, peer: int, now: float) -> None:

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from cluster.errors import NotLeader, TransferInProgress
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.multiraft.core import MultiRaft
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
@@ -120,7 +121,8 @@ class Replicator:
         self._pending: list[_Proposal] = []
         self._bundles: list[list[_Proposal]] = []
         """Those of them that were proposed together."""
-        self._gathering = Gathering(schedule, now, self.flush, LOG_TURNS)
+        self._gathering = Gathering(schedule, now, self._flush_gathered, LOG_TURNS)
+        self._has_several_groups = False
         self._closers: list[Callable[[], None]] = []
         self._is_turn_due = False
         self._is_retry_due = False
@@ -190,6 +192,11 @@ class Replicator:
         meta = meta_space(self._engine, group_id)
         self.replicas[group_id] = Replica(group_id, machine, core, log, meta)
         self.raft.add(core)
+        if group_id > FIRST_DATA_GROUP:
+            # Strong reads ask the leaders now: nobody waits for a follower to apply rows.
+            self._has_several_groups = True
+            for replica in self.replicas.values():
+                replica.core.tells_commit_sparingly = replica.group_id != METADATA_GROUP
         self._applier.note_unsaved()
 
     def remove_group(self, group_id: int, floor: EntryId) -> bool:
@@ -289,7 +296,10 @@ class Replicator:
                 self.raft.step(message, now)
         except Exception as error:  # noqa: BLE001  the end of the node, not of the peer's connection
             self._stop_for(error, "a message could not be taken")
-        self._take_turn()
+        if self._has_several_groups and self._wal.needs_flush:
+            self._gathering.begin()  # Other leaders' entries may be about to come.
+        else:
+            self._take_turn()
 
     def receive_beat(self, beat: Beat) -> None:
         """Take a peer's sign of life."""
@@ -425,13 +435,23 @@ class Replicator:
 
     # A turn
 
-    def flush(self) -> None:
-        """Make everything appended durable, send, apply in order, and wake those who wait."""
+    def _flush_gathered(self) -> None:
+        self._close_entries()
+        self.flush()
+
+    def _close_entries(self) -> None:
+        self._is_turn_due = True  # It is this one.
         while self._closers:
             try:
                 self._closers.pop()()
             except Exception as error:  # noqa: BLE001  the end of the node
                 self._stop_for(error, "the entries of a turn could not be made")
+
+    def flush(self) -> None:
+        """Make everything appended durable, send, apply in order, and wake those who wait."""
+        # A turn that only applies goes first: what follows from that shares the next flush.
+        if self._closers and (self._pending or self._wal.needs_flush):
+            self._close_entries()
         self._is_turn_due = False
         proposals = self._pending
         if self._stopped or not (proposals or self.raft.has_work or self._wal.needs_flush):
@@ -631,7 +651,7 @@ class Replicator:
         what it has applied.
         """
         if not self._stopped:
-            self.flush()
+            self._flush_gathered()
             self._applier.finish_slices()
             self.commit()
         self._stopped = True
