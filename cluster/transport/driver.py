@@ -471,6 +471,9 @@ class TcpTransport:
     def _sweep(self) -> None:
         """Ping, and end what is silent. One timer for all connections."""
         self._sweep_timer = self.loop.call_later(self.settings.ping_interval_seconds, self._sweep)
+        for accepted in self.accepted.values():
+            if accepted.session is not None and accepted.session.was_just_heard:
+                self.on_evidence(accepted.session.address)
         for connection in list(self.connections):
             connection.on_interval()
 

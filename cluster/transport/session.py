@@ -111,6 +111,11 @@ class PeerSession:
         return self._io is not None
 
     @property
+    def was_just_heard(self) -> bool:
+        """Tell whether the peer has shown life since the last ``on_interval``."""
+        return not self._silent_intervals
+
+    @property
     def is_idle(self) -> bool:
         """Tell whether nothing waits for an answer, and no stream is open."""
         is_awaited = self._duplex is not None and not self._duplex.is_idle

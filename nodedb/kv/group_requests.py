@@ -106,6 +106,11 @@ class GroupRequests:
         """Have a group's leader answer. Awaiting it raises Unanswered."""
         reply = Reply()
         self.send(group_id, request, reply.take)
+        if isinstance(request, (r.Release, r.Unlock)):
+            # Ahead of the answer to ROLLBACK: who hears of that may ask for the rows with NOWAIT.
+            exchange = self._by_node.get(self._leader_of(group_id))
+            if exchange is not None and not exchange.is_lost:
+                exchange.flush(self._last_cut())
         return reply
 
     def send(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:

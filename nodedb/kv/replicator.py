@@ -193,7 +193,7 @@ class Replicator:
         self.replicas[group_id] = Replica(group_id, machine, core, log, meta)
         self.raft.add(core)
         if group_id > FIRST_DATA_GROUP:
-            # Strong reads ask the leaders now: nobody waits for a follower to apply rows.
+            # Strong reads ask the leaders now, so a follower may apply rows a little later.
             self._has_several_groups = True
             for replica in self.replicas.values():
                 replica.core.tells_commit_sparingly = replica.group_id != METADATA_GROUP

@@ -1015,3 +1015,15 @@ def test_a_vote_is_answered_by_whoever_was_not_asked_in_vain() -> None:
     cluster.run(200)
     assert cluster.core(1).term == 7
     cluster.run_until(lambda: cluster.leader is not None)
+
+
+def test_a_leader_that_is_sparing_tells_of_a_commit_at_its_next_tick() -> None:
+    cluster = RaftCluster([1, 2, 3], config=CONFIG)
+    leader = cluster.elect(1)
+    leader.tells_commit_sparingly = True
+    _, index = cluster.propose(1, b"x")
+    cluster.deliver_all()
+    assert (leader.commit_index, cluster.core(2).commit_index) == (index, index - 1)
+    cluster.tick(CONFIG.tick_ms)
+    cluster.deliver_all()
+    assert cluster.core(2).applied_index == cluster.core(3).applied_index == index

@@ -1,9 +1,12 @@
-"""Frames in both directions of one connection, between real transports on loopback."""
+"""Real transports on loopback: frames in both directions, and what opens and ends the breaker."""
+
+import asyncio
 
 import uvloop
 
 from cluster.transport import methods
 from cluster.transport.api import Duplex
+from cluster.transport.faults import FaultCommand
 from tests.unit.cluster.transport.nodes import Node, eventually, running
 
 
@@ -59,3 +62,32 @@ def test_no_two_calls_have_one_number() -> None:
     names = {name.lower().replace("_", " ") for name, n in vars(methods).items() if type(n) is int}
     others = {"raft", "node beat", "closed timestamps", "book", *methods.STREAM_NAMES.values()}
     assert names - others == set(methods.METHOD_NAMES.values())
+
+
+def test_calls_that_meet_one_silence_do_not_open_the_breaker() -> None:
+    async def main() -> None:
+        one, two = Node(1, silent_intervals_max=1000), Node(2, silent_intervals_max=1000)
+        async with running(one, two):
+            await one.call(two)
+            one.faults.apply([FaultCommand("cut", "*", 0, ("in",))])
+            calls = [one.call(two, seconds=0.1) for _ in range(20)]
+            await asyncio.gather(*calls, return_exceptions=True)
+            assert [(h.circuit, h.failures) for h in one.transport.health()] == [("closed", 1)]
+
+    uvloop.run(main())
+
+
+def test_a_peer_that_is_heard_on_its_own_connection_is_dialled_again() -> None:
+    async def main() -> None:
+        one = Node(1, silent_intervals_max=1000, breaker_failures_max=1, breaker_open_seconds=600)
+        two = Node(2, silent_intervals_max=1000)
+        async with running(one, two):
+            await asyncio.gather(one.call(two), two.call(one))
+            one.faults.apply([FaultCommand("cut", "*", 0, ("in",))])
+            await asyncio.gather(one.call(two, seconds=0.3), return_exceptions=True)
+            assert one.transport.health()[0].circuit != "closed"
+            one.faults.apply([FaultCommand("heal", "*", 0, ())])
+            await eventually(lambda: one.transport.health()[0].circuit == "half-open")
+            assert await one.call(two) == b"hi"
+
+    uvloop.run(main())
