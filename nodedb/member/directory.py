@@ -179,7 +179,10 @@ class BulletinExchange:
             ):
                 self._calling.add(node_id)
                 answer = self._call(node_id, encode_bulletin(own))
-                answer.on_done(partial(self._on_answer, node_id, own.number, answer))
+                if answer.done:  # Refused at once: the peer is taken for unreachable.
+                    self._on_answer(node_id, own.number, answer)
+                else:
+                    answer.on_done(partial(self._on_answer, node_id, own.number, answer))
 
     def answer(self, sender: int, payload: bytes) -> bytes:
         """Take another process's bulletin, and return that of this one."""

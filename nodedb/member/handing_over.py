@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from nodedb.schedule import Schedule
 
 CLOSED_SECONDS_MAX: Final = 0.5
+STAGGERED_GROUPS: Final = 7
 POLL_SECONDS: Final = 0.005
 REST_SECONDS_MIN: Final = 1.0
 REST_SECONDS_MAX: Final = 30.0
@@ -73,7 +74,9 @@ class HandOvers:
         if leader is None or waited >= patience_seconds:
             self._transfer(group_id, heir)
         elif not leader.is_handing_over and (now >= wish.try_at or not leader.is_in_use):
-            wish.try_at = now + min(REST_SECONDS_MIN + waited, REST_SECONDS_MAX)
+            # Of two groups that are closed together, each may keep out who has locks in the other.
+            stagger = group_id % STAGGERED_GROUPS * CLOSED_SECONDS_MAX
+            wish.try_at = now + min(REST_SECONDS_MIN + waited, REST_SECONDS_MAX) + stagger
             leader.is_handing_over = True
             self._poll(leader, core, heir, now + CLOSED_SECONDS_MAX)
 

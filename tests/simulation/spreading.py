@@ -30,6 +30,7 @@ from cluster.metadata.machines import MACHINE
 from cluster.metadata.topology import processes_of
 from cluster.raft.core import RaftCore
 from cluster.raft.message import NO_ENTRY, Configuration
+from cluster.transport.api import PeerUnavailable
 from nodedb.kv.removal import floor_of
 from nodedb.kv.replicator import Replicator
 from nodedb.member.follower_reads import FollowerReads
@@ -86,8 +87,10 @@ class SpreadingMember(PlacementMember):
     def _on_call(self, method: int, handler: Any) -> None:
         self.calls.handlers[str(method)] = lambda n, data: handler(SimpleNamespace(node_id=n), data)
 
-    def _call(self, address: str, method: int, payload: bytes, _seconds: float) -> Any:
-        return self.calls.call(int(address), str(method), payload)
+    async def _call(self, address: str, method: int, payload: bytes, _seconds: float) -> bytes:
+        if not self.world.nodes[int(address)].is_running:
+            raise PeerUnavailable("refused, without a turn of the loop")
+        return await self.calls.call(int(address), str(method), payload)
 
     def _place(self) -> None:
         self.statement_count += 100 * (self.world.busy == self.node_id)
