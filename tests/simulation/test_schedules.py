@@ -206,8 +206,8 @@ def _without_spans(leader: Any, intent: Any) -> Pending:
     return pending
 
 
-def _never_gone(fences: Any, name: int, end: Any = VshardFences.end, **_: Any) -> None:
-    end(fences, name, is_moved=False)
+def _never_gone(fences: Any, name: int, _cut: int, end: Any = VshardFences.end) -> None:
+    end(fences, name, 0)
 
 
 LOST, HALF, LEFT = "a write is lost", "half a transaction", "left behind"
