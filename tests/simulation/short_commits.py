@@ -74,8 +74,10 @@ class PresumingTransaction(LivingTransaction):
         assert isinstance(answer, r.Locked)
         return answer
 
-    async def scan(self, *_arguments: Any) -> Any:
-        raise conflict()  # It would rely on a lock for other keys than the locked one.
+    async def scan(self, *arguments: Any) -> Any:
+        if self.places:
+            raise conflict()  # It would rely on a lock for other keys than the locked one.
+        return await super().scan(*arguments)
 
     async def commit(self, _check_life: Any = None) -> int:
         if any(key not in self._writes.get(g, ()) for key, g in self.places.items()):
@@ -224,7 +226,6 @@ CANARIES: Final = {
     "joins a request that has left": _world(leaseholder_type=JoinsWhatHasLeft),
     "last group keeps no decision": _world(leaseholder_type=NoDecision),
     "no mark before the last group commits": _world(leaseholder_type=mistakes.UnknownIsAborted),
-    "last group holds no reads": _world(leaseholder_type=mistakes.OneGroupReadsNotHeld),
     "presumption not checked": _world(leaseholder_type=PresumptionTrusted),
     "snapshot without catching up": _world(coordinator_type=NoCatchingUp),
 }

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from nodedb.errors import SurelyNotCommitted
 from nodedb.kv import request as r
+from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE
 from nodedb.kv.served_group import NewestTimestamp
 from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
 from nodedb.txn.short_commit import ShortCommit
+from nodedb.waiter import Interrupts
 from sql.errors import CannotConnectNow, StatementCompletionUnknown
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedSchedule
 
 NAME, ISSUED, FRESH, COMMITTED = 5, 10, 20, 30
 
@@ -32,6 +36,7 @@ class Script:
         part = DistributedTransaction(coordinator, NAME, Level.READ_COMMITTED)
         part.lock_leases = {1: 1, 2: 1}
         self.commit = ShortCommit(coordinator, part, {1: [(0, b"a", b"x")], 2: [(0, b"b", b"x")]})
+        self.schedule, self.coordinator, self.part = schedule, coordinator, part
         for _ in range(150):
             schedule.advance(0.1)
         self.steps = [f"{type(request).__name__} {group_id}" for group_id, request in self.asked]
@@ -91,3 +96,17 @@ def test_a_request_from_before_the_term_is_renewed_and_keeps_its_age() -> None:
     assert script.commit.value == COMMITTED
     tries = [(q.issued, q.renewed) for _, q in script.asked if isinstance(q, r.Commit)]
     assert tries == [(ISSUED, ISSUED), (ISSUED, FRESH)]
+
+
+def test_the_tables_of_an_unknown_commit_stay_locked_until_it_is_decided() -> None:
+    script = Script(Commit=[None], Status=[r.Ended(r.UNDECIDED), r.Ended(0)])
+    manager, table_id = SimulatedNode().transactions, 16384
+    manager.router, manager.has_lives = SimpleNamespace(coordinator=script.coordinator), True
+    transaction = manager.begin(1, Interrupts())
+    transaction.part = script.part
+    assert manager.locks.try_acquire(transaction, table_id, ROW_EXCLUSIVE)
+    manager.end_commit(transaction, script.commit.error)
+    manager.rollback(transaction)
+    assert not manager.locks.is_free(table_id, ACCESS_EXCLUSIVE)
+    script.schedule.advance(1)
+    assert manager.locks.is_free(table_id, ACCESS_EXCLUSIVE)
