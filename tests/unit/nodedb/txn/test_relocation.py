@@ -9,6 +9,8 @@ import pytest
 
 from cluster.metadata.data import MovedVshard
 from nodedb.kv import request as r
+from nodedb.kv.served_group import NewestTimestamp
+from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.relocation import (
     COPY_BYTES,
     CUT_BYTES,
@@ -74,13 +76,13 @@ def test_a_group_that_may_have_rows_is_asked_for_good() -> None:
         routing_version=1, vshard_groups=lambda: [3] * 1024, moved=(), wanted={}
     )
     routing = Routing(SimpleNamespace(cluster=cluster))  # type: ignore[arg-type]
-    assert routing.groups == (3,)
+    assert routing.groups == (1, 3)
     cluster.wanted, cluster.routing_version = {7: 5}, 2
-    assert routing.groups == (3, 5)
-    cluster.wanted, cluster.routing_version = {}, 3
-    assert routing.groups == (3, 5)
-    cluster.moved, cluster.routing_version = (MovedVshard(7, 1, 100),), 4
     assert routing.groups == (1, 3, 5)
+    cluster.wanted, cluster.routing_version = {}, 3
+    assert routing.groups == (1, 3, 5)
+    cluster.moved, cluster.routing_version = (MovedVshard(7, 2, 100),), 4
+    assert routing.groups == (1, 2, 3, 5)
 
 
 def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None:
@@ -99,7 +101,7 @@ def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None
         running=SimpleNamespace(leader_term=5, running=list),
         coordinator=SimpleNamespace(now=lambda: 0.0, until_served=until_served),
         routing=SimpleNamespace(cluster_version=1),
-        local=None,
+        local=LocalGroups(NewestTimestamp()),
         gateway_transactions=SimpleNamespace(bar=bar, readmit=barred.remove),
         decisions=SimpleNamespace(fresh_timestamp=lambda: 100),
     )
