@@ -574,13 +574,16 @@ class DataGroup:
     ) -> tuple[list[Write], bytes | None]:
         """Return what ``scan`` would, of some vshards only: those of (2-byte) headers."""
         self.check_readable(timestamp)
-        items = self.rows.scan(start, end, limit)
+        values, bound = self.rows.scan_values(start, end, limit, APPLY_SLICE_BYTES)
+        if vshards.isdisjoint([value[_VSHARD_BYTES] for value in values]):
+            return [], bound
+        items = self.rows.scan(start, end, len(values))
         wanted = [item for item in items if item[1][_VSHARD_BYTES] in vshards]
         found = [
             (HEADER.unpack_from(value)[1], key, value[HEADER_BYTES:])
             for key, value in self._visible(wanted, timestamp)
         ]
-        return found, (items[-1][0] + b"\0" if len(items) == limit else None)
+        return found, bound
 
     def scan_values(
         self, start: bytes, end: bytes, timestamp: int, limit: int, bytes_max: int

@@ -2,7 +2,8 @@
 
 Usage: ``python -m tests.histories.run --workload bank --seconds 120 --seed 7``. Every workload and
 level there is with ``--workload all``, one after the other; with ``--together`` the list-append of
-all levels and the others at SERIALIZABLE run side by side on one cluster. All choices of clients and faults come from the seed; what
+all levels and the others at SERIALIZABLE run side by side on one cluster, or all levels of one
+workload. All choices of clients and faults come from the seed; what
 overlaps is up to the moment, so a finding may take several runs of its seed to show again.
 
 Prints what was done, how long writes stood still, and the findings; with findings it ends with
@@ -323,7 +324,9 @@ def main() -> int:
             kinds=arguments.nemesis,
             checks_off=arguments.checks_off,
         )
-        for name, level in (TOGETHER if arguments.together else chosen)
+        for name, level in (
+            TOGETHER if arguments.together and arguments.workload == "all" else chosen
+        )
     ]
     status = 0
     for side_by_side in [plans] if arguments.together else [[plan] for plan in plans]:

@@ -7,12 +7,12 @@ workload and level. ``python -m tests.histories.run`` does the same by hand.
 from __future__ import annotations
 
 import random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, get_args
 
 import pytest
 
 from tests.e2e.cluster_process import ClusterProcess, wait_for
-from tests.histories.nemesis import Strike
+from tests.histories.nemesis import Kind, Strike
 from tests.histories.run import READY_SECONDS, WORKLOADS, Plan, keep, make_cluster, run, run_alone
 from tests.serializability.checker import FORBIDDEN
 
@@ -58,6 +58,28 @@ def test_a_killed_leader(cluster: ClusterProcess, workload: str, tmp_path: Path)
     assert not report.findings, f"{report}\nhistory and logs: {tmp_path}"
     assert len(report.nemesis.struck) == 1
     assert len(report.record.acknowledged_at) > WRITES_MIN
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("workload", ["list-append", "bank"])
+def test_every_node_coordinates_and_holds_only_its_share(workload: str) -> None:
+    seed = random.randrange(1 << 30)
+    plans = [
+        Plan(
+            workload=workload,
+            level=level,
+            seconds=LONG_SECONDS,
+            seed=seed,
+            nodes=4,
+            num_groups=0,
+            kinds=get_args(Kind),
+        )
+        for level in WORKLOADS[workload].levels
+    ]
+    for report in run_alone(*plans):
+        print(report)
+        assert not report.findings, str(report)
 
 
 @pytest.mark.slow
