@@ -64,9 +64,9 @@ from nodedb.kv.keys import (
     PREFIX,
     TIMESTAMP_MAX,
     history_key,
-    history_timestamp,
     prefix_range,
 )
+from nodedb.kv.old_versions import collect_replaced, replaced_version
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
 from nodedb.storage.engine import Engine, Space
@@ -478,7 +478,7 @@ class DataGroup:
         if HEADER.unpack_from(value)[0] <= self.last_timestamp:
             return value
         # Never collected: what replaces it is above the watermark.
-        return self._replaced_version(key, self.last_timestamp)
+        return replaced_version(self.history, key, self.last_timestamp)
 
     def has_keys(self, first: bytes, last: bytes) -> bool:
         """Tell whether any key of [first, last] is there, deleted ones included."""
@@ -649,17 +649,7 @@ class DataGroup:
     def _old_version(self, key: bytes, timestamp: int) -> bytes | None:
         """Find the version at ``timestamp`` among those that were replaced."""
         self.check_readable(timestamp)
-        return self._replaced_version(key, timestamp)
-
-    def _replaced_version(self, key: bytes, timestamp: int) -> bytes | None:
-        wanted = history_key(key, timestamp)
-        found = self.history.scan(wanted, key + b"\xff" * 9, 1)
-        if not found:
-            return None
-        stored_key, value = found[0]
-        if len(stored_key) != len(wanted) or not stored_key.startswith(key):
-            return None
-        return value
+        return replaced_version(self.history, key, timestamp)
 
     # Garbage collection: physical removal below the watermark is local to each replica.
 
@@ -676,21 +666,7 @@ class DataGroup:
         for prefix in self.clearing:
             if newest < 0 or self._dropped_in.get(prefix, 0) < newest:
                 return position, self._clear_some(prefix, limit)
-        items = self.history.scan(position, b"\xff" * 16, limit)
-        removed = 0
-        newer_key, newer_timestamp = b"", 0
-        for stored_key, _ in items:
-            key = stored_key[:-8]
-            if key != newer_key:
-                newer_key = key
-                newer_timestamp = self._version_above(key, history_timestamp(stored_key))
-            if newer_timestamp <= self.watermark:
-                self.history.delete(stored_key)
-                removed += 1
-            newer_timestamp = history_timestamp(stored_key)
-        for key in {stored_key[:-8] for stored_key, _ in items}:
-            self._drop_tombstone(key)
-        return (items[-1][0] + b"\0" if len(items) == limit else None), removed
+        return collect_replaced(self.rows, self.history, self.watermark, position, limit)
 
     def _clear_some(self, prefix: bytes, limit: int) -> int:
         """Remove some keys of a prefix of ``clearing``, whose ids never come again."""
@@ -713,24 +689,3 @@ class DataGroup:
                 self.clearing.remove(prefix)
                 self._dropped_in.pop(prefix, None)
         return removed
-
-    def _version_above(self, key: bytes, timestamp: int) -> int:
-        """Return the commit timestamp of the version that replaced the one at ``timestamp``."""
-        above = self.history.scan(key + b"\0" * 8, history_key(key, timestamp), 1, reverse=True)
-        if above and len(above[0][0]) == len(key) + 8 and above[0][0].startswith(key):
-            return history_timestamp(above[0][0])
-        newest = self.rows.get(key)
-        assert newest is not None, "history without a newest version"
-        newest_timestamp: int = HEADER.unpack_from(newest)[0]
-        return newest_timestamp
-
-    def _drop_tombstone(self, key: bytes) -> None:
-        value = self.rows.get(key)
-        if (
-            value is None
-            or len(value) > HEADER_BYTES
-            or HEADER.unpack_from(value)[0] > self.watermark
-        ):
-            return
-        if not self.history.scan(key + b"\0" * 8, key + b"\xff" * 9, 1):
-            self.rows.delete(key)
