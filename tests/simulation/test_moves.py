@@ -20,17 +20,17 @@ if TYPE_CHECKING:
     from nodedb.txn.router import Router
 
 SEEDS = {
-    "cut over without fence": 4,
+    "cut over without fence": 5,
     "no catch-up before the cut": 2,
-    "commits on their way are not awaited": 16,
-    "moved by a deposed coordinator": 21,
+    "commits on their way are not awaited": 22,
+    "moved by a deposed coordinator": 24,
     "reads below the cut ask the new group": 2,
-    "gateway transactions write what is being moved": 11,
+    "gateway transactions write what is being moved": 14,
     "gateway transactions are not awaited": 11,
     "a gateway transaction ignores a plain lock": 2,
-    "one-step commit without marks": 5,
+    "one-step commit without marks": 6,
     "newest read ignores marks": 5,
-    "the leader's notes are not used": 2,
+    "the leader's notes are not used": 3,
     "children looked for before the lock": 1,
     "staged at the old version": 4,
     "fence logged at the old version": 1,
