@@ -1,4 +1,4 @@
-"""Groups spread over machines that come and go: replicas are opened, moved, removed and opened again.
+"""Groups spread over machines that come and go: replicas are moved, removed and opened again.
 
 On top of ``PlacementWorld`` four more registers are founded, so the product plans, exchanges
 bulletins, and keeps replicas only where they belong. The operator also changes the replication
@@ -10,6 +10,7 @@ leads, and nothing is left of a replica that was removed.
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
@@ -277,6 +278,11 @@ class _ForgetsItsPast(Replicator):
 
 
 class WithoutFloorWorld(SpreadingWorld):
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        # An entry at a time, so that every configuration of the past is in force for a moment.
+        self.keeps_logs, self.config = True, replace(TIGHT, inflight_entries_max=1)
+
     def make_replicator(self, node: Any) -> Replicator:
         return make_replicator(node, _ForgetsItsPast)
 

@@ -65,7 +65,9 @@ def test_each_process_holds_and_leads_its_share(
     for count in range(1, len(nodes) + 1):
         groups = settled(nodes[:count], groups, factor)
     everybody = [node.node_id for node in nodes]
-    assert Counter(n for group in groups for n in group.replicas) == dict.fromkeys(everybody, copies)
+    assert Counter(n for group in groups for n in group.replicas) == dict.fromkeys(
+        everybody, copies
+    )
     assert sorted(group.leader_id for group in groups) == everybody
 
 
