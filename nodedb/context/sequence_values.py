@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from nodedb.gateway.message import SequenceState
@@ -18,28 +19,48 @@ if TYPE_CHECKING:
 class SequenceValues:
     """The last value of each sequence that the session has used."""
 
-    __slots__ = ("_cached", "_last", "_values", "version")
+    __slots__ = ("_ahead", "_cached", "_expected", "_last", "_values", "version")
 
     def __init__(self) -> None:
         self._values: dict[int, int] = {}
         self._last: int | None = None
         self._cached: dict[int, Iterator[int]] = {}
+        self._expected: dict[int, int] = {}
+        """By sequence: how many values the running batch has still to ask for."""
+        self._ahead: dict[int, Iterator[int]] = {}
         self.version = 0
         """Grows whenever what currval or lastval returns may have changed."""
 
     async def draw(self, sequence: Sequence, home: SequenceHome, interrupts: Interrupts) -> int:
         """Return a shared sequence's next value; the rest of a CACHE stays with the session."""
         storage_id, step = sequence.storage_id or sequence.id, sequence.increment
-        for value in self._cached.get(storage_id, ()):
+        stock = self._cached if sequence.cache > 1 else self._ahead
+        for value in stock.get(storage_id, ()):
             return value
-        first, count = await home.draw(sequence, interrupts)
+        expected = self._expected.get(sequence.id, 0)
+        first, count = await home.draw(sequence, max(sequence.cache, expected), interrupts)
+        if expected:
+            self._expected[sequence.id] = expected - count
         if count > 1:
-            self._cached[storage_id] = iter(range(first + step, first + count * step, step))
+            stock[storage_id] = iter(range(first + step, first + count * step, step))
         return first
+
+    @contextmanager
+    def drawing(self, sequence_ids: tuple[int, ...], rows: int) -> Iterator[None]:
+        """Have a batch's first ``draw`` ask for all of its values; an error leaves a gap."""
+        if self._expected:  # A subquery of such a batch.
+            yield
+            return
+        self._expected = {each: rows * sequence_ids.count(each) for each in sequence_ids}
+        try:
+            yield
+        finally:
+            self._expected, self._ahead = {}, {}
 
     def drop_cached(self, sequence: Sequence) -> None:
         """Give up the values that the session has in store."""
         self._cached.pop(sequence.storage_id or sequence.id, None)
+        self._expected, self._ahead = {}, {}
 
     def note(self, sequence: Sequence, value: int) -> None:
         """Note a value that was drawn, or set."""

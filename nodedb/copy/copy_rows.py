@@ -30,6 +30,7 @@ from sql.executor.after_queue import after_queue
 from sql.executor.triggers import NO_COLUMNS, decide, decide_ahead
 from sql.planner import walk as bound_walk
 from sql.planner.codegen import Compiled, condition_function, row_function, value_function
+from sql.planner.draws import drawn_sequences
 from sql.planner.modify import TargetCodes, verify_rows_function
 from sql.planner.tables import bind_defaults, bind_target
 
@@ -80,6 +81,7 @@ class RowSink:
         self._is_whole = given == list(range(len(table.columns)))
         defaults = _lacking_defaults(table, columns, catalog)
         self._fill = _fill_function(table, columns, defaults)
+        self._drawn = drawn_sequences(defaults.values())
         self._constants = [e for e in defaults.values() if _is_computed_constant(e)]
         is_volatile = _is_volatile(tuple(defaults.values()), but="nextval")
         self._condition = None
@@ -186,8 +188,9 @@ class RowSink:
         add = rows.append
         try:
             if fill.is_async:
-                for row in values:
-                    add(await complete(row, context))
+                with context.session.drawing(self._drawn, len(values)):
+                    for row in values:
+                        add(await complete(row, context))
             else:
                 for row in values:
                     add(complete(row, context))

@@ -4,10 +4,11 @@ import msgspec
 
 
 class DrawValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=80):
-    """Asks the metadata leader for as many values of a sequence as its CACHE says."""
+    """Asks the metadata leader for values of a sequence; it may give fewer."""
 
     sequence_id: int
     storage_id: int
+    wanted: int
 
 
 class DrawnValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=80):

@@ -280,7 +280,7 @@ class MachineSupervisor:
         if self._roster.is_stopping and has_drained and self._overdue is None:
             # Each waits for the clients of all, so the others have only leads left to hand over.
             seconds = self._config.drain_leases_seconds + CLOSING_SECONDS
-            self._overdue = self._loop.call_later(seconds, self._kill_all)
+            self._overdue = self._loop.call_later(seconds, self._kill_overdue)
         self._changed.set()
 
     # Signals
@@ -296,6 +296,10 @@ class MachineSupervisor:
             for child in self._children.values():
                 child.process.terminate()
             self._changed.set()
+
+    def _kill_overdue(self) -> None:
+        _LOGGER.error("processes %s have not drained in time: killed", sorted(self._children))
+        self._kill_all()
 
     def _kill_all(self) -> None:
         self._roster.stop()

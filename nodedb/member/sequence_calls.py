@@ -36,6 +36,7 @@ _NOT_HERE: Final = r.Refused(r.NOT_SERVED)
 
 class _DrawCall(msgspec.Struct, frozen=True, array_like=True, tag=1):
     sequence: Sequence
+    wanted: int
 
 
 class _SetCall(msgspec.Struct, frozen=True, array_like=True, tag=2):
@@ -82,15 +83,17 @@ class SequenceCalls:
 
     # Asking
 
-    async def draw(self, sequence: Sequence, interrupts: Interrupts) -> tuple[int, int]:
+    async def draw(
+        self, sequence: Sequence, wanted: int, interrupts: Interrupts
+    ) -> tuple[int, int]:
         """Return the first of some values, and how many they are."""
         reply: Waiter[r.Answer | None] = Waiter()
-        request = DrawValues(sequence.id, sequence.storage_id)
+        request = DrawValues(sequence.id, sequence.storage_id, wanted)
         self._requests.send(METADATA_GROUP, request, reply.set_result)
         answer = reply.value if reply.done else await interrupts.wait(reply)
         if isinstance(answer, DrawnValues):
             return answer.first, answer.count
-        asked = started(self._lives.ask_leader(SEQUENCE, _encode(_DrawCall(sequence))))
+        asked = started(self._lives.ask_leader(SEQUENCE, _encode(_DrawCall(sequence, wanted))))
         return msgspec.msgpack.decode(await interrupts.wait(asked), type=tuple[int, int])
 
     async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
@@ -120,12 +123,14 @@ class SequenceCalls:
         # A barred life has lost its lock: ALTER SEQUENCE may have read the value since.
         if not self._leadership.may_serve or self._lives.has_ended(life):
             return _NOT_HERE
-        drawn = self._sequences.draw_reserved(sequence)
-        return started(self._draw_later(sequence)) if drawn is None else DrawnValues(*drawn)
+        drawn = self._sequences.draw_reserved(sequence, request.wanted)
+        if drawn is None:
+            return started(self._draw_later(sequence, request.wanted))
+        return DrawnValues(*drawn)
 
-    async def _draw_later(self, sequence: Sequence) -> r.Answer:
+    async def _draw_later(self, sequence: Sequence, wanted: int) -> r.Answer:
         try:
-            return DrawnValues(*await self._sequences.draw_here(sequence))
+            return DrawnValues(*await self._sequences.draw_here(sequence, wanted))
         except SqlError:
             return _NOT_HERE
 
@@ -142,7 +147,7 @@ class SequenceCalls:
         sequences = self._sequences
         match call:
             case _DrawCall():
-                return await sequences.draw_here(call.sequence)
+                return await sequences.draw_here(call.sequence, call.wanted)
             case _ReadCall():
                 return [await sequences.read_here(sequence) for sequence in call.sequences]
             case _SetCall():

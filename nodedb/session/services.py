@@ -23,6 +23,7 @@ from sql.errors import ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
+    from contextlib import AbstractContextManager
 
     from nodedb.context.context import SessionContext
     from nodedb.programs.call_stack import CallStack
@@ -108,6 +109,10 @@ class Services:
             value = await sequences.next_value(sequence)
         session.sequence_values.note(sequence, value)
         return value
+
+    def drawing(self, sequence_ids: tuple[int, ...], rows: int) -> AbstractContextManager[None]:
+        """Have the values for a batch of rows asked for together."""
+        return self._session.sequence_values.drawing(sequence_ids, rows)
 
     def currval(self, sequence: Sequence) -> int:
         """Return the session's last value."""

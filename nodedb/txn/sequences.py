@@ -75,8 +75,10 @@ class _Running:
 class SequenceHome(Protocol):
     """The way to the process that has the running values (``nodedb.member.sequence_calls``)."""
 
-    async def draw(self, sequence: Sequence, interrupts: Interrupts) -> tuple[int, int]:
-        """Return the first of at most CACHE values, and how many they are."""
+    async def draw(
+        self, sequence: Sequence, wanted: int, interrupts: Interrupts
+    ) -> tuple[int, int]:
+        """Return the first of the values given, and how many they are."""
 
     async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
         """Set the value."""
@@ -130,19 +132,19 @@ class Sequences:
         running.remaining = max(running.remaining - 1, 0)
         return running.last
 
-    def draw_reserved(self, sequence: Sequence) -> tuple[int, int] | None:
+    def draw_reserved(self, sequence: Sequence, wanted: int) -> tuple[int, int] | None:
         """Do as ``draw_here`` if that takes no waiting; a storage's steps never change."""
         running = self._running.get(sequence.storage_id or sequence.id)
-        if running is None or running.remaining < sequence.cache:
+        if running is None or running.remaining < wanted:
             return None
-        return _take(sequence, running)
+        return _take(sequence, running, wanted)
 
-    async def draw_here(self, sequence: Sequence) -> tuple[int, int]:
-        """Return the first of at most CACHE values, and how many they are. 2200H at the end."""
+    async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
+        """Return the first of the values given, and how many they are. 2200H at the end."""
         await self._load(sequence)
         running = self._find(sequence)
-        await self._ensure_reserved(sequence, running, sequence.cache)
-        return _take(sequence, running)
+        await self._ensure_reserved(sequence, running, wanted)
+        return _take(sequence, running, wanted)
 
     async def _ensure_reserved(self, sequence: Sequence, running: _Running, wanted: int) -> None:
         if running.steps != (sequence.increment, sequence.min_value, sequence.max_value):
@@ -325,8 +327,8 @@ def _stretch(sequence: Sequence, running: _Running, wanted: int) -> tuple[int, i
     return first, max(min(wanted, (bound - first) // sequence.increment + 1), 1)
 
 
-def _take(sequence: Sequence, running: _Running) -> tuple[int, int]:
-    first, count = _stretch(sequence, running, min(sequence.cache, running.remaining))
+def _take(sequence: Sequence, running: _Running, wanted: int) -> tuple[int, int]:
+    first, count = _stretch(sequence, running, min(wanted, running.remaining))
     running.last, running.is_called = first + (count - 1) * sequence.increment, True
     running.remaining -= count
     return first, count

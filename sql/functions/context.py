@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     import random
     from collections.abc import Callable
     from collections.abc import Sequence as SequenceOf
+    from contextlib import AbstractContextManager
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Sequence
@@ -70,6 +71,9 @@ class SessionServices(Protocol):
 
     async def nextval(self, sequence: Sequence) -> int:
         """Advance a sequence; SequenceGeneratorLimitExceeded (2200H) at its end."""
+
+    def drawing(self, sequence_ids: tuple[int, ...], rows: int) -> AbstractContextManager[None]:
+        """Say that within a block ``nextval`` is called of each of these for so many rows."""
 
     def currval(self, sequence: Sequence) -> int:
         """Return the session's last value; ObjectNotInPrerequisiteState (55000) before nextval."""

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import builtins
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from functools import lru_cache
 from operator import itemgetter
@@ -27,6 +27,7 @@ from sql.executor.node import SLOTS
 from sql.functions.inline import INLINE_GLOBALS
 from sql.functions.prepared import PREPARED
 from sql.planner import runtime
+from sql.planner.draws import drawn_sequences
 from sql.planner.parameter_lists import ParameterList, parameter_list
 from sql.planner.subplan import SubPlan
 from sql.planner.walk import (
@@ -1073,7 +1074,12 @@ def batch_function(
         return seal(writer, "process(rows, context)")
     writer.line("out = []")
     writer.line("append = out.append")
-    with writer.block("for r in rows:"):
+    drawing: AbstractContextManager[None] = nullcontext()
+    if not conditions and (drawn := drawn_sequences(expressions or ())):
+        drawing = writer.block(
+            f"with context.session.drawing({writer.constant(drawn)}, len(rows)):"
+        )
+    with drawing, writer.block("for r in rows:"):
         for condition in conditions:
             writer.guard(condition, "continue")
         writer.line(f"append({'r' if expressions is None else writer.emit_tuple(expressions)})")

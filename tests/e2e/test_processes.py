@@ -157,6 +157,22 @@ def test_a_sequence_is_one_for_all(machine: NodeProcess) -> None:
         c.execute("SELECT nextval('s')")
 
 
+def test_batches_of_rows_take_as_many_values_as_they_need(machine: NodeProcess) -> None:
+    a, b, c = one_in_each(machine, 3)
+    a.execute("CREATE TABLE loaded (id serial PRIMARY KEY, n int)")
+    b.execute("INSERT INTO loaded (n) SELECT generate_series(1, 3000)")
+    with c.cursor().copy("COPY loaded (n) FROM STDIN") as copy:
+        copy.write("".join(f"{n}\n" for n in range(3001, 5001)))
+    b.execute("INSERT INTO loaded (n) VALUES (5001), (5002)")
+    assert one(a, "SELECT count(*) FROM loaded WHERE id = n") == 5002
+    draw = "SELECT nextval('loaded_id_seq')"
+    assert c.execute(f"{draw} FROM loaded LIMIT 2").fetchall() == [(5003,), (5004,)]
+    assert one(a, draw) == 5005
+    with pytest.raises(psycopg.errors.DivisionByZero):
+        b.execute(f"{draw}, 1 / (n - 3) FROM generate_series(1, 9) n")
+    assert one(a, draw) + 1 == one(b, draw), "what a failed batch has left is not used later"
+
+
 def test_a_cache_is_the_sessions(machine: NodeProcess) -> None:
     a, b, c = one_in_each(machine, 3)
     a.execute("CREATE SEQUENCE cached CACHE 10")

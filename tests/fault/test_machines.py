@@ -13,7 +13,14 @@ import psycopg
 import pytest
 
 from nodedb.machine.layout import further_numbers
-from tests.e2e.cluster_process import READY_SECONDS, ClusterProcess, http, query, wait_for
+from tests.e2e.cluster_process import (
+    READY_SECONDS,
+    ClusterProcess,
+    http,
+    query,
+    running_cluster,
+    wait_for,
+)
 from tests.e2e.machine_process import eventually, is_running, one_in_each, pids, rpc_addresses
 from tests.e2e.node_process import NodeProcess, run_to_end, running
 from tests.e2e.tls_clients import reload, strict
@@ -143,3 +150,18 @@ def test_a_machine_is_lost_with_all_its_processes(tmp_path: Path) -> None:
         stored = [n for (n,) in eventually(nodes[0], "SELECT n FROM pairs")]
         assert sorted(stored) == sorted({-n for n in stored}), "each pair whole, and once"
         assert set(acknowledged) <= set(stored)
+
+
+@pytest.mark.slow
+def test_a_machine_joins_and_is_decommissioned_as_one(tmp_path: Path) -> None:
+    with running_cluster(tmp_path, 3, "--num-groups", "0") as cluster:
+        first = cluster.nodes[0]
+        query(first, FILL)
+        cluster.rpc += rpc_addresses(1, 2)
+        machine = cluster.make_node(3, "--processes", "2")
+        cluster.nodes.append(machine)
+        machine.start()
+        wait_for(lambda: groups_of(machine, 1), READY_SECONDS, "replica in its second process")
+        query(first, "ALTER CLUSTER DECOMMISSION NODE 4")
+        assert machine.wait() == 0
+        assert query(first, COUNT) == [(500,)]

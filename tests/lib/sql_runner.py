@@ -6,6 +6,7 @@ Parser, binder, planner and executor together, without a session or an event loo
 from __future__ import annotations
 
 import random
+from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bind_statement
@@ -43,6 +44,9 @@ class FakeSession:
     async def nextval(self, sequence: Any) -> int:
         self.sequences[sequence.id] = self.sequences.get(sequence.id, 0) + 1
         return self.sequences[sequence.id]
+
+    def drawing(self, sequence_ids: tuple[int, ...], rows: int) -> Any:
+        return nullcontext()
 
     async def sequence_state(self, sequence: Any) -> tuple[int, bool]:
         return self.sequences.get(sequence.id, 1), sequence.id in self.sequences
