@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.fault.test_cluster_change import begin, go_on
 from tests.fault.test_cluster_kill import check
 
@@ -22,7 +22,7 @@ SECONDS = 40
 
 @pytest.fixture(scope="module")
 def switched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[ClusterProcess, Load]]:
-    flags = "--num-groups", "1"
+    flags = "--num-groups", "1", "--fault-injection"
     with running_cluster(tmp_path_factory.mktemp("lives"), 3, *flags) as cluster:
         load = begin(cluster)
         try:
@@ -54,6 +54,33 @@ def test_what_is_written_and_analysed_is_counted_everywhere(cluster: ClusterProc
         query(node, "ANALYZE counted")
     text = "SELECT n_tup_ins, analyze_count FROM pg_stat_user_tables WHERE relname = 'counted'"
     wait_for(lambda: all(query(n, text) == [(6, 3)] for n in cluster.nodes), SECONDS, "the sums")
+
+
+def test_a_schedule_runs_once_while_leaders_hand_over(cluster: ClusterProcess) -> None:
+    """Their lives go on, and with them their runs' transactions."""
+    run = cluster.nodes[0].connect().execute
+    run("CREATE TABLE ticks (at timestamptz)")
+    run(
+        "CREATE SCHEDULE tick CRON '1 second' AS $$ INSERT INTO ticks"
+        " VALUES (current_setting('cron.scheduled_at')::timestamptz); SELECT pg_sleep(0.6) $$"
+    )
+
+    def ticks() -> list[object]:
+        return [at for (at,) in run("SELECT at FROM ticks")]
+
+    for node_id in cluster.node_ids():
+        wait_for(
+            lambda: any(row[5] == "running" for row in run("SHOW SCHEDULE HISTORY tick")),
+            SECONDS,
+            "a run",
+        )
+        transfer = {"transfer": [{"group": 1, "target": node_id}]}
+        assert http(cluster.leader(), "/debug/fault", transfer)[0] == 200
+        before = len(ticks())
+        wait_for(lambda before=before: len(ticks()) > before, SECONDS, "a run's row")
+    run("DROP SCHEDULE tick")
+    found = ticks()
+    assert len(set(found)) == len(found)
 
 
 def test_sessions_outlast_the_leader(cluster: ClusterProcess) -> None:

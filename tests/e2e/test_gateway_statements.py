@@ -1,8 +1,12 @@
-"""Statements that a node runs itself though another one coordinates, beside what bars them."""
+"""Statements that a node runs itself though another one coordinates, beside what bars them.
+
+That is how a cluster works until its version is raised to 9.
+"""
 
 from __future__ import annotations
 
 import threading
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import psycopg
@@ -23,7 +27,11 @@ ROWS = 60
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
     directory = tmp_path_factory.mktemp("gateway_transactions")
-    with running_cluster(directory, 3, "--num-groups", "3") as cluster:
+    older = "from nodedb.member import joining\njoining.WIRE_VERSION = 8\n"
+    (directory / "sitecustomize.py").write_text(older)
+    environment = {"PYTHONPATH": f"{directory}:{Path(__file__).parents[2]}"}
+    with running_cluster(directory, 3, "--num-groups", "3", environment=environment) as cluster:
+        assert dict(query(cluster.nodes[0], "SHOW CLUSTER"))["cluster_version"] == "8"
         yield cluster
 
 

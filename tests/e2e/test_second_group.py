@@ -35,7 +35,7 @@ def pay_and_find(connection: psycopg.Connection, account: int) -> None:
 
 
 def test_it_is_split_under_load(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
         make_accounts(cluster.nodes[0])
         sessions = [node.connect() for node in cluster.nodes]
