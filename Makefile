@@ -26,7 +26,7 @@ WORLD   ?= groups
 LEDGER  ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help setup run test test-all lint fmt bench bench-cluster sim golden clean
+.PHONY: help setup run test test-all lint fmt bench bench-cluster bench-scaling sim golden clean
 
 help: ## List the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -65,6 +65,9 @@ bench: setup ## Side by side with PostgreSQL 15; NAME=one SECONDS=10 ARGS=--full
 
 bench-cluster: setup ## Three nodes beside PostgreSQL with two standbys, and etcd; NAME=one SECONDS=10
 	$(BIN)/python -m bench.cluster --seconds $(SECONDS) $(if $(NAME),--name $(NAME)) $(ARGS)
+
+bench-scaling: setup ## More nodes and processes against fewer, as root; ARGS="--rows select"
+	$(BIN)/python -m bench.scaling --seconds $(SECONDS) $(ARGS)
 
 sim: setup ## Simulated clusters; RUNS=100 FROM=1 JOBS=1, or SEED=42; WORLD=transactions
 	$(BIN)/python -m tests.simulation.run --world $(WORLD) $(if $(SEED),--seed $(SEED) -v,--runs $(RUNS) --from $(FROM)) \

@@ -66,8 +66,10 @@ SCRIPTS = {
         f"\\set id random(1, {1 << 62})\n\\set code random(1, {1 << 62})\n"
         "INSERT INTO member VALUES (:id, :code, 'somebody');\n"
     ),
+    "select": "select-only",
+    "tpcb": "tpcb-like",
 }
-BUILT_IN = {"select": "select-only", "tpcb": "tpcb-like"}
+"""Each row's text, or the name of one of pgbench's own."""
 
 
 class ClusterShape(NamedTuple):
@@ -165,10 +167,10 @@ def fill(server: Server, scale: int) -> None:
 
 
 def measure(
-    servers: list[Server], row: str, seconds: int, options: argparse.Namespace
+    servers: list[Server], ids: list[int], script: str, options: argparse.Namespace
 ) -> Throughput:
-    """Run a row's load at all nodes of a side; the limits begin once the clients are at work."""
-    ids = process_ids(servers)
+    """Run a script at some nodes; processes are limited and timed once the clients are at work."""
+    seconds = options.seconds
     command = [find_program("pgbench"), "-n", "-M", "prepared", "-P", "1"]
     command += [
         "-c",
@@ -176,9 +178,9 @@ def measure(
         "-T",
         str(WARM_UP_SECONDS + seconds + 1),
     ]
-    command += ["-b", BUILT_IN[row]] if row in BUILT_IN else ["-f", "-", "-s", str(options.scale)]
+    command += ["-f", "-", "-s", str(options.scale)] if ";" in script else ["-b", script]
     with ThreadPoolExecutor(len(servers)) as pool:
-        loads = [pool.submit(_rate, command, row, server, seconds) for server in servers]
+        loads = [pool.submit(_rate, command, script, server, seconds) for server in servers]
         time.sleep(WARM_UP_SECONDS - 0.5)
         with limited(ids, options.cores, PERIOD_US):
             time.sleep(0.5)
@@ -189,11 +191,11 @@ def measure(
     return Throughput(rate, sum(used) * 1e6 / (rate * seconds), max(used) / sum(used))
 
 
-def _rate(command: list[str], row: str, server: Server, seconds: int) -> float:
+def _rate(command: list[str], script: str, server: Server, seconds: int) -> float:
     """Run pgbench; returns its transactions a second, by its reports after the warm-up."""
     done = subprocess.run(
         command,
-        input=SCRIPTS.get(row, ""),
+        input=script,
         env=server.environment(),
         capture_output=True,
         text=True,
@@ -240,7 +242,7 @@ def compare(name: str, options: argparse.Namespace) -> Iterator[tuple[str, list[
             fill(servers[0], options.scale)
         for row in loads:
             rounds = [
-                [measure(servers, row, options.seconds, options) for servers in sides]
+                [measure(each, process_ids(each), SCRIPTS[row], options) for each in sides]
                 for _ in range(options.rounds)
             ]
             yield row, [_median(runs) for runs in zip(*rounds, strict=True)]

@@ -21,19 +21,16 @@ DATA_GROUP: Final = 9
 READ_POINT: Final = 10
 STATEMENT_ENTRY: Final = 11
 LIFE: Final = 12
-SYSTEM_ROWS: Final = 13
-UPKEEP: Final = 14
-CATALOG: Final = 15
-WAITS: Final = 16
-TIMESTAMP_BATCH: Final = 17
-SEQUENCE: Final = 18
-NOTIFY: Final = 19
-GROUP_LEADERS: Final = 20
-GROUP_LOAD: Final = 21
-WRITTEN_ROWS: Final = 22
-SCHEDULER_REST: Final = 23
-NOTIFY_DELIVER: Final = 24
-REPLICA_READ: Final = 27
+UPKEEP: Final = 13
+CATALOG: Final = 14
+WAITS: Final = 15
+SEQUENCE: Final = 16
+NOTIFY: Final = 17
+GROUP_LEADERS: Final = 18
+WRITTEN_ROWS: Final = 19
+SCHEDULER_REST: Final = 20
+NOTIFY_DELIVER: Final = 21
+REPLICA_READ: Final = 22
 
 # Streams.
 EXECUTE: Final = 1
@@ -52,17 +49,14 @@ METHOD_NAMES: Final = {
     READ_POINT: "read point",
     STATEMENT_ENTRY: "statement entry",
     LIFE: "life",
-    SYSTEM_ROWS: "system rows",
     SCHEDULER_REST: "scheduler rest",
     WRITTEN_ROWS: "written rows",
     UPKEEP: "upkeep",
     CATALOG: "catalog",
     WAITS: "waits",
-    TIMESTAMP_BATCH: "timestamp batch",
     SEQUENCE: "sequence",
     NOTIFY: "notify",
     GROUP_LEADERS: "group leaders",
-    GROUP_LOAD: "group load",
     NOTIFY_DELIVER: "notify deliver",
     REPLICA_READ: "replica read",
 }

@@ -102,7 +102,9 @@ def test_bytes_are_as_recorded() -> None:
 
 
 def test_every_frame_type_is_recorded() -> None:
-    assert {data[1] for _, data in FRAMES} == f.FRAME_TYPES
+    of_version_9 = f.encode_frame(9, f.DUPLEX, 3, b"hi")
+    assert of_version_9.hex() == "09140000000000020000000000000000000000000000000351cad8776869"
+    assert {data[1] for _, data in FRAMES} | {of_version_9[1]} == f.FRAME_TYPES
 
 
 def test_an_independent_reader_understands_them() -> None:
