@@ -31,7 +31,7 @@ def main() -> None:
             where = "SHOW ROUTING FOR TABLE pgbench_accounts KEY ({})"
             keys = {
                 connection.execute(where.format(key)).fetchall()[0][2] == own: key
-                for key in range(1, 50)
+                for key in range(1, 100_000, 997)
             }
         ratios = []
         for _ in range(options.rounds):

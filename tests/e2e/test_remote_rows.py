@@ -59,9 +59,10 @@ def far_row(cluster: ClusterProcess, table: str) -> int:
     """Make a table, and return the key of a row that the last node has."""
     first, far = cluster.nodes[0], cluster.node_ids()[-1]
     query(first, f"CREATE TABLE {table} {COLUMNS}")
-    query(first, f"INSERT INTO {table} SELECT n, n, 0 FROM generate_series(0, 49) n")
+    query(first, f"INSERT INTO {table} SELECT n, n, 0 FROM generate_series(0, 30000, 331) n")
     text = f"SHOW ROUTING FOR TABLE {table} KEY "
-    return next(key for key in range(50) if query(first, f"{text}({key})")[0][2] == far)
+    keys = range(0, 30000, 331)
+    return next(key for key in keys if query(first, f"{text}({key})")[0][2] == far)
 
 
 @pytest.mark.parametrize("level", ["read committed", "serializable"])
@@ -81,7 +82,7 @@ def test_random_statements_do_what_operators_do(cluster: ClusterProcess, level: 
             assert outcome(fast, text) == outcome(long, text)
             continue
         text = source.choice(STATEMENTS)
-        values = {"id": source.randrange(12), "n": source.randrange(12)}
+        values = {"id": 331 * source.randrange(12), "n": 331 * source.randrange(12)}
         scanning = text.format("long").replace("WHERE id", "WHERE id + 0")
         assert outcome(fast, text.format("fast"), values) == outcome(long, scanning, values), text
     assert outcome(fast, "COMMIT") == outcome(long, "COMMIT")

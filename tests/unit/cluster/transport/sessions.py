@@ -59,6 +59,7 @@ class Side:
         self.messages: dict[int, Callable[[Peer, bytes], None]] = {}
         self.calls: dict[int, Callable[[Peer, bytes], Awaitable[bytes]]] = {}
         self.streams: dict[int, Callable[[Peer, bytes, Any], Awaitable[None]]] = {}
+        self.own_duplex = None
         self.later = timers.later
         self.run = run_without_loop
         name = "dialler:1" if is_dialler else "accepter:1"
