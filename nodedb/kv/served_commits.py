@@ -87,9 +87,9 @@ class ServedCommits(ServedLocks):
             raise Refusal(r.ABORTED, detail="the request is too old")
         keys = [key for _, key, _ in request.writes]
         self._check_lock_lease(request, keys)
+        if self.is_handing_over and request.renewed and not request.lock_lease:
+            raise Refusal(r.NOT_SERVED, detail="its leader is handing it over")
         if request.presumed is not None:
-            if self.is_handing_over:
-                raise Refusal(r.CONFLICT)
             for key, payload in request.presumed:
                 if self.group.newest(key) != payload:
                     raise Refusal(r.CONFLICT)
