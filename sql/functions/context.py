@@ -133,7 +133,7 @@ class SessionServices(Protocol):
         """
 
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
-        """Rows of live system views that all nodes add to, such as pg_stat_activity and pg_locks."""
+        """Rows of live system views that all nodes add to, like pg_stat_activity and pg_locks."""
 
     def current_transaction_id(self) -> int:
         """Return the transaction's number, assigning one (txid_current)."""
