@@ -84,21 +84,9 @@ class Connection(DirectAnswers):
     """
 
     __slots__ = (
-        "_batch_start",
-        "_feed",
-        "_handshake",
-        "_held_output",
-        "_is_amid_batch",
-        "_is_flush_wanted",
-        "_is_input_paused",
-        "_long_input",
-        "_on_end",
-        "_room",
-        "_runner",
-        "encoding",
-        "is_lost",
-        "may_answer_directly",
-        "startup_decoder",
+        "_batch_start", "_feed", "_handshake", "_held_output", "_is_amid_batch", "_is_flush_wanted",
+        "_is_input_paused", "_long_input", "_on_end", "_room", "_runner", "encoding", "is_lost",
+        "may_answer_directly", "startup_decoder",
     )  # fmt: skip
 
     def __init__(

@@ -4,7 +4,7 @@ Somebody always waits for some process, so those that fall silent are barred. Ev
 with one coordinator, and its version is raised amid the faults. A replica that leaves its group
 stays open here; ``tests.simulation.spreading`` removes them.
 
-Watched in addition (PROTOCOL rules 73, 80): no process has a lease in a life that has ended; nothing
+Also watched (PROTOCOL rules 73, 80): no process has a lease in a life that has ended; nothing
 commits at a timestamp from after the end of its life; nothing is collected that a living
 transaction reads; no two transactions have one name.
 """
