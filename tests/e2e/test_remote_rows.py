@@ -1,4 +1,4 @@
-"""Prepared statements on rows that another node leads: the fast path says what the long one does."""
+"""Prepared statements on rows that another node leads, by the fast path."""
 
 from __future__ import annotations
 
