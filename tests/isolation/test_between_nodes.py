@@ -69,7 +69,8 @@ def begin_to_wait(cluster: ClusterProcess, session: Session, text: str) -> None:
 
 def test_waits_look_alike_everywhere(cluster: ClusterProcess, sessions: list[Session]) -> None:
     a, b, c = sessions
-    xid = run(a, "BEGIN; UPDATE r SET v = 'a' WHERE id = 1 RETURNING txid_current()::text").rows
+    run(a, "BEGIN; UPDATE r SET v = 'a' WHERE id = 1")
+    xid = run(a, "SELECT txid_current() % 4294967296").rows  # An xid has no epoch.
     begin_to_wait(cluster, b, "UPDATE r SET v = v || 'b' WHERE id = 1")
     begin_to_wait(cluster, c, "UPDATE r SET v = v || 'c' WHERE id = 1")
     waits = (
