@@ -9,8 +9,10 @@ from msgspec.structs import replace
 from nodedb.kv.holders import Holder, Holders
 from nodedb.txn.deadlocks import Deadlocks
 from nodedb.txn.part import Part
+from nodedb.txn.store import StatementStore
 from nodedb.txn.wait_graph import WaitGraph
 from tests.lib.raft_checks import Violation
+from tests.simulation.living import LivingWorld
 from tests.simulation.row_locks import LockingWorld
 
 _unlock, _turn_of = Holders.unlock, Holders.turn_of
@@ -53,3 +55,15 @@ def test_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(kind, method, mistake)
     with pytest.raises(Violation, match=complaint):
         all(LockingWorld(seed).run() for seed in range(100))
+
+
+@pytest.mark.slow
+def test_a_foreign_keys_check_needs_a_fresh_timestamp(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Rule 81: the newest one that a process has heard of may be from before the lock."""
+
+    async def stay_behind(_self: StatementStore) -> None:
+        pass
+
+    monkeypatch.setattr(StatementStore, "catch_up", stay_behind)
+    with pytest.raises(Violation, match="children without their parent"):
+        all(LivingWorld(seed).run() for seed in range(1, 60))
