@@ -59,6 +59,8 @@ def test_it_goes_on_when_the_only_group_is_split(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3) as cluster:
         leader = cluster.leader(1)
         make_rows(leader)
+        # The build stands at the last row until the split ends this block.
+        leader.connect().execute(f"BEGIN; SELECT FROM t WHERE id = {ROWS} FOR UPDATE")
         build = Statement(leader, "CREATE INDEX t_v ON t (v)")
         wait_for(lambda: query(leader, PROGRESS), 20, "a build under way")
         query(leader, "ALTER GROUP 1 SPLIT")
