@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING, Any
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import ClusterVersionBump
 from cluster.metadata.data import LIVES_VERSION
+from cluster.transport.methods import CATALOG
+from nodedb.member.booking import Booking
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts
@@ -54,6 +56,10 @@ class LivingMember(MovingMember):
         self._give, self.manager.timestamps.give = self.manager.timestamps.give, self._give_noted
         self.metadata.on_cluster_change.append(partial(self.world.note_lives, self))
         self.repeat("lives", 0.2, partial(self.lives.tick, self._is_live))
+        # Groups ask what has become of a cut; the rest of the book takes sessions.
+        booking = Booking.__new__(Booking)
+        booking._transactions, booking._lives = self.manager, self.lives
+        self.lives.on_call(CATALOG, booking._on_question)
 
     def _give_noted(self, count: int = 1) -> int:
         first = self._give(count)
