@@ -37,7 +37,7 @@ class Booked(NamedTuple):
     """A request of this process."""
 
     owner: LockOwner
-    want: m.Want
+    want: m.WantLock
     verdict: Waiter[m.Verdict]
 
 
@@ -59,7 +59,7 @@ class BookClient:
         self.life = life
         self.read: Waiter[None] = Waiter()
         """Done when the process has all proxies, and may serve (PROTOCOL rule 74)."""
-        self.granted: dict[LockOwner, dict[tuple[m.BookResource, int], m.Want]] = {}
+        self.granted: dict[LockOwner, dict[tuple[m.BookResource, int], m.WantLock]] = {}
         self._locks = locks
         self._schedule = schedule
         self._send = send
@@ -81,7 +81,7 @@ class BookClient:
         self, owner: LockOwner, resource: m.BookResource, mode: int, *, waits: bool, now_us: int
     ) -> Booked:
         """Ask for a lock. Who stops waiting for the verdict calls ``withdraw``."""
-        want = m.Want(
+        want = m.WantLock(
             number=next(self._numbers),
             resource=resource,
             mode=mode,
@@ -229,7 +229,7 @@ class BookClient:
         self._proxies.drop((self.life, want.number))
         waiter.set_result(verdict)
 
-    def _give_back(self, want: m.Want) -> None:
+    def _give_back(self, want: m.WantLock) -> None:
         if self._channel is not None:
             session = int(want.session)
             self._given_back.append((self._channel.post(m.GiveBack(want.number)), session))

@@ -34,7 +34,7 @@ RELEASES_MAX: Final = 10_000
 class BookEntry(StandIn):
     """One lock that is held or wanted."""
 
-    def __init__(self, name: m.EntryName, want: m.Want) -> None:
+    def __init__(self, name: m.EntryName, want: m.WantLock) -> None:
         super().__init__(name, want)
         self.attempt = 0
         """Names the present request to its proxies; 0 while it is not the entry's turn."""
@@ -121,7 +121,7 @@ class BookKeeper:
 
     def _on_note(self, life: int, note: m.BookNote) -> None:
         match note:
-            case m.Want():
+            case m.WantLock():
                 self._on_want(BookEntry((life, note.number), note))
             case m.GiveBack() if entry := self._entries.get((life, note.number)):
                 self._remove(entry)
@@ -219,7 +219,7 @@ class BookKeeper:
         for each in (entry, *overtaken):
             self._queue(each, is_sure=is_sure)
 
-    def _overtaken_by(self, want: m.Want) -> list[BookEntry]:
+    def _overtaken_by(self, want: m.WantLock) -> list[BookEntry]:
         if not want.held:
             return []
         line = [
@@ -307,7 +307,7 @@ class BookKeeper:
         self.locks.forget(entry)
         self.locks.release_all(entry)
 
-    def _note_release(self, want: m.Want) -> None:
+    def _note_release(self, want: m.WantLock) -> None:
         self._released.setdefault(want.resource, {})[want.mode] = self._catalog_index()
         self._released.move_to_end(want.resource)
         if len(self._released) > RELEASES_MAX:

@@ -39,7 +39,7 @@ class _Note(msgspec.Struct, frozen=True, array_like=True):
 # From a process
 
 
-class Want(_Note, frozen=True, tag=1):
+class WantLock(_Note, frozen=True, tag=1):
     """A session asks for a lock; to a new keeper, with ``is_granted``, it says that it has one.
 
     ``held`` are the modes in which the session has the resource already.
@@ -122,7 +122,7 @@ class PlaceProxy(_Note, frozen=True, tag=14):
     """Have a proxy keep an entry's place in the queue, or with an ``attempt`` take the lock."""
 
     name: EntryName
-    want: Want
+    want: WantLock
     attempt: int
 
 
@@ -145,7 +145,7 @@ class IdsGiven(_Note, frozen=True, tag=17):
     first: int
 
 
-ProcessNote = Want | GiveBack | AllTold | ProxyOutcome | StillWaiting | Echoed | WantIds
+ProcessNote = WantLock | GiveBack | AllTold | ProxyOutcome | StillWaiting | Echoed | WantIds
 KeeperNote = Survey | AllListed | Verdict | PlaceProxy | DropProxy | Echo | IdsGiven
 BookNote = ProcessNote | KeeperNote
 

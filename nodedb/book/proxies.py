@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.book.message import EntryName, PlaceProxy, ProxyOutcome, Want
+from nodedb.book.message import EntryName, PlaceProxy, ProxyOutcome, WantLock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 class StandIn:
     """The owner of one lock in a table other than its session's own, or on its way there."""
 
-    def __init__(self, name: EntryName, want: Want) -> None:
+    def __init__(self, name: EntryName, want: WantLock) -> None:
         self.name = name
         self.want = want
         self.started = want.started

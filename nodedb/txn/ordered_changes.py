@@ -73,12 +73,12 @@ class OrderedChanges:
             index = await self._decide(transaction, make, CatalogChangeAt(b"", transaction.life))
             await self._publish(index)
             return index
-        prepared_index, timestamp = self._cluster().applied_index, 0
+        began_index, timestamp = self._cluster().applied_index, 0
         self.deciding.add(part.id)
         try:
             timestamp = await part.prepare_for(METADATA_GROUP)
             draft = CatalogChangeAt(
-                b"", transaction.life, part.id, timestamp, prepared_index=prepared_index
+                b"", transaction.life, part.id, timestamp, prepared_index=began_index
             )
             index = await self._decide(transaction, make, draft)
         except SqlError as error:
