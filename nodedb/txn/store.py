@@ -148,6 +148,8 @@ class StatementStore(RowReads):
         at = 0
         while (at := self._insert_from(codec, makers, rows, at)) < len(rows):
             await self.acquire(*self.contended)
+            if self._routed is not None and self._manager.has_lives:
+                await self._routed.lock_to_write(codec, makers, (), rows[at : at + 1])
 
     async def _insert_alone(self, codec: TableCodec, rows: Sequence[Row]) -> bool:
         """Insert rows without locks, if the table is this transaction's and has none among them."""
@@ -189,6 +191,8 @@ class StatementStore(RowReads):
         row_key = self._row_key(codec, codec.decode_clustering(pointer))
         if row_key in self._transaction.writes or self._is_settled(row_key):
             return True
+        if self._routed is not None and self._manager.has_lives:
+            self._routed.part.give_back([entry_key])  # Who has the row may ask for it next.
         self.contended = row_key, ROW_SHARE_LOCK
         return False
 
