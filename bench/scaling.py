@@ -117,14 +117,14 @@ def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[
         ]
         try:
             if shape != ClusterShape():
-                wait_for(lambda: is_spread(servers[0], shape), SPREAD_SECONDS, "spread vshards")
+                wait_for(lambda: is_balanced(servers[0], shape), SPREAD_SECONDS, "spread vshards")
             yield servers
         except Exception:
             print(*(node.log()[-2000:] for node in cluster.nodes), sep="\n", file=sys.stderr)
             raise
 
 
-def is_spread(server: Server, shape: ClusterShape) -> bool:
+def is_balanced(server: Server, shape: ClusterShape) -> bool:
     """Tell whether every process leads about its share of the vshards, and none is to move."""
     text = "SELECT count(*) FROM [SHOW RANGES] GROUP BY leaseholder"
     with contextlib.suppress(psycopg.OperationalError), server.connect() as connection:

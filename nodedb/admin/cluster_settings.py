@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cluster.metadata.command import Batch, ClusterVersionBump, Setting
+from cluster.metadata.data import LIVES_VERSION
 from cluster.metadata.settings import (
     BY_NAME,
     ELECTION_SETTINGS,
@@ -105,7 +106,9 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
             span=statement.name_span,
             hint="nodedb_internal.settings lists them.",
         )
-    if setting.is_fixed:
+    if _wants_group_for_each_process(statement):
+        require_version(session.node, LIVES_VERSION, "a data group for each process")
+    elif setting.is_fixed:
         raise CantChangeRuntimeParam(
             f'parameter "{setting.name}" cannot be changed after the cluster was founded'
         )
@@ -122,6 +125,12 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
     except BadSetting as error:
         raise InvalidParameterValue(error.message, hint=error.hint) from error
     return Setting(statement.node_id, setting.name, value)
+
+
+def _wants_group_for_each_process(statement: AlterCluster) -> bool:
+    """Tell whether it is the one change that the number of groups allows: to leave it open."""
+    name = statement.name.lower()
+    return name == "num_groups" and join_values(name, statement.values or ()) == "0"
 
 
 def _can_promise(session: SessionContext) -> bool:

@@ -18,7 +18,7 @@ from sql.binder.bound import RowExpr
 from sql.binder.comparison import bind_row_subquery
 from sql.binder.dispatch import bind
 from sql.binder.subscript_target import Slot, slot_of
-from sql.binder.targets import expand_row_items, is_spread
+from sql.binder.targets import expand_row_items, is_row_star
 from sql.binder.view_target import Destination, NotWritable
 from sql.errors import FeatureNotSupported, GeneratedAlways, SqlSyntaxError
 from sql.types.catalog import is_row
@@ -105,7 +105,7 @@ def _written_for(assignment: Assignment, column: str) -> Expression | None:
     value = assignment.value
     if len(assignment.columns) == 1 and not assignment.column_spans:
         return value
-    if not isinstance(value, RowConstructor) or any(map(is_spread, value.items)):
+    if not isinstance(value, RowConstructor) or any(map(is_row_star, value.items)):
         return None
     return value.items[assignment.columns.index(column)]
 
@@ -136,7 +136,7 @@ def _assigned_values(
     if len(columns) == 1 and not (assignment.column_spans and isinstance(value, RowConstructor)):
         return [value_or_default(state, value, scope)]
     if isinstance(value, RowConstructor):
-        if any(is_spread(item) for item in value.items):
+        if any(is_row_star(item) for item in value.items):
             spread: list[BoundExpr | None] = [*expand_row_items(state, value.items, scope)]
         else:
             spread = [value_or_default(state, item, scope) for item in value.items]

@@ -84,7 +84,7 @@ def bind_targets(state: BindState, targets: tuple[Target, ...], scope: Scope) ->
     return entries
 
 
-def is_spread(item: Expression) -> bool:
+def is_row_star(item: Expression) -> bool:
     """Tell whether an item of a list stands for several: ``t.*`` and ``(x).*``."""
     return isinstance(item, Star) or (isinstance(item, FieldSelect) and item.field == "*")
 
@@ -93,7 +93,7 @@ def note_targets(
     recorder: Recorder, targets: tuple[Target, ...], entries: list[TargetEntry]
 ) -> None:
     """Note what the expressions of a select list were bound to; stars make it hard to tell."""
-    if any(is_spread(t.expression) for t in targets):
+    if any(is_row_star(t.expression) for t in targets):
         return
     for target, entry in zip(targets, entries, strict=False):
         recorder.bound[id(target.expression)] = entry.expression

@@ -24,7 +24,7 @@ WHOLE = [(ROWS, ROWS * (ROWS + 1) // 2)]
 HELD = "SELECT group_id, role, members FROM [SHOW RAFT GROUPS] WHERE role <> 'none' AND vshards > 0"
 
 
-def is_spread(nodes: list[NodeProcess], copies: int) -> bool:
+def is_balanced(nodes: list[NodeProcess], copies: int) -> bool:
     """Tell whether each group with rows has so many voters and no other replica, evenly."""
     held = [query(node, HELD) for node in nodes]
     counts = Counter(row[0] for rows in held for row in rows)
@@ -38,7 +38,7 @@ def is_spread(nodes: list[NodeProcess], copies: int) -> bool:
 
 def spread(cluster: ClusterProcess, copies: int) -> None:
     query(cluster.nodes[0], f"ALTER CLUSTER SET replication_factor = {copies}")
-    wait_for(lambda: is_spread(cluster.running(), copies), 60, f"{copies} replicas of each group")
+    wait_for(lambda: is_balanced(cluster.running(), copies), 60, f"{copies} replicas of each group")
 
 
 @pytest.fixture(scope="module")
@@ -96,7 +96,7 @@ def test_replicas_come_go_and_come_again_and_no_block_fails(cluster: ClusterProc
         nonlocal done
         with connection.transaction():
             connection.execute("UPDATE item SET n = n + 1 WHERE id <= 20")
-            is_over = is_spread(cluster.nodes, copies)
+            is_over = is_balanced(cluster.nodes, copies)
         done += 1
         return is_over
 

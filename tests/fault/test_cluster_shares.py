@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from tests.e2e.cluster_process import ClusterProcess, query, wait_for
-from tests.e2e.test_placement import is_spread
+from tests.e2e.test_placement import is_balanced
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,7 +36,7 @@ def test_another_node_is_full_until_rows_are_removed(tmp_path: Path) -> None:
     with pair(tmp_path, "--map-bytes", str(16 << 20)) as cluster:
         first = cluster.nodes[0]
         query(first, "ALTER CLUSTER SET rebalance_interval = 0")
-        wait_for(lambda: is_spread(cluster.nodes, 1), 60, "a group on each node")
+        wait_for(lambda: is_balanced(cluster.nodes, 1), 60, "a group on each node")
 
         def refusal() -> str:
             try:

@@ -137,7 +137,8 @@ def test_an_old_cluster_is_upgraded_raised_and_spreads_its_rows(tmp_path: Path) 
                 go_on(load)
             describe(load, began)
             wait_for(lambda: is_raised(leader), READY_SECONDS, "the new version")
-            wait_for(lambda: _is_spread(cluster), READY_SECONDS, "rows led by every node")
+            query(leader, "ALTER CLUSTER SET num_groups = 0")
+            wait_for(lambda: _is_balanced(cluster), READY_SECONDS, "rows led by every node")
             go_on(load)
         finally:
             load.stop()
@@ -146,7 +147,7 @@ def test_an_old_cluster_is_upgraded_raised_and_spreads_its_rows(tmp_path: Path) 
         assert set(load.errors) <= {"57P01", "lost"}
 
 
-def _is_spread(cluster: ClusterProcess) -> bool:
+def _is_balanced(cluster: ClusterProcess) -> bool:
     counted = "SELECT count(*) FROM [SHOW ROUTING] GROUP BY group_id"
     counts = [count for (count,) in query(cluster.nodes[0], counted)]
     return len(counts) >= 3 and max(counts) < 2 * min(counts) and cluster.leads_everywhere()

@@ -125,7 +125,7 @@ def test_a_machine_is_lost_with_all_its_processes(tmp_path: Path) -> None:
         wanted = len(acknowledged) + 100
         wait_for(lambda: len(acknowledged) > wanted, READY_SECONDS, "further commits")
 
-    def is_spread() -> bool:
+    def is_balanced() -> bool:
         held = [sorted([*groups_of(node, 0), *groups_of(node, 1)]) for node in nodes]
         is_alike = held[0] == held[1] == held[2] == sorted(set(held[0]))
         return is_alike and all(groups_of(node, 1) for node in nodes) and cluster.is_whole()
@@ -133,7 +133,7 @@ def test_a_machine_is_lost_with_all_its_processes(tmp_path: Path) -> None:
     with contextlib.closing(cluster), ThreadPoolExecutor(6) as pool:
         try:
             cluster.start()
-            wait_for(is_spread, READY_SECONDS, "replica of each group on each machine")
+            wait_for(is_balanced, READY_SECONDS, "replica of each group on each machine")
             assert [row[0] for row in query(nodes[0], "SHOW NODES")] == [1, 2, 3]
             query(nodes[0], "CREATE TABLE pairs (id serial PRIMARY KEY, n int)")
             writers = [pool.submit(write, node) for node in nodes * 2]

@@ -24,6 +24,7 @@ from typing import Final, NamedTuple
 
 from tests.simulation import ledger
 from tests.simulation.living import LivingWorld
+from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.moves import LoneWorld, MovingWorld
 from tests.simulation.placement import PlacementWorld
 from tests.simulation.short_commits import HastyShortWorld, ShortWorld
@@ -40,6 +41,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "short": ShortWorld,
     "hasty-short": HastyShortWorld,
     "lives": LivingWorld,
+    "restless": RestlessWorld,
     "spreading": SpreadingWorld,
     "moves": MovingWorld,
     "lone": LoneWorld,

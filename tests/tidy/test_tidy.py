@@ -324,9 +324,8 @@ def test_rules_of_the_protocol_are_there_and_tested() -> None:
     """Those that the source cites by number, and the tests that the page names for them."""
     page = text_of("docs/protocol.md")
     rules = dict(re.findall(r"^\| (\d+) \|.*\| ([^|]+) \|$", page, re.M))
-    (kept,) = re.findall(r"^Numbers (.*) are kept", page, re.M)
     numbers = [int(number) for number in rules]
-    assert numbers == [n for n in range(numbers[-1] + 1) if str(n) not in re.findall(r"\d+", kept)]
+    assert numbers == list(range(len(numbers)))
     assert len(rules) > 70
     cited = {
         number
