@@ -129,8 +129,8 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
 
 def _wants_group_for_each_process(statement: AlterCluster) -> bool:
     """Tell whether it is the one change that the number of groups allows: to leave it open."""
-    name = statement.name.lower()
-    return name == "num_groups" and join_values(name, statement.values or ()) == "0"
+    values = [str(value) for value in statement.values or ()]
+    return statement.name.lower() == "num_groups" and values == ["0"]
 
 
 def _can_promise(session: SessionContext) -> bool:
