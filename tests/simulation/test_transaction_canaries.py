@@ -24,7 +24,7 @@ SEEDS = {
     "lock lease not checked": 4,
     "no wait for an intent": 1,
     "no wait for an absent key's intent": 25,
-    "serves without lease": 30,
+    "serves without lease": 99,
     "serves before its own entry": 9,
     "oracle starts below the window": 2,
     "deposed oracle answers": 3,
