@@ -78,9 +78,8 @@ def collector(monkeypatch: pytest.MonkeyPatch) -> Iterator[Collector]:
 
 
 def test_a_statement_is_one_trace_over_all_nodes(tmp_path: Path, collector: Collector) -> None:
-    flags = "--num-groups", "3", "--otlp-endpoint", collector.endpoint
+    flags = "--num-groups", "1", "--otlp-endpoint", collector.endpoint
     with running_cluster(tmp_path, 3, *flags) as cluster:
-        wait_for(cluster.leads_everywhere, 20, "groups led elsewhere")
         client = next(node for node in cluster.nodes if node is not cluster.leader())
         statement = "INSERT INTO traced SELECT i, i FROM generate_series(1, 50) i"
         text = "INSERT INTO traced SELECT i, i FROM generate_series($1, $2) i"
@@ -95,17 +94,31 @@ def test_a_statement_is_one_trace_over_all_nodes(tmp_path: Path, collector: Coll
         # Each node sends what it has in its own time, and a span after those of its parts.
         wait_for(lambda: roots(collector, "SELECT int $1"), 10, "the last statement's own span")
         wait_for(lambda: len(runs(collector, text)) == 1, 10, "the coordinator's")
-    root, *parts = collector.trace_of(text)
+    root, *_ = collector.trace_of(text)
     (run,) = runs(collector, text)
     assert run["db.query.text"] == text
     assert run["node"] != root["node"], "the coordinator's"
-    requests = [span for span in parts if span["parent"] == run["id"]]
-    assert {span["nodedb.group"] for span in requests if span["name"] == "Prepare"} == {1, 2, 3}
-    assert all(0 <= span["seconds"] <= run["seconds"] <= root["seconds"] for span in requests)
+    assert 0 <= run["seconds"] <= root["seconds"]
     assert "secret" not in str(collector.spans)
     assert roots(collector, "CREATE ROLE traced PASSWORD $1")
     failed = collector.trace_of("SELECT $1 / $2")
     assert failed[0]["db.response.status_code"] == "22012"
+
+
+def test_requests_to_groups_are_parts_of_a_statement(tmp_path: Path, collector: Collector) -> None:
+    flags = "--num-groups", "3", "--otlp-endpoint", collector.endpoint
+    text = "INSERT INTO spread SELECT generate_series($1, $2)"
+    with running_cluster(tmp_path, 3, *flags) as cluster:
+        wait_for(cluster.leads_everywhere, 20, "groups led elsewhere")
+        with cluster.nodes[-1].connect() as connection:
+            connection.execute("CREATE TABLE spread (id int PRIMARY KEY)")
+            connection.execute("INSERT INTO spread SELECT generate_series(1, 50)")
+        (root,) = wait_for(lambda: roots(collector, text), 10, "the statement's span")
+    requests = runs(collector, text)
+    ends = {s["nodedb.group"]: s["name"] for s in requests if s["name"] in ("Prepare", "Commit")}
+    assert sorted(ends) == [1, 2, 3]
+    assert sorted(ends.values()) == ["Commit", "Prepare", "Prepare"]
+    assert all(0 <= span["seconds"] <= root["seconds"] for span in requests)
 
 
 def roots(collector: Collector, text: str) -> list[dict[str, Any]]:
