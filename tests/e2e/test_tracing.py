@@ -112,7 +112,7 @@ def test_requests_to_groups_are_parts_of_a_statement(tmp_path: Path, collector: 
         wait_for(cluster.leads_everywhere, 20, "groups led elsewhere")
         with cluster.nodes[-1].connect() as connection:
             connection.execute("CREATE TABLE spread (id int PRIMARY KEY)")
-            connection.execute("INSERT INTO spread SELECT generate_series(1, 50)")
+            connection.execute("INSERT INTO spread SELECT generate_series(1, 500)")
         (root,) = wait_for(lambda: roots(collector, text), 10, "the statement's span")
     requests = runs(collector, text)
     ends = {s["nodedb.group"]: s["name"] for s in requests if s["name"] in ("Prepare", "Commit")}

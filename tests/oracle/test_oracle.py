@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import re
 from collections import Counter
+from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
 import pytest
@@ -19,6 +20,8 @@ from runner import Answer, Server, compare, run_file
 from statements import RECORDED, corpus_files, read_statements
 
 from sql.functions.builtin import REGISTRY
+from tests.e2e.cluster_process import ClusterProcess, wait_for
+from tests.e2e.test_placement import is_balanced
 from tests.lib.forced_plans import FORCES
 
 if TYPE_CHECKING:
@@ -65,6 +68,23 @@ def forced(request: pytest.FixtureRequest) -> Iterator[Server]:
 )
 def test_answers_do_not_depend_on_the_plan(path: Path, forced: Server) -> None:
     test_answers_as_postgresql(path, forced)
+
+
+@pytest.fixture(scope="module")
+def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    """A node that has a third of the rows, and has to ask another for timestamps and the book."""
+    flags = "--num-groups", "0", "--replication-factor", "1", "--set", "autovacuum=off"
+    with closing(ClusterProcess(tmp_path_factory.mktemp("cluster"), 3, *flags)) as cluster:
+        cluster.start()
+        wait_for(lambda: is_balanced(cluster.nodes, 1), 60, "a group on each node")
+        node = next(node for node in cluster.nodes if node is not cluster.leader())
+        yield Server("127.0.0.1", node.port, user="nodedb", maintenance="nodedb")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", corpus_files(), ids=lambda path: path.stem)
+def test_answers_do_not_depend_on_the_node(path: Path, member: Server) -> None:
+    test_answers_as_postgresql(path, member)
 
 
 @pytest.mark.parametrize("path", corpus_files(), ids=lambda path: path.stem)
