@@ -13,7 +13,7 @@ from __future__ import annotations
 import sys
 from contextvars import copy_context
 from inspect import CO_COROUTINE
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from greenlet import getcurrent, greenlet
 
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.functions.programs import RoutineCaller
 
+_Result = TypeVar("_Result")
 _idle: Final[list[Fiber]] = []
 """Between two steps. One thread, one loop: they are the thread's."""
 
@@ -95,14 +96,17 @@ class Fiber(greenlet):
         Raises what the runner's ``on_pause`` raises.
         """
         runner = self.runner
-        if runner is None or runner.on_pause is None:
-            return
-        waiting = runner.on_pause()
+        if runner is not None and runner.on_pause is not None:
+            self.wait(runner.on_pause())
+
+    def wait(self, work: Coroutine[Any, None, _Result]) -> _Result:
+        """Await something amid the function that calls this."""
         try:
             while True:
-                self.block(waiting.send(None))
-        except StopIteration:
-            return
+                self.block(work.send(None))
+        except StopIteration as end:
+            result: _Result = end.value
+            return result
 
     def block(self, waiter: Waiter[Any]) -> None:
         """Leave the function that calls this until a waiter is done."""

@@ -31,6 +31,10 @@ WRITTEN_ROWS: Final = 19
 SCHEDULER_REST: Final = 20
 NOTIFY_DELIVER: Final = 21
 REPLICA_READ: Final = 22
+CHANGED_KEYS: Final = 23
+CHANGED_KEYS_HERE: Final = 24
+NOTIFY_LAST: Final = 25
+NOTIFY_LAST_HERE: Final = 26
 
 # Streams.
 EXECUTE: Final = 1
@@ -59,5 +63,9 @@ METHOD_NAMES: Final = {
     GROUP_LEADERS: "group leaders",
     NOTIFY_DELIVER: "notify deliver",
     REPLICA_READ: "replica read",
+    CHANGED_KEYS: "changed keys",
+    CHANGED_KEYS_HERE: "changed keys here",
+    NOTIFY_LAST: "notify last",
+    NOTIFY_LAST_HERE: "notify last here",
 }
 STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot"}

@@ -113,8 +113,10 @@ class BookKeeper:
         for lock in {request.lock for request in self.locks.waiting()}:
             owners = (*lock.holders, *(request.owner for request in lock.queue))
             awaited |= _lives_of(owners)
-        # Reads on followers wait for a catalog change that is under way.
-        return awaited | _lives_of(self.locks.holders(m.CATALOG_COMMIT, m.COMMIT_MODE))
+        # Reads on followers wait for a catalog change that is under way, listeners for a commit.
+        for turn in (m.CATALOG_COMMIT, m.NOTIFY_COMMIT):
+            awaited |= _lives_of(self.locks.holders(turn, m.COMMIT_MODE))
+        return awaited
 
     def _catalog_index(self) -> int:
         return max(self._applied_index(), self._heard_index)

@@ -107,7 +107,7 @@ def apply_change(snapshot: CatalogSnapshot, change: CatalogChange, index: int) -
 
 
 class OutOfIds(Exception):
-    """The process's range of ids is used up: the statement asks for more, and begins again."""
+    """The process's range of ids is used up."""
 
 
 class IdAllocator:
@@ -179,6 +179,7 @@ class CatalogOverlay:
         "_puts",
         "_snapshot",
         "base",
+        "fetch_ids",
         "statements",
     )
 
@@ -186,6 +187,8 @@ class CatalogOverlay:
         self.base = base
         self.statements: list[str] = []
         self._allocate = allocate
+        self.fetch_ids: Callable[[], None] = lambda: None
+        """Called when there is no id left, before that counts."""
         self._puts: dict[int, AnyDescriptor] = {}
         self._deletes: dict[int, int] = {}
         """Ids, with the versions that were deleted."""
@@ -246,7 +249,14 @@ class CatalogOverlay:
 
     def allocate_id(self) -> int:
         """Return a fresh id for an object, a constraint, an index or a storage."""
-        result = self._next_id if self._allocate is None else self._allocate()
+        if self._allocate is None:
+            result = self._next_id
+        else:
+            try:
+                result = self._allocate()
+            except OutOfIds:
+                self.fetch_ids()
+                result = self._allocate()
         self._next_id = max(self._next_id, result + 1)
         return result
 

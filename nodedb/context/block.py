@@ -13,15 +13,21 @@ pages.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol
 
 from nodedb.book.message import COMMIT_MODE, NOTIFY_COMMIT
 from nodedb.catalog.changes import Author, CatalogOverlay, IdAllocator, OverlayMark
 from nodedb.context.advisory_locks import SessionLockOwner
 from nodedb.context.portals import Portals
 from nodedb.errors import LeaderChanged
+from nodedb.lives.calls import in_background, started
 from nodedb.txn.prepared_rows import LONG_BYTES
-from sql.errors import InFailedSqlTransaction, InvalidSavepointSpecification, NoActiveSqlTransaction
+from sql.errors import (
+    InFailedSqlTransaction,
+    InvalidSavepointSpecification,
+    NoActiveSqlTransaction,
+    StatementCompletionUnknown,
+)
 from sql.executor.foreign_keys import DeferredChecks, DeferredMark
 
 if TYPE_CHECKING:
@@ -30,6 +36,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
     from nodedb.kv.completions import CompletionRecord
     from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.part import Part
     from nodedb.txn.store import StatementStore
     from nodedb.txn.transaction import Mark, Transaction
     from nodedb.variables.settings import Settings
@@ -40,6 +47,19 @@ if TYPE_CHECKING:
 PLAIN_WRITES_MAX: Final = 256
 """A transaction of more writes is committed by a coroutine, which lets others in between."""
 BlockState = Literal["idle", "implicit", "open", "failed"]
+
+
+class CommitNews(Protocol):
+    """A transaction's notifications, for all processes; one at a time in the cluster."""
+
+    async def foretell(self) -> None:
+        """Say that they may come, before the commit. Raises 40001, 57P03."""
+
+    async def tell(self) -> None:
+        """Have them delivered."""
+
+    async def call_off(self, *, may_have_committed: bool) -> None:
+        """Say that they will not come."""
 
 
 class _Savepoint(NamedTuple):
@@ -155,8 +175,7 @@ class TransactionBlock:
         self.before_commit: list[Callable[[], None]] = []
         """What adds to the transaction's writes at its end."""
         self.on_commit: list[Callable[[], None]] = []
-        self.announce: Callable[[], Awaitable[None]] | None = None
-        """Awaited after the commit, before the next transaction that has one may commit."""
+        self.announce: CommitNews | None = None
         self.on_each_commit: Callable[[Transaction], None] | None = None
         """Adds to every transaction that ``commit`` ends: a schedule's run records itself."""
         self.on_rollback: list[Callable[[], None]] = []
@@ -258,6 +277,11 @@ class TransactionBlock:
             self._manager.check_life(transaction)
         transaction.life = self._manager.life
         self.point_store = None
+
+    @property
+    def part(self) -> Part | None:
+        """What the transaction has in the data groups, where there are several."""
+        return None if self.transaction is None else self.transaction.part
 
     @property
     def may_repeat(self) -> bool:
@@ -379,6 +403,9 @@ class TransactionBlock:
                     callback()
                 if self.on_each_commit is not None:
                     self.on_each_commit(transaction)
+                if transaction.cleared and overlay is not None and not overlay.is_changed:
+                    # No entry says that these ids were used: after a restart others get them.
+                    transaction.forget_cleared()
                 await self._manager.prepare_commit(transaction)
                 change = None
                 if overlay is not None and overlay.is_changed:
@@ -396,11 +423,14 @@ class TransactionBlock:
                     await self._manager.table_locks.take(
                         transaction, NOTIFY_COMMIT, COMMIT_MODE, owner=announcer
                     )
+                    await self._interrupts.wait(started(self.announce.foretell()))
                 index = await self._manager.commit(transaction, change)
-            except BaseException:
-                self.announce = None
-                if announcer is not None:
-                    self._manager.table_locks.release_all(announcer)
+            except BaseException as error:
+                news, self.announce = self.announce, None
+                if news is not None and announcer is not None:
+                    is_open = isinstance(error, StatementCompletionUnknown)
+                    telling = news.call_off(may_have_committed=is_open)
+                    in_background(self._announce(announcer, telling))
                 self.rollback()
                 raise
         callbacks = self.on_commit
@@ -409,15 +439,14 @@ class TransactionBlock:
             callback()
         if index:
             self.catalog_index = index
-        if announcer is not None:
-            await self._announce(announcer)
+        if announcer is not None and self.announce is not None:
+            news, self.announce = self.announce, None
+            await self._announce(announcer, news.tell())
         return index
 
-    async def _announce(self, announcer: SessionLockOwner) -> None:
-        announce, self.announce = self.announce, None
-        assert announce is not None
+    async def _announce(self, announcer: SessionLockOwner, telling: Awaitable[None]) -> None:
         try:
-            await announce()
+            await telling
         finally:
             self._manager.table_locks.release_all(announcer)
 

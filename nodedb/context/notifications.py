@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from nodedb.clock import Clock
-    from nodedb.context.block import TransactionBlock
+    from nodedb.context.block import CommitNews, TransactionBlock
 
 CHANNEL_BYTES_MAX: Final = 63
 PAYLOAD_BYTES_MAX: Final = 7999
@@ -72,10 +72,10 @@ class Announcer(Protocol):
     def is_on(self) -> bool:
         """Tell whether sessions listen in their own processes."""
 
-    async def announce(
+    def news_of(
         self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
-    ) -> None:
-        """Have every process ``deliver`` them."""
+    ) -> CommitNews:
+        """Return what has every process ``deliver`` them."""
 
 
 class _Pending:
@@ -214,7 +214,7 @@ class NotificationHub:
         if self.announcer is not None and self.announcer.is_on:
             pending.is_announced = True
             sent = session.database_id, session.process_id, list(pending.notifications)
-            session.block.announce = partial(self.announcer.announce, *sent)
+            session.block.announce = self.announcer.news_of(*sent)
 
     def _warn(self, session: ChannelUser, share: float) -> None:
         now = self._clock.monotonic()
@@ -257,6 +257,16 @@ class NotificationHub:
         del listeners[session.process_id]
         if not listeners:
             del self._listeners[key]
+
+    def listeners_of(self, database_id: int, channels: Iterable[str] | None) -> list[int]:
+        """Return the sessions here that listen to one of some channels; None: to any."""
+        if channels is None:
+            channels = [
+                name for its_database, name in self._listeners if its_database == database_id
+            ]
+        return sorted(
+            {n for name in channels for n in self._listeners.get((database_id, name), ())}
+        )
 
     def deliver(
         self, database_id: int, sender: int, notifications: Iterable[tuple[str, str]]

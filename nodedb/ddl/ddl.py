@@ -34,6 +34,7 @@ from nodedb.ddl import online_index
 from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
 from nodedb.ddl.events import WatchedCommand
 from nodedb.execution import constraints
+from nodedb.fibers import own_fiber
 from nodedb.kv.locks import ROW_EXCLUSIVE
 from sql.ast.ddl import CreateIndex, Drop, Rename
 from sql.catalog.descriptor import Sequence, Table
@@ -49,7 +50,8 @@ if TYPE_CHECKING:
 ATTEMPTS_MAX: Final = 100
 """Attempts of one statement before it gives up with 40001."""
 STATEMENT_IDS: Final = 16
-"""Descriptor ids that a statement begins with; one that needs more begins again."""
+"""Descriptor ids that a statement begins with."""
+FURTHER_IDS: Final = 64
 
 
 async def run_ddl(
@@ -105,6 +107,7 @@ async def change_catalog(
     block = session.block
     transaction = block.ensure_transaction(session.query_start)
     overlay = block.ensure_overlay()
+    overlay.fetch_ids = partial(_fetch_ids, session)
     environment = SessionDdlEnvironment(session, in_block=in_block)
     await session.node.transactions.bar_gateway_transactions(transaction)
     await constraints.forget_settled(session)
@@ -137,13 +140,19 @@ async def change_catalog(
                 return tag
         except LookAgain:
             pass
-        except OutOfIds:
+        except OutOfIds:  # Only without a fiber: no client's statement.
             id_count *= 8
         overlay.rollback(before)
         session.node.transactions.rollback_to(transaction, rows, release_locks=False)
         block.undo_callbacks(callbacks)
         del session.notices[notice_count:]
     raise SerializationFailure("could not serialize access due to concurrent update")
+
+
+def _fetch_ids(session: SessionContext) -> None:
+    """Wait for ids amid a statement: begun again, it would draw from sequences a second time."""
+    if (fiber := own_fiber()) is not None:
+        fiber.wait(reserve_ids(session, FURTHER_IDS))
 
 
 async def reserve_ids(session: SessionContext, count: int) -> None:

@@ -82,8 +82,8 @@ class Holder:
         self.lock_lease = lock_lease
         self.modes: dict[bytes, int] = {}
         """What it has locked, and in which strongest mode."""
-        self.numbers: dict[bytes, int] = {}
-        """The number of the last request for each key."""
+        self.numbers: dict[tuple[bytes, int], int] = {}
+        """The number of the last request for each key in each mode."""
         self.is_declared = False
         """Its plain locks are among them, which have no numbers: none is given back any more."""
         self.piece_count = 0
@@ -153,7 +153,7 @@ class Holders:
     def take_numbered(self, holder: Holder, key: bytes, mode: int) -> bool:
         """Do the same for the holder's newest request."""
         if self.locks.try_acquire(holder, key, mode):
-            holder.numbers[key] = holder.number
+            holder.numbers[key, mode] = holder.number
             if holder.modes.get(key, 0) < mode:
                 holder.modes[key] = mode
             return True
@@ -173,7 +173,7 @@ class Holders:
                 holder.modes[key] = max(mode, holder.modes.get(key, 0))
             _end_poll(holder)
 
-        holder.numbers[key] = holder.number
+        holder.numbers[key, mode] = holder.number
         holder.is_wanted = True  # Others may come to stand behind it.
         self.locks.enqueue(holder, key, mode).on_done(ended)
 
@@ -219,23 +219,23 @@ class Holders:
         holder.number = max(holder.number, request.last_number + 1)
         if 0 <= holder.wait_number <= request.last_number:
             self.leave_line(holder)
-
-        def is_meant(key: bytes) -> bool:
-            is_held = self.locks.modes_of(holder, key) != 0
-            return is_held and holder.numbers.get(key, 0) <= request.last_number
-
-        keys = list(filter(is_meant, request.keys))
-        for key in keys:
-            holder.modes.pop(key, None)
-        self.locks.release_rows(holder, keys)
-        for key, modes in request.weakened:
-            if is_meant(key):
-                holder.modes[key] = kept = max(mode for mode in ROW_MODES if mode & modes)
-                # It may have been locked so by a plain call, of which nothing is written here.
-                self.locks.try_acquire(holder, key, kept)
-                for mode in ROW_MODES:
-                    if not mode & modes:
-                        self.locks.release(holder, key, mode)
+        locks, numbers, freed = self.locks, holder.numbers, []
+        for key, left in (*((key, 0) for key in request.keys), *request.weakened):
+            # Mode by mode: a later request for the key keeps only what it has asked for.
+            held = locks.modes_of(holder, key)
+            kept = [
+                mode
+                for mode in ROW_MODES
+                if mode <= held
+                and (mode & left or numbers.get((key, mode), 0) > request.last_number)
+            ]
+            if kept:
+                holder.modes[key] = max(kept)
+                locks.weaken_row(holder, key, max(kept))
+            elif held:
+                holder.modes.pop(key, None)
+                freed.append(key)
+        locks.release_rows(holder, freed)
 
     def free(self, transaction_id: int) -> None:
         """End a transaction's lock lease."""

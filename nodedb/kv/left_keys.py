@@ -1,7 +1,7 @@
 """The keys of one data group that rows have left, for whoever read them before and now locks them.
 
 What that is for says ``nodedb.txn.moves``. This is memory of one term of the group's leader, which
-a transaction tells before it commits.
+a transaction tells before it commits. For what it lacks see ``nodedb.txn.key_changes``.
 """
 
 from __future__ import annotations
@@ -24,6 +24,8 @@ class LeftKeys:
 
     def __init__(self) -> None:
         self.by_key: dict[bytes, deque[LeftKey]] = {}
+        self.known_since = 0
+        """At or below this timestamp rows may have left keys unnoted."""
         self._order: deque[LeftKey] = deque()
 
     def record(self, left: LeftKey, watermark: int) -> None:
@@ -31,13 +33,22 @@ class LeftKeys:
         order = self._order
         while order and (order[0].timestamp <= watermark or len(order) >= LEFT_KEYS_MAX):
             oldest = order.popleft()
+            self.doubt(oldest.timestamp)
             known = self.by_key[oldest.key]
             if known[0] is oldest:
                 known.popleft()
             if not known:
                 del self.by_key[oldest.key]
         order.append(left)
-        self.by_key.setdefault(left.key, deque(maxlen=PER_KEY_MAX)).append(left)
+        known = self.by_key.setdefault(left.key, deque(maxlen=PER_KEY_MAX))
+        # Of two rows in turn that left for good, the second says all that the first does.
+        if len(known) == PER_KEY_MAX and (known[0].new_key or known[1].new_key):
+            self.doubt(known[0].timestamp)
+        known.append(left)
+
+    def doubt(self, timestamp: int) -> None:
+        """Note that not all is known of the commits up to a timestamp."""
+        self.known_since = max(self.known_since, timestamp)
 
     def of(self, keys: Iterable[bytes]) -> list[LeftKey]:
         """Return what is known of some keys."""

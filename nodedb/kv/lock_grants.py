@@ -96,7 +96,8 @@ class LockGrants(MovingGroup):
             if not holders.take_numbered(holder, key, request.mode):
                 return None
         left = holders.left_keys
-        return Granted(holder.lock_lease, versions, left.of(keys) if left.by_key else ())
+        moves = left.of(keys) if left.by_key else ()
+        return Granted(holder.lock_lease, versions, moves, -1, left.known_since)
 
     def _admit(self, request: TakeLocks) -> Holder:
         """Return the locks of who asks, unless he may have no more."""
@@ -149,6 +150,7 @@ class LockGrants(MovingGroup):
             [versions.get(key) for key in keys],
             holders.left_keys.of(taken),
             holder.wait_version if request.wait_ms else -1,
+            holders.left_keys.known_since,
         )
 
     async def _stand_in_line(self, request: TakeLocks, holder: Holder) -> None:
@@ -204,7 +206,9 @@ class LockGrants(MovingGroup):
             if each.started != request.transaction_id
         ]
         versions = list(map(self.group.newest_version, keys))
-        return Inspected(versions, lockers, holders.left_keys.of(keys))
+        return Inspected(
+            versions, lockers, holders.left_keys.of(keys), holders.left_keys.known_since
+        )
 
     # Ending
 
@@ -217,6 +221,8 @@ class LockGrants(MovingGroup):
         before = [group.newest_version(key)[0] for key, _, _ in request.moves]
 
         def record() -> None:
+            if request.is_partial:
+                left_keys.doubt(group.last_timestamp)
             # Nobody else could write these keys: a newer version is this transaction's commit.
             for (key, new_key, vshard), earlier in zip(request.moves, before, strict=True):
                 timestamp = group.newest_version(key)[0]

@@ -473,6 +473,14 @@ class LockTable:
         ]
         self._release(owner, list(keys))
 
+    def weaken_row(self, owner: LockOwner, key: bytes, mode: int) -> None:
+        """Leave an owner a row in one mode, which is no stronger than one that it has."""
+        current = self._locks[key]
+        lock = current if isinstance(current, QueuedLock) else self._inflate(key, current)
+        lock.holders[owner] = mode
+        lock.modes |= mode
+        self._grant_waiters(lock)
+
     def release(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Release one mode on one resource (advisory unlock); False if it was not held."""
         current = self._locks.get(resource)

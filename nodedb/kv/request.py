@@ -16,6 +16,7 @@ from typing import Any, Final, Union
 
 import msgspec
 
+from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.effects import Write
 from nodedb.kv.move_requests import MoveAnswer, MoveRequest
 from nodedb.kv.recent_writes import Range
@@ -116,6 +117,11 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     presumed: Presumed | None = None
     """It has no locks, and waits for nobody: ``CONFLICT`` unless these keys hold these payloads,
     and nobody has locked what it writes."""
+
+    @property
+    def open_until(self) -> int:
+        """The last timestamp that it may get (PROTOCOL rule 85); a large one travels longer."""
+        return self.renewed + COMMIT_SPAN + len(self.writes) * WRITE_SPAN
 
 
 class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
@@ -365,7 +371,9 @@ MOVED: Final = "moved"
 """Its vshards have left the group, or are being moved: it is to be routed again."""
 BEFORE_TERM: Final = "before the term"
 """It has no locks here, and may be a late copy of what an earlier leader has refused. It is taken
-when it comes again with a newer timestamp."""
+when it comes again with a newer timestamp. So is one that has outlasted ``Commit.open_until``."""
+COMMIT_SPAN: Final = pack_timestamp(4000)
+WRITE_SPAN: Final = pack_timestamp(1)
 CONFLICT: Final = "conflict"
 """Something it has read was changed, or is about to be."""
 TOO_OLD: Final = "too old"

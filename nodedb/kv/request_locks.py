@@ -102,6 +102,8 @@ class NoteLeftKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3
     transaction_id: int
     lock_lease: int
     moves: list[tuple[bytes, bytes | None, int]]
+    is_partial: bool = False
+    """More rows may leave their keys than the transaction has kept track of."""
 
 
 class LeftKey(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -124,6 +126,8 @@ class Granted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
     left: Sequence[LeftKey] = ()
     found: int = -1
     """The timestamp of the key's version when its line was joined; -1: it was free."""
+    known_since: int = 0
+    """``left`` is complete above this timestamp."""
 
 
 class Inspected(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
@@ -132,6 +136,7 @@ class Inspected(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
     versions: list[tuple[int, bytes | None]]
     lockers: list[tuple[bytes, int, int]]
     left: list[LeftKey]
+    known_since: int
 
 
 LockingRequest = Union[Lock, Release, Unlock, Touch, TakeLocks, InspectKeys, NoteLeftKeys]

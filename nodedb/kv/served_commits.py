@@ -289,6 +289,10 @@ class ServedCommits(ServedLocks):
                 # With the timestamp came all ends of lives below it (rule 73).
                 self._end(name, term)
                 answer.set_result(r.Refused(r.FENCED))
+            elif timestamp - request.renewed > r.COMMIT_SPAN and timestamp > request.open_until:
+                # Its sender may have given up, and let go of its tables (rule 85).
+                self.pending.remove(name)
+                answer.set_result(r.Refused(r.BEFORE_TERM))
             else:
                 pending.bound = timestamp - 1
                 commit = (

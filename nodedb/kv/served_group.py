@@ -126,11 +126,15 @@ class ServedGroup:
         before, self._term, self._began = self._holders, term, 0
         self._newest.observe(self.group.last_timestamp)
         self._holders = Holders(term, self._schedule, self._now)
+        self._doubt_left_keys()
         prepared = [self._restored(intent) for intent in self._records.intents.values()]
         # Whoever waited goes on in here, and must find all of it.
         self.pending.replace(prepared)
         before.end()
         self._date_later()
+
+    def _doubt_left_keys(self) -> None:
+        self._holders.left_keys.doubt(self.group.last_timestamp)
 
     def _date_later(self) -> None:
         Runner(self._date(self._term), ignore_silence).step()
@@ -149,6 +153,7 @@ class ServedGroup:
     def _restored(self, intent: Intent) -> Pending:
         """Lock again what a prepared transaction has locked (rules 27, 31)."""
         holder = self._holders.add(intent.transaction_id)
+        holder.on_free = self._doubt_left_keys  # It has told the last leader.
         keys = [key for _, key, _ in intent.writes]
         for key, mode in {**dict.fromkeys(keys, ROW_UPDATE), **dict(intent.locks)}.items():
             # Two may meet where one writes without a lock, and the other gave up waiting for that.

@@ -56,7 +56,7 @@ class ServedLocks(ServedReads):
             for key, mode in request.keys:
                 if request.is_gateway and self._is_locked_plainly(key, mode):
                     raise Refusal(r.LOCK_TIMEOUT)
-                holder.numbers[key] = max(request.number, holder.numbers.get(key, 0))
+                holder.numbers[key, mode] = max(request.number, holder.numbers.get((key, mode), 0))
                 if not holders.take(holder, key, mode):
                     await holders.wait(holder, key, mode, deadline - self._now())
                     self._serve()

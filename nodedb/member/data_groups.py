@@ -19,6 +19,7 @@ from nodedb.member.fencing import Fencing
 from nodedb.member.gateway_statements import GatewayStatements
 from nodedb.member.group_calls import GroupCalls
 from nodedb.member.group_timestamps import GroupTimestamps
+from nodedb.member.key_change_calls import KeyChangeCalls
 from nodedb.member.local_replicas import LocalReplicas, StoredGroups
 from nodedb.member.moving import VshardMover
 from nodedb.member.touching import Touching
@@ -127,6 +128,7 @@ class DataGroups:
         if self._metadata.cluster.has_lives and not (manager.leader_term or manager.is_committing):
             manager.has_lives = True
             WaitCalls(self._member, self.router).attach()
+            KeyChangeCalls(lives, self._metadata, self.router).attach()
             lives.on_barred.append(self._bar)
             for term in (0, self._metadata.cluster.fence[0]):
                 self._bar(0, term)

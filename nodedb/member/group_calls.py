@@ -17,11 +17,12 @@ from cluster.transport.methods import DATA_GROUP
 from nodedb.kv import request as r
 from nodedb.kv.exchange import ANSWER_SECONDS, Exchange
 from nodedb.kv.group_requests import GroupRequests, begin_answer
+from nodedb.kv.silent_peers import SilentPeers
 from nodedb.member.replica_reads import READS, ReplicaReads
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Callable
 
     from cluster.transport.api import Peer
     from nodedb.catalog.metadata import MetadataState
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
     from nodedb.txn.manager import TransactionManager
 
 _FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare, r.FenceVshards
+_NO_GROUP: Final = -1
+"""Any process refuses a request to it at once, in the same words."""
 _ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
 """(group, life of the coordinator or 0, request)."""
 
@@ -60,12 +63,14 @@ class GroupCalls(GroupRequests):
         self._replica_reads = ReplicaReads(member, transactions)
         self._fencing = fencing
         self._decided = decided
+        self._silent = SilentPeers(transactions.schedule, self._probe)
 
     def attach(self) -> None:
         """Begin to answer."""
         router = self._transactions.router
         assert router is not None
         self._routing = router.routing
+        router.coordinator.is_silent = lambda group: self._silent.is_silent(self._leader_of(group))
         self._transport.own_duplex = partial(self.make_exchange, router.coordinator.newest)
         self._transport.on_call(DATA_GROUP, self._on_request)
         self.serve(r.Status, lambda request, _life: begin_answer(self._decided.status(request)))
@@ -81,7 +86,31 @@ class GroupCalls(GroupRequests):
     def _leader_of(self, group_id: int) -> int:
         return self._member.directory.leader_of(group_id)
 
+    def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
+        """Also give up a request that lasts when its peer turns out to be silent."""
+        if group_id == _NO_GROUP:
+            return False
+        self._silent.doubt(node_id)
+        return self._silent.is_silent(node_id) or super()._is_led_elsewhere(group_id, node_id)
+
+    def _probe(self, node_id: int, on_end: Callable[[bool], None]) -> None:
+        request = r.AskApplied()
+        expected = self._answer(_NO_GROUP, request, 0, 0)
+
+        def answered(answer: r.Answer | None) -> None:
+            on_end(answer == expected)
+
+        try:
+            self._connected(node_id).ask(_NO_GROUP, request, 0, answered)
+        except PeerUnavailable:
+            answered(None)
+
     def _exchange_with(self, node_id: int) -> Exchange:
+        if self._silent.is_silent(node_id):
+            raise PeerUnavailable("its leader does not answer")
+        return self._connected(node_id)
+
+    def _connected(self, node_id: int) -> Exchange:
         address = self._member.address_of(node_id) if node_id else None
         if address is None:
             raise PeerUnavailable("it has no leader")

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from cluster.transport.methods import SCHEDULER_REST, UPKEEP
 from nodedb.admin.rebalancing import STEP_SECONDS, Rebalancer
 from nodedb.member.booking import Booking
+from nodedb.member.left_storage import SWEEP_SECONDS, LeftStorage
 from nodedb.member.notify_calls import NotifyCalls
 from nodedb.member.sequence_calls import SequenceCalls
 from nodedb.member.switching import propose_gently
@@ -43,9 +44,15 @@ def join_sessions(
     leadership.on_begin.append(sessions.sequences.forget_all)
     SequenceCalls(sessions.sequences, sessions.metadata, leadership, lives, groups.calls).attach()
     NotifyCalls(
-        sessions.notifications, lives, lambda: leadership.leader_term, sessions.schedule
+        sessions.notifications,
+        lives,
+        lambda: leadership.leader_term,
+        sessions.schedule,
+        partial(_end_listeners, sessions),
     ).attach()
     Booking(member, sessions).attach()
+    left_storage = LeftStorage(groups.router, sessions.metadata)
+    member.supervisor.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
     # First: the others make sessions forget what they had.
     lives.on_end.insert(0, partial(_end_attached_sessions, sessions))
     for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):
@@ -73,6 +80,18 @@ def _end_attached_sessions(sessions: SessionManager) -> None:
                 hint="Connect again.",
             )
             sessions.front_end.terminate(session.process_id, error)
+
+
+def _end_listeners(sessions: SessionManager, database_id: int, channels: list[str] | None) -> None:
+    """End the sessions that may have missed notifications of a commit (57P01)."""
+    for process_id in sessions.notifications.listeners_of(database_id, channels):
+        if sessions.front_end is not None:
+            error = AdminShutdown(
+                "terminating connection because notifications for it may have been lost",
+                detail="A process was lost while a transaction with notifications committed.",
+                hint="Connect again.",
+            )
+            sessions.front_end.terminate(process_id, error)
 
 
 def _attached_by(session: SessionContext) -> str:

@@ -29,6 +29,8 @@ class TemporarySchemas:
 
     def on_barred(self, node_id: int) -> None:
         """Note that a process's sessions with temporary tables have ended."""
+        if node_id in self._sessions.metadata.cluster.lives:
+            return  # It sees to them itself, and the catalog may have those of its new life too.
         self._barred = {
             schema.id
             for process_id, schema in self._schemas()

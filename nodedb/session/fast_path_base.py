@@ -256,6 +256,8 @@ class FastRollback(_FastControl):
         session = self._session
         if session.block.state not in _BLOCK_STATES or not self._is_free(parameters):
             return None
+        if (part := session.block.part) is not None and part.life and part.lock_leases:
+            return None  # It waits for the rows' leaders.
         self._begin()
         session.rollback()
         self._note(0)

@@ -429,10 +429,13 @@ class Session:
             self.request.log.note_error(error)
         session.opened_plans = []
         was_implicit = self._block.state in ("idle", "implicit")
+        part = self._block.part
         self._block.fail()
         if was_implicit:
             self._portals.end_transaction(committed=False)
         self.request.end()
+        if part is not None:
+            await part.unlocked()
 
     def interrupt(self, error: Exception) -> None:
         """Have the running statement raise an error at its next safe point."""

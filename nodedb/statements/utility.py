@@ -75,7 +75,7 @@ async def execute_utility(  # one case per statement
         case u.CommitStatement():
             return await transactions.commit(session, statement)
         case u.Rollback():
-            return transactions.rollback(session, statement)
+            return await transactions.rollback(session, statement)
         case u.Savepoint():
             session.block.savepoint(statement.name)
             return Result("SAVEPOINT")
@@ -83,8 +83,7 @@ async def execute_utility(  # one case per statement
             session.block.release(statement.name)
             return Result("RELEASE")
         case u.RollbackToSavepoint():
-            session.block.rollback_to(statement.name)
-            return Result("ROLLBACK")
+            return await transactions.rollback_to(session, statement)
         case u.PrepareTransaction():
             return transactions.prepare_transaction(
                 session, statement, in_multi_statement=in_multi_statement

@@ -27,13 +27,21 @@ async def commit(session: SessionContext) -> None:
         block.rollback()
         raise
     if block.state == "failed":
-        session.rollback()
+        await roll_back(session)
         return
     if session.trace is not None:
         session.trace_transaction()
     await block.commit()
     if portals:
         portals.end_transaction(committed=True)
+
+
+async def roll_back(session: SessionContext) -> None:
+    """Roll the running transaction back, and wait until its rows are free."""
+    part = session.block.part
+    session.rollback()
+    if part is not None:
+        await part.unlocked()
 
 
 async def end_copy(session: SessionContext) -> None:

@@ -15,6 +15,7 @@ from nodedb.context.api import Result
 from nodedb.context.characteristics import apply_modes
 from nodedb.execution import as_of
 from nodedb.transaction_control.committing import commit as commit_transaction
+from nodedb.transaction_control.committing import roll_back
 from sql.errors import (
     ActiveSqlTransaction,
     NoActiveSqlTransaction,
@@ -82,7 +83,7 @@ async def commit(session: SessionContext, statement: u.CommitStatement) -> Resul
     return Result("ROLLBACK" if failed else "COMMIT")
 
 
-def rollback(session: SessionContext, statement: u.Rollback) -> Result:
+async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
     """ROLLBACK."""
     if session.block.state in ("idle", "implicit"):
         if statement.chain:
@@ -90,12 +91,20 @@ def rollback(session: SessionContext, statement: u.Rollback) -> Result:
                 "ROLLBACK AND CHAIN can only be used in transaction blocks"
             )
         session.notice("WARNING", "25P01", "there is no transaction in progress")
-        session.rollback()
+        await roll_back(session)
         return Result("ROLLBACK")
     characteristics = session.settings.characteristics()
-    session.rollback()
+    await roll_back(session)
     if statement.chain:
         _chain(session, characteristics)
+    return Result("ROLLBACK")
+
+
+async def rollback_to(session: SessionContext, statement: u.RollbackToSavepoint) -> Result:
+    """ROLLBACK TO SAVEPOINT."""
+    session.block.rollback_to(statement.name)
+    if (part := session.block.part) is not None:
+        await part.unlocked()
     return Result("ROLLBACK")
 
 

@@ -102,7 +102,7 @@ class DistributedTransaction:
     """Another node coordinates, and has named this one (``nodedb.txn.gateway_transactions``)."""
     life = 0
     """Of its process when it began, where every process coordinates."""
-    undecided_in = 0
+    open_until = 0
     checked_at = 0
     """With lives: the timestamp that constraints are checked at (rule 81)."""
     is_long = False
@@ -274,7 +274,10 @@ class DistributedTransaction:
     async def rollback(self) -> None:
         """Forget everything, and free the locks."""
         for group_id in sorted(self._asked | self.lock_leases.keys()):
-            self._coordinator.later(self._tell(group_id, r.Release(self.id)))
+            self._coordinator.later(self._unlock(group_id, r.Release(self.id)))
+
+    async def _unlock(self, group_id: int, request: r.Unlock | r.Release) -> None:
+        await self._tell(group_id, request)
 
     async def _tell(self, group_id: int, request: r.Request) -> None:
         await self._coordinator.until_served(group_id, request, REQUEST_SECONDS)
@@ -441,6 +444,8 @@ class DistributedTransaction:
         refusal = next((a for a in answers if not isinstance(a, r.Prepared)), None)
         if refusal is not None:
             self._abort_in(groups)
+            if self.life and isinstance(refusal, CannotConnectNow):
+                raise refusal
             raise refusal_error(refusal) if isinstance(refusal, r.Refused) else conflict()
         bounds = [answer.bound for answer in answers if isinstance(answer, r.Prepared)]
         return await self._commit_timestamp(groups, max(bounds))

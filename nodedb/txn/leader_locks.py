@@ -187,6 +187,7 @@ class LeaderLocks:
                 if isinstance(answer, Inspected):
                     part.seen.update(zip(some, answer.versions, strict=True))
                     part.note_left(answer.left)
+                    part.left_since = max(part.left_since, answer.known_since)
                     lockers += answer.lockers
                 else:
                     await self._before_next_try(group_id, answer)
@@ -241,6 +242,8 @@ class LeaderLocks:
         ):
             # A deletion since its snapshot would have stayed behind in the vshard's old group.
             version = part.snapshot + 1, None
+        if granted.known_since > part.left_since:  # noqa: PLR1730  no call for each row
+            part.left_since = granted.known_since
         before = part.modes.get(key)
         transaction.held.append(StrongerLock(key, before) if before else key)
         part.known[key], part.modes[key], part.places[key] = version, mode, group_id
@@ -254,7 +257,7 @@ class LeaderLocks:
         is_busy = answer is not None and (answer.reason == r.MOVED or answer.blockers)
         if is_busy or not self._pause:
             self._unserved_until = coordinator.now() + REQUEST_SECONDS
-        if coordinator.now() > self._unserved_until:
+        if coordinator.now() > self._unserved_until or coordinator.is_silent(group_id):
             reason = "its leader does not answer" if answer is None else answer.detail
             raise unreachable(group_id, reason or "it has no leader")
         self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX) or PAUSE_SECONDS_MIN

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from cluster.ids import METADATA_GROUP
 from nodedb.kv import request as r
 from nodedb.txn.refusals import outcome_unknown, unreachable
 from nodedb.waiter import Runner, Waiter
+from sql.errors import CannotConnectNow
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -23,8 +26,6 @@ PAUSE_SECONDS_MIN: Final = 0.01
 PAUSE_SECONDS_MAX: Final = 0.3
 FRESH_SECONDS: Final = 10.0
 """A commit begins with a timestamp no older than that: abort marks are kept for a while only."""
-UNDECIDED_SECONDS: Final = 30.0
-"""Longer than a connection lasts that delivers nothing."""
 FORGET_SECONDS: Final = 0.1
 """For so long decisions are gathered that their primary may forget."""
 
@@ -54,6 +55,8 @@ class LeaderRequests:
         self.now = now
         self.fresh_at = now()
         """When ``newest`` was last known to be a timestamp of the present."""
+        self.is_silent: Callable[[int], bool] = lambda _: False
+        """Tells whether a group's leader has not answered for as long as anybody waits for one."""
         self._confirmed: dict[int, list[int]] = {}
 
     def _send_by_asking(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
@@ -78,14 +81,12 @@ class LeaderRequests:
         for primary, names in confirmed.items():
             self.later(self.tell(primary, r.Forget(tuple(names))))
 
-    async def until_decided(self, primary: int, transaction_id: int) -> None:
-        """Wait until a commit that was given up has happened, or cannot any more (rule 18)."""
-        request = r.Status(transaction_id, known=self.newest.value)
-        deadline = self.now() + UNDECIDED_SECONDS
-        while (seconds := deadline - self.now()) > 0:
-            answer, _ = await self.until_served(primary, request, seconds)
-            if isinstance(answer, r.Ended) and answer.outcome >= 0:
-                return
+    async def until_past(self, timestamp: int) -> None:
+        """Wait, however long, for a fresh timestamp above this one."""
+        while True:
+            with suppress(CannotConnectNow):
+                if await self.timestamp(REQUEST_SECONDS) > timestamp:
+                    return
             await self.pause(PAUSE_SECONDS_MAX)
 
     async def tell(self, group_id: int, request: r.Request) -> None:
@@ -99,8 +100,8 @@ class LeaderRequests:
             try:
                 timestamp = await self._allocate()
             except r.Unanswered as error:
-                if self.now() > deadline:
-                    raise unreachable(0, str(error)) from error
+                if self.now() > deadline or self.is_silent(METADATA_GROUP):
+                    raise unreachable(METADATA_GROUP, str(error)) from error
             else:
                 self.newest.observe(timestamp)
                 self.fresh_at = self.now()
@@ -136,15 +137,15 @@ class LeaderRequests:
                     reason = answer.detail or "it has no leader"
                     if answer.blockers:
                         deadline = self.now() + seconds
-            if self.now() > deadline:
+            if self.now() > deadline or self.is_silent(group_id):
                 is_open = is_open and isinstance(request, _DECISIVE)
                 raise outcome_unknown() if is_open else unreachable(group_id, reason)
             await self.pause(pause)
             pause = min(2 * pause, PAUSE_SECONDS_MAX)
 
-    async def pause(self, seconds: float) -> None:
-        """Let time pass."""
-        waiter: Waiter[None] = Waiter()
+    async def pause(self, seconds: float, unless: Waiter[None] | None = None) -> None:
+        """Let time pass; less if somebody completes a waiter."""
+        waiter: Waiter[None] = unless or Waiter()
         self._schedule.later(seconds, partial(_wake, waiter))
         await waiter
 

@@ -329,17 +329,16 @@ class TransactionManager(RunningTransactions):
         elif isinstance(error, StatementCompletionUnknown):
             transaction.is_unknown = True
             part, transaction.part = transaction.presumed or transaction.part, None
-            if self.router is not None and part is not None and part.undecided_in:
+            if self.router is not None and part is not None and part.open_until:
                 leaders = self.router.coordinator
-                decided = leaders.until_decided(part.undecided_in, part.id)
-                leaders.later(self._keep_locks(transaction, decided))
+                leaders.later(self._keep_locks(transaction, leaders.until_past(part.open_until)))
         self._end(transaction)
 
-    async def _keep_locks(self, transaction: Transaction, decided: Awaitable[None]) -> None:
-        """Keep the tables of a commit as they are for as long as it may still come (rule 52)."""
+    async def _keep_locks(self, transaction: Transaction, expired: Awaitable[None]) -> None:
+        """Keep the tables of a commit as they are while it may still get a timestamp (rule 85)."""
         held, transaction.held = transaction.held, []
         try:
-            await decided
+            await expired
         finally:
             transaction.held = held
             self.table_locks.release_all(transaction)

@@ -9,7 +9,8 @@ ask, and cursors, for the row that they stand on; none of them outlives the proc
 Where every process coordinates, the leader of the old key remembers (``nodedb.kv.left_keys``).
 
 Limits: ``TRANSACTION_MOVES_MAX`` in one transaction, ``MOVES_MAX`` in all. What is beyond them is
-forgotten, and then a moved row counts as deleted, a row inserted again as the old one.
+forgotten, and then a moved row counts as deleted, a row inserted again as the old one. Where
+every process coordinates that is 40001 instead (``nodedb.txn.key_changes``).
 """
 
 from __future__ import annotations

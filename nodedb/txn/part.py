@@ -7,6 +7,7 @@ can be interrupted as any other of the session.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -31,9 +32,9 @@ from nodedb.txn.distributed import (
     keys_by_group,
     refusal_error,
 )
-from nodedb.txn.moves import RowMove, net_moves
+from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove, net_moves
 from nodedb.waiter import Runner, Waiter
-from sql.errors import ConfigurationLimitExceeded
+from sql.errors import ConfigurationLimitExceeded, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Hashable, Iterable, Mapping, Sequence
@@ -46,6 +47,8 @@ if TYPE_CHECKING:
 
 WAIT_MS: Final = 1000
 GATEWAY_WAIT_MS: Final = 50
+UNLOCK_SECONDS: Final = 1.0
+"""How long a client is kept waiting for leaders to confirm that its rows are free."""
 TAKEN_AT_ONCE: Final = 20_000
 LONG_BYTES: Final = 16 << 20
 """A transaction of more is staged: an entry goes to each peer as one message."""
@@ -127,6 +130,12 @@ class Part(DistributedTransaction):
 
     ``vshards`` are those of keys that do not tell themselves.
     """
+
+    left_since = 0
+    """``left`` is complete above this timestamp, unless vshards have moved."""
+    vouched: tuple[bytes, int, int] | None = None
+    """A table's prefix, and two timestamps between which none of its rows has left its key."""
+    _unlocked: Waiter[None] | None = None
 
     def __init__(
         self, coordinator: Coordinator, timestamp: int, level: Level, local: LocalGroups
@@ -300,12 +309,16 @@ class Part(DistributedTransaction):
     async def tell_moves(self, moves: Sequence[RowMove]) -> None:
         """Tell the leaders of keys where their rows go, ahead of the commit."""
         by_group: dict[int, list[tuple[bytes, bytes | None, int]]] = {}
+        if is_partial := len(moves) >= TRANSACTION_MOVES_MAX:
+            by_group = {group_id: [] for group_id in self.lock_leases}
         for key, new_key in net_moves(moves).items():
             if (group_id := self.places.get(key, 0)) in self.lock_leases:
                 vshard = 0 if new_key is None else self.vshard_of(new_key)
                 by_group.setdefault(group_id, []).append((key, new_key, vshard))
         leases = self.lock_leases
-        await self._all([(g, NoteLeftKeys(self.id, leases[g], m)) for g, m in by_group.items()])
+        await self._all(
+            [(g, NoteLeftKeys(self.id, leases[g], m, is_partial)) for g, m in by_group.items()]
+        )
 
     def vshard_of(self, key: bytes) -> int:
         """Return the vshard of a key: by its distribution key, or by all of it."""
@@ -338,12 +351,21 @@ class Part(DistributedTransaction):
             request = r.Unlock(self.id, lock_lease, freed, weakened, self.lock_count)
             self._coordinator.later(self._unlock(group_id, request))
 
-    async def _unlock(self, group_id: int, request: r.Unlock) -> None:
+    async def _unlock(self, group_id: int, request: r.Unlock | r.Release) -> None:
         self.unlocking_count += 1
         try:
-            await self._tell(group_id, request)
+            with suppress(SqlError):  # The locks go when they have been silent.
+                await self._tell(group_id, request)
         finally:
             self.unlocking_count -= 1
+        if not self.unlocking_count and self._unlocked is not None:
+            self._unlocked.set_result(None)
+
+    async def unlocked(self) -> None:
+        """Wait until what it has given back is free: NOWAIT at any node must not find it locked."""
+        if self.unlocking_count and self.life:
+            self._unlocked = Waiter()
+            await self._coordinator.pause(UNLOCK_SECONDS, self._unlocked)
 
     # Locks under one coordinator
 

@@ -21,17 +21,17 @@ class PresumedKeys:
         "id",
         "life",
         "lock_leases",
+        "open_until",
         "payloads",
         "reads",
         "snapshot",
         "trace",
-        "undecided_in",
     )
 
     def __init__(self, name: int, life: int) -> None:
         self.id = self.snapshot = name
         self.life = life
-        self.undecided_in = 0
+        self.open_until = 0
         self.payloads: dict[bytes, bytes | None] = {}
         """Of keys that it writes."""
         self.lock_leases: dict[int, int] = {}

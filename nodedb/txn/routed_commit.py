@@ -19,16 +19,20 @@ from nodedb.kv.effects import (
     encode_effects,
 )
 from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.keys import PREFIX
 from nodedb.kv.vshard_fences import written_vshards
 from nodedb.memory import STEP_BYTES
 from nodedb.txn import requests
 from nodedb.txn.change_commit import commit_change
+from nodedb.txn.key_changes import ANY_TABLE
 from nodedb.txn.leader_requests import FRESH_SECONDS
+from nodedb.txn.moves import TRANSACTION_MOVES_MAX
 from nodedb.txn.prepared_rows import PIECE_BYTES
 from nodedb.txn.refusals import outcome_unknown
 from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Runner, Waiter
+from sql.errors import StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -201,6 +205,8 @@ def _admitted(
 async def _commit_by_requests(
     router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
 ) -> int:
+    tables = _with_changed_keys(transaction) if router.running.has_lives else ()
+    router.key_changes.begin(tables)
     try:
         if transaction.writes:
             await _hand_over_writes(router, transaction)
@@ -214,8 +220,19 @@ async def _commit_by_requests(
             check_life = partial(router.running.check_life, transaction) if part.life else None
             router.running.note_moves(transaction, await part.commit(check_life))
         return 0
+    except StatementCompletionUnknown:
+        if tables:
+            router.key_changes.note_unknown(transaction.part.open_until if transaction.part else 0)
+        raise
     finally:
+        router.key_changes.end(tables)
         router.relocation.end_commit(transaction)
+
+
+def _with_changed_keys(transaction: Transaction) -> list[bytes]:
+    if len(transaction.moves) >= TRANSACTION_MOVES_MAX:
+        return [ANY_TABLE]
+    return sorted({move.key[: PREFIX.size] for move in transaction.moves})
 
 
 async def _hand_over_writes(router: Router, transaction: Transaction) -> None:

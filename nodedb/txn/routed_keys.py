@@ -17,8 +17,10 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.kv.keys import TIMESTAMP_MAX, vshard_of
+from nodedb.errors import SurelyNotCommitted
+from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
+from nodedb.lives.calls import started
 from nodedb.txn.distributed import gather, keys_by_group
 from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
@@ -264,7 +266,31 @@ class RoutedKeys:
             asked.add(current)
             await self.at_leaders.inspect({current: self.part.vshard_of(current)})
             current = follow(self.part.left, key, since, self.timestamp)
+        await self._check_left(key, self.part.seen[key], since)
         return current
+
+    async def check_followed(self, places: Iterable[ShardedKey]) -> None:
+        """Raise 40001 if rows that were read, and then locked, may have left their keys unnoted."""
+        part = self.part
+        if max(part.left_since, self.router.routing.last_cut) > self.timestamp:
+            for key, _ in places:
+                if key in part.known and key not in self.transaction.writes:
+                    await self._check_left(key, part.known[key], self.timestamp)
+
+    async def _check_left(self, key: bytes, newest: tuple[int, bytes | None], since: int) -> None:
+        part, table = self.part, key[: PREFIX.size]
+        until = max(part.left_since, self.router.routing.last_cut)
+        is_unchanged = newest[1] is not None and newest[0] <= since
+        if until <= since or is_unchanged or part.vouched == (table, since, until):
+            return
+        asked = started(self.router.may_keys_have_changed(table, since))
+        if await self.transaction.interrupts.wait(asked):
+            raise SurelyNotCommitted(
+                "could not serialize access due to concurrent update",
+                detail="A row may have got another key, which its group's leader does not know.",
+                hint="The transaction might succeed if retried.",
+            )
+        part.vouched = table, since, until
 
     async def read_keys(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
         """Return payloads for this statement: own earlier writes, else as of its timestamp."""

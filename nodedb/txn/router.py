@@ -19,6 +19,7 @@ from nodedb.kv.locks import ROW_UPDATE, rows_in
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import Coordinator, Level
 from nodedb.txn.gateway_transactions import GatewayTransactions
+from nodedb.txn.key_changes import KeyChanges
 from nodedb.txn.leader_requests import PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.local_groups import LocalGroups, NotAtHand
 from nodedb.txn.part import Part, interruptible
@@ -46,6 +47,8 @@ class Router:
 
     batches: BatchedTimestamps
     """Given by who knows the way to the oracle, before every process coordinates."""
+    may_keys_have_changed: Callable[[bytes, int], Awaitable[bool]]
+    """Likewise: asks the ``key_changes`` of all processes."""
 
     def __init__(
         self,
@@ -66,6 +69,7 @@ class Router:
         self.gateway_transactions = GatewayTransactions(
             coordinator, lambda: routing.groups, lambda: routing.cluster_version
         )
+        self.key_changes = KeyChanges(coordinator)
         self.decisions = Decisions(running, coordinator, fence_groups)
         self.relocation = Relocation(
             running, coordinator, routing, local, self.gateway_transactions, self.decisions

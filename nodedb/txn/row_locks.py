@@ -236,6 +236,7 @@ class RowLocks:
         """Lock rows by their clustering key and tell which changed since they were read."""
         codec = codec_of(table)
         mode = STRENGTHS[strength]
+        places: Sequence[ShardedKey] = ()
         moves: Sized = self._manager.moves
         if (routed := self._routed) is not None:
             places = [routed.row_place(codec, codec.clustering_of(row)) for row in rows]
@@ -255,6 +256,8 @@ class RowLocks:
                 locked.append(await self._lock_moved(table, key, mode, wait, purpose))
             else:
                 locked.append(self._relook(codec, key, row, mode, purpose))
+        if routed and routed.at_leaders and not self._transaction.is_snapshot:
+            await routed.check_followed(places)
         return locked
 
     async def _wait_for_row(
@@ -468,12 +471,7 @@ def _on_own_fiber(work: Coroutine[Any, None, bytes | None]) -> bytes | None:
     if fiber is None or frame is None or frame.f_code in GIVING_UP:
         work.close()
         raise TakesLong
-    try:
-        while True:
-            fiber.block(work.send(None))
-    except StopIteration as end:
-        key: bytes | None = end.value
-        return key
+    return fiber.wait(work)
 
 
 def _not_serializable(what: str) -> SerializationFailure:

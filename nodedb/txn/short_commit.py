@@ -14,7 +14,7 @@ Commercial Distributed Environment" (1995).
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec.structs import replace
 
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.tracing import TraceSpan
 
+RENEWALS_MAX: Final = 10
+
 
 class CommittingPart(Protocol):
     """What is needed of ``nodedb.txn.distributed.DistributedTransaction``."""
@@ -40,8 +42,8 @@ class CommittingPart(Protocol):
     lock_leases: dict[int, int]
     reads: dict[int, ReadSet]
     trace: TraceSpan | None
-    undecided_in: int
-    """The primary, once nobody knows what has become of it there."""
+    open_until: int
+    """The last timestamp that it may get, once a request had to be repeated."""
 
 
 class ShortCommit(Waiter[int]):
@@ -174,8 +176,8 @@ class ShortCommit(Waiter[int]):
     ) -> None:
         try:
             answer, _ = await self._repeat(group_id, request, first)
-        except CannotConnectNow:
-            self._abort(conflict())
+        except CannotConnectNow as error:
+            self._abort(error)
             return
         if isinstance(answer, r.Refused):
             self._abort(refusal_error(answer))
@@ -190,7 +192,6 @@ class ShortCommit(Waiter[int]):
             self._abort(error)
             return
         except StatementCompletionUnknown as error:
-            self._part.undecided_in = self._primary
             self.set_error(error)
             return
         match answer:
@@ -207,17 +208,20 @@ class ShortCommit(Waiter[int]):
         self, group_id: int, request: r.Commit | r.Prepare, answer: r.Answer | None
     ) -> tuple[r.Answer, bool]:
         """Return the final answer, and whether an earlier try may have been carried out."""
-        leaders, is_open = self._leaders, False
+        leaders, is_open, renewals = self._leaders, False, 0
         while True:
             match answer:
                 case None | r.Ended(r.UNKNOWN):
                     is_open = True
-                case r.Refused(r.BEFORE_TERM):
+                case r.Refused(r.BEFORE_TERM) if renewals < RENEWALS_MAX:
+                    renewals += 1
                     request = replace(request, renewed=await leaders.timestamp(COMMIT_SECONDS))
                 case r.Refused(r.NOT_SERVED):
                     pass
                 case _:
                     return answer, is_open
+            if isinstance(request, r.Commit):
+                self._part.open_until = request.open_until
             answer, is_open = await leaders.until_served(
                 group_id, request, COMMIT_SECONDS, is_open=is_open
             )

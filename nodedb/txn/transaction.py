@@ -321,6 +321,16 @@ class Transaction:
         for index_keys in self._sorted.values():
             index_keys.taken = min(index_keys.taken, len(undo))
 
+    def forget_cleared(self) -> None:
+        """Commit nothing of storage that only this transaction has known, not even its end."""
+        prefixes = tuple(self.cleared)
+        self.cleared.clear()
+        self.writes = {k: write for k, write in self.writes.items() if not k.startswith(prefixes)}
+        self.forget_undo()
+        if not self.writes:
+            self.byte_count = 0
+            self.moves.clear()
+
     def forget_writes(self) -> None:
         """Give the memory of the buffer back."""
         self.writes = {}

@@ -10,6 +10,8 @@
 * ``resize``: a data group is split, or the newest one merged into it; likewise.
 * ``ddl``: tables are indexed, altered, locked and copied, while the next faults strike; likewise.
 
+Of a node with several processes ``kill`` and ``pause`` strike one or all, a cut all.
+
 A majority is lost only when all nodes are killed, and only until they are back. Between two strikes
 every node has to become ready; one that does not, or whose process ends by itself, is a finding.
 """
@@ -17,6 +19,7 @@ every node has to become ready; one that does not, or whose process ends by itse
 from __future__ import annotations
 
 import contextlib
+import os
 import random
 import signal
 import time
@@ -27,7 +30,8 @@ from typing import TYPE_CHECKING, Final, Literal
 import psycopg
 
 from cluster.ids import VSHARD_COUNT
-from tests.e2e.cluster_process import ClusterProcess, http, query
+from tests.e2e.cluster_process import ClusterProcess, http, query, wait_for
+from tests.e2e.machine_process import is_running, pids, stopped
 from tests.e2e.node_process import NodeFailed
 from tests.histories.definitions import change_definitions
 
@@ -97,6 +101,7 @@ class Nemesis:
     cluster: ClusterProcess
     founded_count: int = 1
     """How many data groups the cluster began with."""
+    process_count: int = 1
     struck: list[tuple[float, Strike]] = field(default_factory=list)
     without_majority: list[tuple[float, float]] = field(default_factory=list)
     findings: list[str] = field(default_factory=list)
@@ -121,11 +126,7 @@ class Nemesis:
                     case "kill":
                         self._kill(strike, victim)
                     case "pause":
-                        victim.signal(signal.SIGSTOP)
-                        try:
-                            time.sleep(strike.hold_seconds)
-                        finally:
-                            victim.signal(signal.SIGCONT)
+                        self._pause(strike, victim)
                     case "partition":
                         self._cut(strike, victim)
                     case "transfer":
@@ -142,9 +143,36 @@ class Nemesis:
                 return
 
     def _victim(self, strike: Strike) -> NodeProcess:
+        if strike.group and self.process_count > 1:
+            return wait_for(lambda: self._leader_of(strike.group), READY_SECONDS_MAX, "a leader")[0]
         if strike.group:
             return self.cluster.leader(strike.group)
         return self.cluster.nodes[strike.place]
+
+    def _leader_of(self, group_id: int) -> tuple[NodeProcess, int] | None:
+        """Return the node, and the number of its process, that says it leads a group."""
+        for node in self.cluster.nodes:
+            for number in range(self.process_count):
+                groups = http(node, f"/cluster/status?process={number}")[1].get("groups", [])
+                if any((g["group_id"], g["role"]) == (group_id, "leader") for g in groups):
+                    return node, number
+        return None
+
+    def _struck_pids(self, strike: Strike, victim: NodeProcess) -> list[int]:
+        if self.process_count == 1:
+            return [victim.process_id]
+        found = pids(victim)
+        return found if strike.cut == "isolated" else [found[strike.place % len(found)]]
+
+    def _pause(self, strike: Strike, victim: NodeProcess) -> None:
+        with contextlib.ExitStack() as stack:
+            for pid in self._struck_pids(strike, victim):
+                stack.enter_context(stopped(pid))
+            time.sleep(strike.hold_seconds)
+
+    def _addresses(self, place: int) -> list[str]:
+        host, port = self.cluster.rpc[place].split(":")
+        return [f"{host}:{int(port) + number}" for number in range(self.process_count)]
 
     def _second(self, strike: Strike, victim: NodeProcess) -> int:
         """Return the place of the other node concerned."""
@@ -153,16 +181,23 @@ class Nemesis:
 
     def _kill(self, strike: Strike, victim: NodeProcess) -> None:
         nodes = self.cluster.nodes if strike.is_everywhere else [victim]
+        struck = [pid for node in nodes for pid in self._struck_pids(strike, node)]
+        if not strike.is_everywhere and len(struck) < self.process_count:
+            os.kill(struck[0], signal.SIGKILL)
+            wait_for(lambda: struck[0] not in pids(victim), READY_SECONDS_MAX, "new process")
+            return
+        children = [pid for node in nodes for pid in pids(node)] if self.process_count > 1 else []
         began = time.monotonic()
         for node in nodes:
             node.kill()
+        wait_for(lambda: not any(map(is_running, children)), READY_SECONDS_MAX, "end of processes")
         time.sleep(strike.hold_seconds / 4)
         self.cluster.start([self.cluster.nodes.index(node) for node in nodes])
         if len(self.cluster.nodes) - len(nodes) <= len(self.cluster.nodes) // 2:
             self.without_majority.append((began, time.monotonic()))
 
     def _cut(self, strike: Strike, victim: NodeProcess) -> None:
-        nodes, rpc = self.cluster.nodes, self.cluster.rpc
+        nodes, count = self.cluster.nodes, self.process_count
         place = nodes.index(victim)
         others = [n for n in range(len(nodes)) if n != place]
         if strike.cut == "one link":
@@ -172,18 +207,23 @@ class Nemesis:
         there = {"in": "out", "out": "in"}.get(here, "both")
         try:
             for other in others:
-                plant(nodes[other], [{"peer": rpc[place], "direction": there}])
-            plant(victim, [{"peer": rpc[other], "direction": here} for other in others])
+                cuts = [{"peer": each, "direction": there} for each in self._addresses(place)]
+                plant(nodes[other], cuts, count)
+            peers = [each for other in others for each in self._addresses(other)]
+            plant(victim, [{"peer": each, "direction": here} for each in peers], count)
             time.sleep(strike.hold_seconds)
         finally:
             for node in nodes:
-                plant(node, [])
+                plant(node, [], count)
 
     def _transfer(self, strike: Strike, victim: NodeProcess) -> None:
         target = self.cluster.nodes[self._second(strike, victim)]
         target_id = int(dict(query(target, "SHOW CLUSTER"))["node_id"])
         wanted = {"transfer": [{"group": strike.group, "target": target_id}]}
-        assert http(victim, "/debug/fault", wanted)[0] == 200
+        if self.process_count == 1:
+            assert http(victim, "/debug/fault", wanted)[0] == 200
+        elif leader := self._leader_of(strike.group):
+            assert http(leader[0], f"/debug/fault?process={leader[1]}", wanted)[0] == 200
 
     def _move(self, strike: Strike, victim: NodeProcess) -> None:
         first = int(strike.hold_seconds * 1000) % VSHARD_COUNT
@@ -210,6 +250,9 @@ class Nemesis:
             self._changing = Thread(target=change)
             self._changing.start()
 
+    def _processes_of(self, node: NodeProcess) -> list[dict[str, object]]:
+        return http(node, "/health")[1]["processes"] if self.process_count > 1 else []
+
     def _wait_until_ready(self) -> None:
         deadline = time.monotonic() + READY_SECONDS_MAX
         for node in self.cluster.nodes:
@@ -217,14 +260,19 @@ class Nemesis:
                 if node.has_ended:
                     raise AssertionError(f"{node.store.name} has ended by itself\n{node.log()}")
                 status, answer = http(node, "/health/ready")
-                if status == 200:
+                if status == 200 and all(each.get("ready") for each in self._processes_of(node)):
                     break
                 if time.monotonic() > deadline:
                     raise AssertionError(f"{node.store.name} does not become ready: {answer}")
                 time.sleep(0.05)
 
 
-def plant(node: NodeProcess, cuts: list[dict[str, str]]) -> None:
+def plant(node: NodeProcess, cuts: list[dict[str, str]], process_count: int = 1) -> None:
     """Replace the cut links of a node."""
-    status, answer = http(node, "/debug/fault", {"cut": cuts})
-    assert status == 200, answer
+    for path in _each_process("/debug/fault", process_count):
+        status, answer = http(node, path, {"cut": cuts})
+        assert status == 200, answer
+
+
+def _each_process(path: str, count: int) -> list[str]:
+    return [f"{path}?process={number}" for number in range(count)] if count > 1 else [path]

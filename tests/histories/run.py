@@ -2,8 +2,8 @@
 
 Usage: ``python -m tests.histories.run --workload bank --seconds 120 --seed 7``. Every workload and
 level there is with ``--workload all``, one after the other; with ``--together`` the list-append of
-all levels and the others at SERIALIZABLE run side by side on one cluster, or all levels of one
-workload. All choices of clients and faults come from the seed; what
+all levels and the others at SERIALIZABLE run side by side on one cluster, or all levels of those
+named. All choices of clients and faults come from the seed; what
 overlaps is up to the moment, so a finding may take several runs of its seed to show again.
 
 Prints what was done, how long writes stood still, and the findings; with findings it ends with
@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Final, cast, get_args
 import psycopg
 
 from tests.e2e.cluster_process import ClusterProcess, free_ports, query, wait_for
+from tests.e2e.machine_process import rpc_addresses
 from tests.histories.bank import Bank
 from tests.histories.clients import Client, Record
 from tests.histories.definitions import wrong_indexes
@@ -65,6 +66,8 @@ class Plan:
     seconds: float
     seed: int
     nodes: int = 3
+    processes: int = 1
+    """Of each node."""
     num_groups: int = 1
     """0: one for each node."""
     replication_factor: int = 3
@@ -78,6 +81,7 @@ class Plan:
         return (
             f"python -m tests.histories.run --workload {self.workload} --level '{self.level}'"
             f" --seconds {self.seconds:g} --seed {self.seed} --nodes {self.nodes}"
+            f" --processes {self.processes}"
             f" --num-groups {self.num_groups} --replication-factor {self.replication_factor}"
             f" --nemesis {','.join(self.kinds) or 'none'}{canary}"
         )
@@ -120,6 +124,10 @@ def make_cluster(directory: Path, plan: Plan) -> ClusterProcess:
     flags = ("--fault-injection", "--num-groups", str(plan.num_groups))
     copies = ("--replication-factor", str(plan.replication_factor))
     cluster = ClusterProcess(directory, plan.nodes, *flags, *copies)
+    if plan.processes > 1:
+        cluster.rpc = rpc_addresses(plan.nodes, plan.processes)
+        more = (*flags, *copies, "--processes", str(plan.processes))
+        cluster.nodes = [cluster.make_node(place, *more) for place in range(plan.nodes)]
     for node, port in zip(cluster.nodes, free_ports(plan.nodes), strict=True):
         node.flags += ["--sql-addr", f"127.0.0.1:{port}"]
         if plan.checks_off:
@@ -147,7 +155,7 @@ def run_together(
     """Run plans side by side, which differ in their workloads and levels."""
     first = plans[0]
     ((group_count,),) = query(cluster.nodes[0], "SELECT max(group_id) FROM [SHOW ROUTING]")
-    nemesis = Nemesis(cluster, group_count)
+    nemesis = Nemesis(cluster, group_count, first.processes)
     reports = []
     for plan in plans:
         workload = WORKLOADS[plan.workload](plan.level, plan.seed)
@@ -291,11 +299,12 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--workload", choices=[*WORKLOADS, "all"], default="all")
+    parser.add_argument("--workload", choices=[*WORKLOADS, "all"], nargs="+", default=["all"])
     parser.add_argument("--level", choices=LEVELS, help="default: all that the workload knows")
     parser.add_argument("--seconds", type=float, default=60.0, help="per workload and level")
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--processes", type=int, default=1, help="of each node")
     parser.add_argument("--num-groups", type=int, default=1)
     parser.add_argument("--replication-factor", type=int, default=3)
     parser.add_argument(
@@ -309,7 +318,7 @@ def main() -> int:
     arguments = parser.parse_args()
     chosen = [
         (name, level)
-        for name in (WORKLOADS if arguments.workload == "all" else [arguments.workload])
+        for name in (WORKLOADS if "all" in arguments.workload else arguments.workload)
         for level in ([arguments.level] if arguments.level else WORKLOADS[name].levels)
     ]
     plans = [
@@ -319,13 +328,14 @@ def main() -> int:
             seconds=arguments.seconds,
             seed=arguments.seed,
             nodes=arguments.nodes,
+            processes=arguments.processes,
             num_groups=arguments.num_groups,
             replication_factor=arguments.replication_factor,
             kinds=arguments.nemesis,
             checks_off=arguments.checks_off,
         )
         for name, level in (
-            TOGETHER if arguments.together and arguments.workload == "all" else chosen
+            TOGETHER if arguments.together and "all" in arguments.workload else chosen
         )
     ]
     status = 0

@@ -61,7 +61,14 @@ class SpreadingMember(PlacementMember):
             self.replicator.log_room.compact = lambda _: None
         nothing = SimpleNamespace(forget=lambda _: None)
         self.reads = self.world.reads_type(
-            self.replicator, None, self.metadata, None, None, self, str, self.placing.directory
+            self.replicator,
+            SimpleNamespace(router=None),
+            self.metadata,
+            None,
+            None,
+            self,
+            str,
+            self.placing.directory,
         )
         member: Any = SimpleNamespace(
             directory=self.placing.directory,
@@ -107,6 +114,11 @@ class SpreadingMember(PlacementMember):
             closed = self.reads.closed_in(group_id)
             if closed and closed > self.replicator.applied_index(group_id):
                 raise Violation(f"group {group_id}: node {self.node_id} lacks what it would read")
+        if self.metadata.cluster.groups.keys() >= set(SPREAD):
+            for group_id in self.metadata.cluster.groups.keys() - set(SPREAD) | {0}:
+                self.reads.take_pair(Pair(group_id, term=1, timestamp=1 << 60, index=0))
+            if min(self.reads.usable()) > min(self.world.acknowledged_max[g] for g in SPREAD):
+                raise Violation(f"node {self.node_id} reads where a group has not closed")
 
     def has_log(self, group_id: int) -> bool:
         return bool(self.wal.last_index(group_id) or self.engine.applied(group_id)[0])
@@ -294,3 +306,12 @@ class _KeepsWhatWasClosed(FollowerReads):
 
 class KeepsClosedWorld(SpreadingWorld):
     reads_type = _KeepsWhatWasClosed
+
+
+class _HeedsOwnReplicasOnly(FollowerReads):
+    def _closed_by_leader(self, group_id: int) -> int:
+        return 0 if group_id in self._replicator.replicas else 1 << 60
+
+
+class OwnReplicasOnlyWorld(SpreadingWorld):
+    reads_type = _HeedsOwnReplicasOnly

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from cluster.metadata.data import LIVES_VERSION
+from nodedb.kv import request as r
 from nodedb.lives import leases
 from nodedb.txn.distributed import Level
 from tests.lib.raft_checks import Violation
@@ -114,6 +115,19 @@ def test_a_silent_process_holds_nobody_up(silent: str, idle_seconds: int, seed: 
     assert list(world.ended_at) == [node.lives.life]
 
 
+def test_nobody_waits_long_for_a_leader_that_is_silent_and_stays_one() -> None:
+    world = Calm()
+    leaders, calls = world.other.router.coordinator, world.other.groups.calls
+    calls._leader_of = lambda _: world.third.node_id
+    world.third.freeze(8)
+    began = world.time.now
+    for _ in range(3):
+        assert world.end_of(leaders.tell(1, r.AskApplied())).outcome == "57P03"
+    assert 3 < world.time.now - began < HELD_UP_SECONDS_MAX
+    world.pass_time(4.5)
+    assert not leaders.is_silent(1)
+
+
 def test_a_leader_that_stood_still_blames_nobody_for_it() -> None:
     table = leases.LifeLeases(0.0)
     table.probed(leases.Silence(7, is_awaited=True), 0.0)
@@ -158,6 +172,23 @@ def a_commit_comes_after_its_life() -> None:
     assert task.outcome in ("40001", "40003")
 
 
+def a_commit_comes_after_its_sender_has_given_up() -> None:
+    """The first try stays on its way, the others are lost."""
+    world, tries = Calm(), []
+    transaction, leaders = world.begin(world.other), world.other.router.coordinator
+    transaction.put((0, X), b"late", 0)
+
+    async def lose(_group_id: int, request: r.Request) -> r.Answer:
+        tries.append(request)
+        raise r.Unanswered
+
+    leaders.ask, leaders.send = lose, leaders._send_by_asking
+    assert world.end_of(transaction.commit()).outcome == "40003"
+    world.do(world.third.router.coordinator.until_served(1, tries[0], 5))
+    if world.outcomes.get(transaction.id):
+        raise Violation("it commits when its tables are no longer locked")
+
+
 def an_old_snapshot_is_read_under_a_new_leader() -> None:
     world = Calm()
     world.write(world.third, Y)
@@ -185,10 +216,11 @@ def an_old_cluster_has_one_coordinator() -> None:
 CANARIES: dict[Callable[[], None], tuple[str, Any]] = {
     a_lease_outlives_its_leader: ("nodedb.lives.leases.LifeLeases._is_lease_over", lambda *_: True),
     a_commit_comes_after_its_life: ("nodedb.lives.process.Lives.has_ended", lambda *_: False),
+    a_commit_comes_after_its_sender_has_given_up: ("nodedb.kv.request.COMMIT_SPAN", 1 << 60),
     an_old_snapshot_is_read_under_a_new_leader: ("nodedb.collecting.Horizon.is_shared", False),
     an_old_cluster_has_one_coordinator: ("cluster.metadata.data.LIVES_VERSION", OLD_VERSION),
 }
-"""A schedule, and the mistake that it catches (PROTOCOL rules 73, 80, 83)."""
+"""A schedule, and the mistake that it catches (PROTOCOL rules 73, 80, 83, 85)."""
 
 
 @pytest.mark.parametrize("schedule", CANARIES)

@@ -1,12 +1,15 @@
 """Row locks between processes under faults, and mistakes that this has to catch."""
 
 from collections import Counter
+from collections.abc import Iterable
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
 from nodedb.kv.holders import Holder, Holders
+from nodedb.kv.locks import ROW_MODES
+from nodedb.kv.request import Unlock
 from nodedb.txn.deadlocks import Deadlocks
 from nodedb.txn.part import Part
 from nodedb.txn.store import StatementStore
@@ -14,6 +17,7 @@ from nodedb.txn.wait_graph import WaitGraph
 from tests.lib.raft_checks import Violation
 from tests.simulation.living import LivingWorld
 from tests.simulation.row_locks import LockingWorld
+from tests.simulation.virtual_time import VirtualTime
 
 _unlock, _turn_of = Holders.unlock, Holders.turn_of
 
@@ -43,10 +47,25 @@ CANARIES = {
 }
 
 
-@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 100), marks=pytest.mark.slow)])
-def test_no_checker_fires(seeds: range) -> None:
+@pytest.mark.parametrize(
+    "seeds", [[*range(8), 626], pytest.param(range(8, 100), marks=pytest.mark.slow)]
+)
+def test_no_checker_fires(seeds: Iterable[int]) -> None:
     outcomes = sum((LockingWorld(seed).run().outcomes for seed in seeds), Counter[str]())
     assert {"ok", "40001", "40P01", "55P03", "57014"} <= outcomes.keys()
+
+
+@pytest.mark.parametrize("second", ROW_MODES)
+@pytest.mark.parametrize("first", ROW_MODES)
+def test_an_overtaken_unlock_leaves_only_what_was_asked_for_since(first: int, second: int) -> None:
+    holders = Holders(1, VirtualTime(), float)
+    holder = holders.add(7)
+    holder.life = 1
+    for number, mode in enumerate((first, second), 1):
+        holder.number = number
+        assert holders.take_numbered(holder, b"key", mode)
+    holders.unlock(Unlock(7, holder.lock_lease, (b"key",), last_number=1))
+    assert holders.locks.modes_of(holder, b"key") == holder.modes[b"key"] == second
 
 
 @pytest.mark.parametrize("name", CANARIES)

@@ -52,7 +52,9 @@ class SharingMember(LivingMember):
         SequenceCalls(
             self.sequences, metadata, self.leadership, self.lives, self.groups.calls
         ).attach()
-        NotifyCalls(self, self.lives, lambda: self.leadership.leader_term, self).attach()
+        NotifyCalls(
+            self, self.lives, lambda: self.leadership.leader_term, self, self._lose
+        ).attach()
         for work in (self._draw, self._notify):
             self.repeat("client", 0.1, partial(self._begin, work))
 
@@ -76,15 +78,40 @@ class SharingMember(LivingMember):
             return
         world.holder, world.commit_count = life, world.commit_count + 1
         number = world.commit_count
-        listening = world.listening()
-        await self.announcer.announce(1, number, [("channel", "")])
-        if life not in world.ended_at:
+        news = self.announcer.news_of(1, number, [("channel", str(n)) for n in range(150)])
+        try:
+            await news.foretell()
+        except SqlError:
+            await news.call_off(may_have_committed=False)
+        else:
+            await self.manager.pause(world.commit_seconds)
+            await self._commit(news, life, number)
+        if self.lives.life == life == world.holder:
             world.holder = 0
+
+    async def _commit(self, news: Any, life: int, number: int) -> None:
+        world = self.world
+        if life in world.ended_at:
+            return
+        listening = world.listening()
+        world.owed |= {(each, number) for each in listening}
+        await self.manager.pause(world.commit_seconds)
+        if number % 7 == 0:
+            await news.call_off(may_have_committed=True)
+            return
+        await news.tell()
+        if life not in world.ended_at:
             for each in listening & world.listening():
                 if number not in world.heard[each]:
                     world.wrong.append(f"{number} is not heard")
 
-    def deliver(self, _database_id: int, number: int, _notifications: object) -> None:
+    def _lose(self, _database_id: int, _channels: object) -> None:
+        self.world.owed.discard((self.lives.life, self.announcer._heard_last.process_id))
+
+    def deliver(self, _database_id: int, number: int, notifications: list[Any]) -> None:
+        if ("channel", "149") not in notifications:
+            return
+        self.world.owed.discard((self.lives.life, number))
         heard = self.world.heard[self.lives.life]
         if self.lives.life and heard and number <= heard[-1]:
             self.world.wrong.append(f"{number} is heard after {heard[-1]}")
@@ -94,9 +121,12 @@ class SharingMember(LivingMember):
 class SharingWorld(Calm):
     member_type = SharingMember
     is_busy = False
+    commit_seconds = 0.05
 
     def __init__(self, seed: int) -> None:
         print(f"seed {seed}")
+        self.owed: set[tuple[int, int]] = set()
+        """(life, commit) of listeners that have neither heard nor lost their connections."""
         super().__init__(seed)
         self.drawn: set[int] = set()
         self.heard: dict[int, list[int]] = defaultdict(list)
@@ -104,7 +134,7 @@ class SharingWorld(Calm):
         self.wrong: list[str] = []
 
     def listening(self) -> set[int]:
-        lives = {node.lives.life for node in self.nodes.values() if node.is_running}
+        lives = {node.manager.life for node in self.nodes.values() if node.is_running}
         return lives - {0, *self.ended_at}
 
     def strike(self) -> None:
@@ -125,6 +155,28 @@ class SharingWorld(Calm):
                 node.start()
             if self.wrong:
                 raise Violation(self.wrong[0])
+        self.check_owed()
+
+    def check_owed(self) -> None:
+        self.is_busy = False
+        self.pass_time(12)
+        if owed := [each for each in self.owed if each[0] in self.listening()]:
+            raise Violation(f"lost in silence: {owed}")
+
+
+def test_a_life_that_begins_amid_a_commit_learns_of_its_loss() -> None:
+    world = SharingWorld(1)
+    world.commit_seconds = 4
+    world.third.crash(power_loss=False)
+    world.do(world.leader.lives.all_applied(0))
+    Runner(world.other._notify(), raise_bugs).step()
+    world.pass_time(0.5)
+    world.third.start()
+    world.pass_time(4)
+    assert (world.third.manager.life, 1) in world.owed
+    world.other.crash(power_loss=False)
+    world.other.start()
+    world.check_owed()
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -140,6 +192,7 @@ def test_values_grow_and_notifications_come_once_and_in_order(seed: int) -> None
     [
         (Sequences, "forget_all", lambda _: None, "is drawn twice"),
         (NotifyCalls, "_is_new", lambda *_: True, "is heard after"),
+        (NotifyCalls, "_lose_rest", lambda _: None, "lost in silence"),
     ],
 )
 def test_a_canary_is_caught(

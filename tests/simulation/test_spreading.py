@@ -5,7 +5,12 @@ from __future__ import annotations
 import pytest
 
 from tests.lib.raft_checks import Violation
-from tests.simulation.spreading import KeepsClosedWorld, SpreadingWorld, WithoutFloorWorld
+from tests.simulation.spreading import (
+    KeepsClosedWorld,
+    OwnReplicasOnlyWorld,
+    SpreadingWorld,
+    WithoutFloorWorld,
+)
 
 
 @pytest.mark.parametrize("seed", [1, 2, 5])
@@ -18,7 +23,11 @@ def test_no_checker_fires(seed: int) -> None:
 
 @pytest.mark.parametrize(
     ("world", "words"),
-    [(WithoutFloorWorld, "leader completeness|election safety"), (KeepsClosedWorld, "would read")],
+    [
+        (WithoutFloorWorld, "leader completeness|election safety"),
+        (KeepsClosedWorld, "would read"),
+        (OwnReplicasOnlyWorld, "not closed"),
+    ],
 )
 def test_the_mistake_is_caught(world: type[SpreadingWorld], words: str) -> None:
     with pytest.raises(Violation, match=words):

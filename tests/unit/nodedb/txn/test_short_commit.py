@@ -29,6 +29,7 @@ class Script:
             "Finish": [r.Ended(COMMITTED)],
             "Forget": [r.Done()],
         } | answers
+        self.fresh = FRESH
         self.asked: list[tuple[int, r.Request]] = []
         schedule, newest = SimulatedSchedule(), NewestTimestamp()
         newest.observe(ISSUED)
@@ -42,7 +43,7 @@ class Script:
         self.steps = [f"{type(request).__name__} {group_id}" for group_id, request in self.asked]
 
     async def _allocate(self) -> int:
-        return FRESH
+        return self.fresh
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
         self.asked.append((group_id, request))
@@ -69,7 +70,7 @@ def test_a_decision_stays_that_is_not_confirmed() -> None:
     ("answers", "error"),
     [
         ({"Prepare": [r.Refused(r.CONFLICT)]}, SurelyNotCommitted),
-        ({"Prepare": [None]}, SurelyNotCommitted),
+        ({"Prepare": [None]}, CannotConnectNow),
         ({"Commit": [None, r.Ended(0)]}, SurelyNotCommitted),
         ({"Commit": [None, r.Refused(r.LOCK_LEASE_OVER)]}, SurelyNotCommitted),
         ({"Commit": [r.Refused(r.FENCED)]}, SurelyNotCommitted),
@@ -98,8 +99,8 @@ def test_a_request_from_before_the_term_is_renewed_and_keeps_its_age() -> None:
     assert tries == [(ISSUED, ISSUED), (ISSUED, FRESH)]
 
 
-def test_the_tables_of_an_unknown_commit_stay_locked_until_it_is_decided() -> None:
-    script = Script(Commit=[None], Status=[r.Ended(r.UNDECIDED), r.Ended(0)])
+def test_the_tables_of_an_unknown_commit_stay_locked_while_it_may_get_a_timestamp() -> None:
+    script = Script(Commit=[None])
     manager, table_id = SimulatedNode().transactions, 16384
     manager.router, manager.has_lives = SimpleNamespace(coordinator=script.coordinator), True
     transaction = manager.begin(1, Interrupts())
@@ -107,6 +108,9 @@ def test_the_tables_of_an_unknown_commit_stay_locked_until_it_is_decided() -> No
     assert manager.locks.try_acquire(transaction, table_id, ROW_EXCLUSIVE)
     manager.end_commit(transaction, script.commit.error)
     manager.rollback(transaction)
+    for _ in range(60):
+        script.schedule.advance(1)
     assert not manager.locks.is_free(table_id, ACCESS_EXCLUSIVE)
+    script.fresh = script.asked[-1][1].open_until + 1
     script.schedule.advance(1)
     assert manager.locks.is_free(table_id, ACCESS_EXCLUSIVE)
