@@ -1,7 +1,8 @@
 """Which leaders do not answer at all, as opposed to keeping a request waiting for a reason.
 
-A peer at which a request lasts is sent one more that needs no work. While that has been unanswered
-for ``SILENT_SECONDS`` nobody waits for the peer: a group that can elect another leader has by then.
+A peer at which a request lasts is sent probes that need no work. If none is answered for
+``SILENT_SECONDS``, and the failure detector misses it too, nobody waits for it any more: a group
+that can elect another leader has by then.
 """
 
 from __future__ import annotations
@@ -26,15 +27,15 @@ UNASKED_SECONDS: Final = 10.0
 class _Doubt:
     seconds: float = 0.0
     asked_at: float = 0.0
-    is_probing: bool = False
 
 
 class SilentPeers:
-    """``probe(node, on_end)`` asks once, and tells whether the peer has answered."""
+    """``probe(node)`` asks once, and calls ``heard`` if the peer answers."""
 
     def __init__(
-        self, schedule: Schedule, probe: Callable[[int, Callable[[bool], None]], None]
+        self, schedule: Schedule, probe: Callable[[int], None], is_missed: Callable[[int], bool]
     ) -> None:
+        self._is_missed = is_missed
         self._schedule = schedule
         self._probe = probe
         self._doubts: dict[int, _Doubt] = {}
@@ -45,13 +46,17 @@ class SilentPeers:
             doubt = self._doubts[node_id] = _Doubt()
             self._schedule.later(STEP_SECONDS, partial(self._step, node_id, doubt))
 
+    def heard(self, node_id: int) -> None:
+        """Note that it is."""
+        self._doubts.pop(node_id, None)
+
     def is_silent(self, node_id: int) -> bool:
         """Tell whether waiting for a peer is over."""
         doubt = self._doubts.get(node_id)
         if doubt is None:
             return False
         doubt.asked_at = doubt.seconds
-        return doubt.seconds >= SILENT_SECONDS
+        return doubt.seconds >= SILENT_SECONDS and self._is_missed(node_id)
 
     def _step(self, node_id: int, doubt: _Doubt) -> None:
         if self._doubts.get(node_id) is not doubt:
@@ -61,11 +66,4 @@ class SilentPeers:
             del self._doubts[node_id]
             return
         self._schedule.later(STEP_SECONDS, partial(self._step, node_id, doubt))
-        if not doubt.is_probing:
-            doubt.is_probing = True
-            self._probe(node_id, partial(self._on_probe, node_id, doubt))
-
-    def _on_probe(self, node_id: int, doubt: _Doubt, is_answered: bool) -> None:  # noqa: FBT001
-        doubt.is_probing = False
-        if is_answered:
-            self._doubts.pop(node_id, None)
+        self._probe(node_id)  # The last one may have been lost.

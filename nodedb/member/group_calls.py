@@ -6,6 +6,7 @@ is a call of its own, which nodes of earlier releases understand (PROTOCOL rule 
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -22,7 +23,7 @@ from nodedb.member.replica_reads import READS, ReplicaReads
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable
 
     from cluster.transport.api import Peer
     from nodedb.catalog.metadata import MetadataState
@@ -63,7 +64,11 @@ class GroupCalls(GroupRequests):
         self._replica_reads = ReplicaReads(member, transactions)
         self._fencing = fencing
         self._decided = decided
-        self._silent = SilentPeers(transactions.schedule, self._probe)
+        self._silent = SilentPeers(
+            transactions.schedule,
+            self._probe,
+            lambda node_id: member.liveness_of(node_id) != "alive",
+        )
 
     def attach(self) -> None:
         """Begin to answer."""
@@ -93,17 +98,16 @@ class GroupCalls(GroupRequests):
         self._silent.doubt(node_id)
         return self._silent.is_silent(node_id) or super()._is_led_elsewhere(group_id, node_id)
 
-    def _probe(self, node_id: int, on_end: Callable[[bool], None]) -> None:
+    def _probe(self, node_id: int) -> None:
         request = r.AskApplied()
         expected = self._answer(_NO_GROUP, request, 0, 0)
 
         def answered(answer: r.Answer | None) -> None:
-            on_end(answer == expected)
+            if answer == expected:
+                self._silent.heard(node_id)
 
-        try:
+        with suppress(PeerUnavailable):
             self._connected(node_id).ask(_NO_GROUP, request, 0, answered)
-        except PeerUnavailable:
-            answered(None)
 
     def _exchange_with(self, node_id: int) -> Exchange:
         if self._silent.is_silent(node_id):

@@ -227,13 +227,18 @@ class Placing:
         if cluster.has_lives:
             # An only voter commits before it sends: under load nobody is ever near to it.
             commit_index = self._committed.get(group_id) or commit_index
+        copies = replication_factor(cluster)
+        is_first = cluster.has_lives and group_id == FIRST_DATA_GROUP
+        if is_first and copies < _SAFE_VOTERS and group_id not in cluster.vshard_groups():
+            # Every process has it anyway, and nobody leads the metadata without leading it too.
+            copies = _SAFE_VOTERS
         return GroupView(
             group_id,
             core.leader_id,
             core.configuration,
             matches,
             commit_index,
-            replication_factor(cluster),
+            copies,
             core.conf_change_in_flight,
             has_learners_everywhere=True,
         )

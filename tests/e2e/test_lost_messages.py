@@ -9,7 +9,7 @@ from psycopg import errors
 
 from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.e2e.node_process import running
-from tests.e2e.test_book import SECONDS, Client
+from tests.e2e.test_book import SECONDS, Client, silent
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -108,6 +108,25 @@ def test_a_process_dies_just_after_its_commit(
         wait_for(lambda: b("SELECT false"), SECONDS, "end of the listener")
     wait_for(lambda: c(stored) < 1000, 2 * SECONDS, "the storage's end")
     assert c("SELECT count(*) FROM kept") == c("SELECT id FROM kept WHERE -id = -30") == 30
+
+
+def test_with_one_replica_a_silent_leader_takes_only_its_rows_along(tmp_path: Path) -> None:
+    cluster = ClusterProcess(tmp_path, 3, "--num-groups", "0", "--replication-factor", "1")
+    voters = "SELECT min(members) FROM [SHOW RAFT GROUPS] WHERE group_id <= 1"
+    try:
+        first = cluster.start().nodes[0]
+        query(first, ROWS.format("single"))
+        for node in cluster.nodes:
+            wait_for(lambda node=node: query(node, voters) == [(3,)], SECONDS, "three voters")
+        leader = cluster.leader()
+        other = Client(next(node for node in cluster.nodes if node is not leader))
+        with silent(leader):
+            other("CREATE SEQUENCE goes_on")
+            assert other("SELECT nextval('goes_on')") == 1
+            with pytest.raises(errors.CannotConnectNow):
+                other("SELECT count(*) FROM single")
+    finally:
+        cluster.close()
 
 
 def test_a_table_that_never_was_committed_leaves_nothing_to_the_next(tmp_path: Path) -> None:

@@ -186,6 +186,9 @@ class MovingMember(PlacementMember):
 
     # Member
 
+    def liveness_of(self, node_id: int) -> str:
+        return "alive" if self._is_live(node_id) else "suspect"
+
     def address_of(self, node_id: int) -> str:
         return str(node_id)
 
