@@ -196,6 +196,18 @@ class StatementStore(RowReads):
         self.contended = row_key, ROW_SHARE_LOCK
         return False
 
+    def _claim_stray(self, entry_key: bytes) -> bool:
+        """Lock a unique entry if its row, which is ``contended``, is gone for good.
+
+        After a failed build others delete rows without the index that this statement still knows.
+        """
+        row_key, mode = self.contended
+        return (
+            self.try_lock(row_key, mode)
+            and self.newest_payload(row_key) is None
+            and self._claim_all(entry_key)
+        )
+
     def _take_rowids(self, count: int) -> int:
         """Return the first of so many row ids, which grow. Raises NotAtHand."""
         if self._routed is None:
@@ -352,9 +364,10 @@ class StatementStore(RowReads):
                 if not self._claim_all(entry_key) and not self._is_settled(entry_key):
                     return False
                 if self.newest_payload(entry_key) is not None:
-                    if not self._is_row_settled(codec, entry_key):
+                    if self._is_row_settled(codec, entry_key):
+                        raise self._taken(entry_key, entry_violation(codec, index, values))
+                    if index.is_public or not self._claim_stray(entry_key):
                         return False
-                    raise self._taken(entry_key, entry_violation(codec, index, values))
                 entries.append((entry_key, vshard_of(entry_key[6:])))
             elif index.is_deferrable and (shared := index.shared_key(values)) is not None:
                 if not self._claim_all(shared):

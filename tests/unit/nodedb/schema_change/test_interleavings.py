@@ -32,6 +32,12 @@ def test_the_index_equals_the_table_in_thousands_of_orders(
     check_seeds(kind, batch_rows, MANY_SEEDS, monkeypatch)
 
 
+def test_an_insert_passes_an_entry_that_a_failed_build_left(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    check_seeds("unique", 1, range(10_002, 10_003), monkeypatch)
+
+
 def check_seeds(kind: str, batch_rows: int, seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     small_batches(monkeypatch, batch_rows)
     for seed in seeds:
