@@ -134,7 +134,7 @@ def first_command(
             ClusterVersionBump(metadata.cluster.cluster_version, node.wire_version),
             SetGroups(groups),
             *_first_routing(first_groups(config, has_rows=len(groups) == 2)),
-            *_first_settings(config, metadata.cluster, len(groups) - 1),
+            *_first_settings(config, metadata.cluster),
             *catalog,
         )
     )
@@ -150,21 +150,15 @@ def _first_routing(data_groups: range) -> list[Command]:
     return [ReassignVshards(tuple(VshardRange(*each) for each in ranges))]
 
 
-def _first_settings(config: NodeConfig, cluster: ClusterState, group_count: int) -> list[Setting]:
+def _first_settings(config: NodeConfig, cluster: ClusterState) -> list[Setting]:
     """Return the cluster settings that the founder's own settings begin with.
 
     The election window is written in any case: every node must have the same one. What was set
     before there were members stays.
     """
     raft = agreed_config(cluster, raft_config(config))
-    if config.num_groups not in (None, 0, group_count):
-        _LOGGER.warning(
-            "the rows of this store are in one data group: --num-groups %d is ignored. When other "
-            "nodes have joined, ALTER GROUP 1 SPLIT spreads the rows",
-            config.num_groups,
-        )
     chosen = {
-        "num_groups": config.num_groups and group_count,
+        "num_groups": config.num_groups,
         "replication_factor": config.replication_factor,
         "election_timeout_min": raft.election_timeout_ms_min,
         "election_timeout_max": raft.election_timeout_ms_max,

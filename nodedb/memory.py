@@ -105,10 +105,16 @@ def _soft_limit(kind: int) -> int:
 
 
 def cgroup_limits(cgroups: Path, own: Path) -> Iterator[int]:
-    """Yield the limits of the process's control groups and of those that they are in.
+    """Yield the limits of the process's control groups and of those that they are in."""
+    for group in control_groups("memory", cgroups, own):
+        yield from _limits_in(group)
 
-    Version 1 has a hierarchy for memory alone, version 2 one for all. A container may see its own
-    group as the root, whatever ``own`` says: then the root's files are there.
+
+def control_groups(controller: str, cgroups: Path, own: Path) -> Iterator[Path]:
+    """Yield the directories in which a controller may have limits for this process.
+
+    Version 1 has a hierarchy for each controller, version 2 one for all. A container may see its
+    own group as the root, whatever ``own`` says: then the root's files are there.
     """
     try:
         lines = own.read_text(encoding="utf-8").splitlines()
@@ -116,12 +122,12 @@ def cgroup_limits(cgroups: Path, own: Path) -> Iterator[int]:
         return
     for line in lines:
         _, controllers, path = line.split(":", 2)
-        if controllers and "memory" not in controllers.split(","):
+        if controllers and controller not in controllers.split(","):
             continue
-        for root in (cgroups / "memory", cgroups / "unified", cgroups):
+        for root in (cgroups / controller, cgroups / "unified", cgroups):
             group = root / path.lstrip("/")
             while True:
-                yield from _limits_in(group)
+                yield group
                 if group == root or root not in group.parents:
                     break
                 group = group.parent

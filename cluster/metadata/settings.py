@@ -77,10 +77,10 @@ SETTINGS: Final = (
     ClusterSetting(
         "num_groups",
         "integer",
-        "1",
+        "0",
         0,
         1024,
-        "Number of data groups; 0: one for each process.",
+        "Number of data groups; 0: one for each process, from cluster version 9 on.",
         is_fixed=True,
     ),
     ClusterSetting(

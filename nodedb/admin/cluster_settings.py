@@ -106,9 +106,9 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
             span=statement.name_span,
             hint="nodedb_internal.settings lists them.",
         )
-    if _wants_group_for_each_process(statement):
+    if _sets_groups_to(statement, 0):
         require_version(session.node, LIVES_VERSION, "a data group for each process")
-    elif setting.is_fixed:
+    elif setting.is_fixed and not _keeps_the_only_group(session, statement):
         raise CantChangeRuntimeParam(
             f'parameter "{setting.name}" cannot be changed after the cluster was founded'
         )
@@ -127,10 +127,14 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
     return Setting(statement.node_id, setting.name, value)
 
 
-def _wants_group_for_each_process(statement: AlterCluster) -> bool:
-    """Tell whether it is the one change that the number of groups allows: to leave it open."""
+def _keeps_the_only_group(session: SessionContext, statement: AlterCluster) -> bool:
+    """Tell whether it says so in time: before the version is raised, or a second process comes."""
+    return _sets_groups_to(statement, 1) and not session.node.metadata.cluster.has_several_groups
+
+
+def _sets_groups_to(statement: AlterCluster, count: int) -> bool:
     values = [str(value) for value in statement.values or ()]
-    return statement.name.lower() == "num_groups" and values == ["0"]
+    return statement.name.lower() == "num_groups" and values == [str(count)]
 
 
 def _can_promise(session: SessionContext) -> bool:

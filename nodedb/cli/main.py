@@ -118,9 +118,14 @@ def _start(arguments: argparse.Namespace, given: Sequence[str]) -> int:
     log.set_up(config.log_format, is_verbose=config.debug, process=number)
     if seat is not None:
         return _run_process(config, read_config, seat)
-    count = config.processes or layout.automatic_count(
+    automatic = layout.automatic_count(
         layout.usable_cores(), process_limits(config.memory_bytes).resident
     )
+    count = layout.process_count(config, automatic)
+    if config.processes is None and count == 1 < automatic:
+        logging.getLogger("nodedb").info(
+            "this node uses one core: for many clients, --processes auto uses %d", automatic
+        )
     is_supervised = layout.needs_supervisor(config, count)
     for sentence in (*(() if is_supervised else idle_flags(config)), *idle_variables(config.set)):
         logging.getLogger("nodedb").warning(sentence)

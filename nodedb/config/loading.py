@@ -178,7 +178,7 @@ def _check(config: NodeConfig) -> list[str]:
     faults += rule_faults(
         config.hba, has_certificates=has_certificates, is_insecure=config.insecure
     )
-    if config.processes > PROCESSES_MAX:
+    if (config.processes or 0) > PROCESSES_MAX:
         faults.append(f"--processes {config.processes}: expected 1 to {PROCESSES_MAX}, or auto")
     if config.wal_segment_bytes < 1 << 20:
         faults.append("wal_segment_bytes must be at least 1 MiB")

@@ -29,8 +29,6 @@ _DEFAULT_HTTP: Final = Address("127.0.0.1", 6480)
 _DEFAULT_RPC: Final = Address("127.0.0.1", 9400)
 
 
-PROCESSES_DEFAULT: Final = 1
-"""0 is ``auto``: by the machine's cores."""
 PROCESSES_MAX: Final = 64
 
 _NO_SETTING: Final = {"is_setting": False}
@@ -41,7 +39,8 @@ class NodeConfig:
     """Settings of one node; ``docs/operations.md`` describes each."""
 
     store: Path
-    processes: int = PROCESSES_DEFAULT
+    processes: int | None = None
+    """0 is ``auto``: by the machine's cores. None: as many as the store has."""
     sql_addr: Address = _DEFAULT_SQL
     http_addr: Address = _DEFAULT_HTTP
     rpc_addr: Address = _DEFAULT_RPC

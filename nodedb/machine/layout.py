@@ -13,9 +13,11 @@ import math
 import os
 import secrets
 import shutil
+from itertools import product
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from nodedb.memory import CGROUPS, control_groups
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.store import StoreDirectory
@@ -30,7 +32,7 @@ AUTOMATIC_MIN: Final = 4
 PROCESS_BYTES_MIN: Final = 512 << 20
 _FOLDER: Final = "processes"
 _RETIRED: Final = "retired"
-_QUOTA_FILES: Final = (("cpu.max",), ("cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us"))
+_QUOTA_FILES: Final = (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us"))
 
 
 class StoreFacts(NamedTuple):
@@ -40,18 +42,25 @@ class StoreFacts(NamedTuple):
     node_id: int
 
 
+def process_count(config: NodeConfig, automatic: int) -> int:
+    """Return how many processes a node has: unless it is told, as many as its store has."""
+    if config.processes is None:
+        return max(further_numbers(config.store), default=FIRST_PROCESS) + 1
+    return config.processes or automatic
+
+
 def automatic_count(cores: int, memory_bytes: int) -> int:
     """Return what ``--processes auto`` means."""
     count = min(cores, memory_bytes // PROCESS_BYTES_MIN, AUTOMATIC_MAX)
     return count if count >= AUTOMATIC_MIN else 1
 
 
-def usable_cores(cgroups: Path = Path("/sys/fs/cgroup")) -> int:
-    """Return how many cores this process may use, by its affinity and its container's quota."""
+def usable_cores(cgroups: Path = CGROUPS, own: Path = Path("/proc/self/cgroup")) -> int:
+    """Return how many cores this process may use, by its affinity and its control groups."""
     cores = len(os.sched_getaffinity(0))
-    for names in _QUOTA_FILES:
+    for group, names in product((cgroups, *control_groups("cpu", cgroups, own)), _QUOTA_FILES):
         try:
-            quota, period = " ".join((cgroups / name).read_text() for name in names).split()
+            quota, period = " ".join((group / name).read_text() for name in names).split()
         except (OSError, ValueError):
             continue
         if quota.isdigit():

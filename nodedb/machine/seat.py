@@ -49,7 +49,6 @@ class Seat(msgspec.Struct, frozen=True, kw_only=True):
             rpc_addr=self.rpc,
             advertise_rpc=self.advertised_rpc,
             neighbours=self.neighbours,
-            num_groups=node.num_groups or 0,
             memory_bytes=self.memory_bytes // self.count,
             client_buffer_bytes=node.client_buffer_bytes // self.count,
         )

@@ -18,17 +18,16 @@ def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
     Where the number is left open, each seed is expected to be a machine like this one. Then nothing
     has to move while the first clients work; if others come, ``nodedb.admin.rebalancing`` follows.
     """
-    count = int(value_of("num_groups", None)) if config.num_groups is None else config.num_groups
     if has_rows:
         goal = GroupGoal(1, FIRST_DATA_GROUP)
-    elif count:
-        goal = GroupGoal(count, FIRST_DATA_GROUP)
+    elif config.num_groups:
+        goal = GroupGoal(config.num_groups, FIRST_DATA_GROUP)
     else:
         machine_count = max(len(config.seeds.addresses), 1)
         factor = config.replication_factor or int(value_of("replication_factor", None))
         goal = goal_for(
             0,
-            process_count=machine_count * max(config.processes, 1),
+            process_count=machine_count * (config.processes or 1),
             copy_count=min(factor, machine_count),
         )
     return range(goal.first_group, goal.first_group + goal.group_count)

@@ -136,8 +136,8 @@ def test_an_old_cluster_is_upgraded_raised_and_spreads_its_rows(tmp_path: Path) 
                 wait_for(lambda node=node: is_ready(node), READY_SECONDS, "a ready node")
                 go_on(load)
             describe(load, began)
+            assert query(leader, "SELECT group_id FROM [SHOW RAFT GROUPS]") == [(0,), (1,)]
             wait_for(lambda: is_raised(leader), READY_SECONDS, "the new version")
-            query(leader, "ALTER CLUSTER SET num_groups = 0")
             wait_for(lambda: _is_balanced(cluster), READY_SECONDS, "rows led by every node")
             go_on(load)
         finally:

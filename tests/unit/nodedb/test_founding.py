@@ -25,6 +25,8 @@ def node_config(path: Path, **changes: Any) -> Any:
         "insecure": True,
         "superuser_password_file": None,
         "num_groups": None,
+        "processes": None,
+        "seeds": SimpleNamespace(addresses=("a:9400", "b:9400")),
         "replication_factor": None,
         "election_timeout_ms_min": None,
         "election_timeout_ms_max": None,

@@ -146,3 +146,21 @@ def test_auto_goes_by_cores_and_memory(tmp_path: Path) -> None:
     assert layout.automatic_count(96, 1 << 30) == 1
     (tmp_path / "cpu.max").write_text("50000 100000\n")
     assert layout.usable_cores(tmp_path) == 1
+
+
+def test_auto_keeps_to_the_quota_of_an_enclosing_control_group(tmp_path: Path) -> None:
+    (tmp_path / "own").write_text("0::/databases/nodedb\n")
+    (tmp_path / "databases").mkdir()
+    (tmp_path / "databases" / "cpu.max").write_text("50000 100000\n")
+    assert layout.usable_cores(tmp_path, tmp_path / "own") == 1
+
+
+def test_a_store_keeps_its_number_of_processes_unless_it_is_told(tmp_path: Path) -> None:
+    def count(told: str | None) -> int:
+        config = load_config({"store": str(tmp_path), "processes": told}, {}, None)
+        return layout.process_count(config, automatic=8)
+
+    assert count(None) == 1
+    for number in (1, 2):
+        layout.store_of(tmp_path, number).mkdir(parents=True)
+    assert [count(told) for told in (None, "1", "auto")] == [3, 1, 8]
