@@ -56,7 +56,7 @@ def test_it_goes_on_when_the_lead_returns_to_who_had_it(tmp_path: Path, count: i
 
 
 def test_it_goes_on_when_the_only_group_is_split(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         leader = cluster.leader(1)
         make_rows(leader)
         # The build stands at the last row until the split ends this block.

@@ -100,7 +100,8 @@ def test_the_order_of_restarts(cluster: ClusterProcess) -> None:
     assert done.returncode == 0, done.stderr
     found = json.loads(done.stdout)
     assert sorted(one["node_id"] for one in found) == [1, 2, 3]
-    assert [one["leads"] for one in found] == [[], [], [0, 1]]
+    assert sorted(group for one in found for group in one["leads"]) == [0, 1, 2, 3]
+    assert 0 in found[-1]["leads"]
     table = run_to_end(["node", "restart-order", "--url", url])
     assert "one after the other" in table.stdout
 

@@ -21,14 +21,16 @@ def test_a_replica_reads_and_never_votes(tmp_path: Path) -> None:
         replica.start()
         node_id = cluster.node_ids()[3]
         asked = "SELECT role, raft_groups FROM [SHOW NODES] WHERE node_id = %s"
-        wait_for(lambda: query(replica, asked, node_id) == [("replica", "0, 1")], 20, "its groups")
+        wait_for(
+            lambda: query(replica, asked, node_id) == [("replica", "0, 1, 2, 3")], 20, "its groups"
+        )
         # Writes go where they have to; what it reads is the newest.
         query(replica, "INSERT INTO t VALUES (101)")
         assert query(replica, "SELECT count(*) FROM t") == [(101,)]
         for voter in cluster.nodes[:2]:
             voter.kill()
         groups = query(replica, "SELECT members, learners FROM [SHOW RAFT GROUPS]")
-        assert groups == [(3, 1), (3, 1)], "it takes nobody's place"
+        assert groups == [(3, 1)] * 4, "it takes nobody's place"
         # Two of three voters are gone: it goes on with what may be a little old.
         with psycopg.connect(replica.dsn(), autocommit=True) as connection:
             connection.execute("SET nodedb.read_consistency = 'eventual'")

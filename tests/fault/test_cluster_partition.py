@@ -61,7 +61,9 @@ def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) 
             connection.execute("INSERT INTO t VALUES (3, 0)")
         assert time.monotonic() - began < REFUSED_SECONDS_MAX
         assert caught.value.sqlstate == "57P03"
-        assert "1" in (caught.value.diag.message_detail or "")
+        routed = connection.execute("SELECT group_id FROM [SHOW ROUTING FOR TABLE t KEY (3)]")
+        named = (caught.value.diag.message_detail or "").partition(" cannot be reached")[0]
+        assert named in ("Group 1", f"Group {routed.fetchall()[0][0]}")
         connection.execute("SET statement_timeout = '1s'")
         began = time.monotonic()
         with pytest.raises(psycopg.Error) as caught:
@@ -106,6 +108,9 @@ def test_a_commit_does_not_wait_for_the_slowest(cluster: ClusterProcess) -> None
     """One follower hears everything 8 s late; with the other one there is a majority."""
     leader = cluster.leader(1)
     slow = next(node for node in cluster.nodes if node is not leader)
+    query(leader, f"ALTER NODE {cluster.node_ids()[cluster.nodes.index(slow)]} SET may_lead = off")
+    roles = "SELECT DISTINCT role FROM [SHOW RAFT GROUPS]"
+    wait_for(lambda: query(slow, roles) == [("follower",)], 20, "node that only follows")
     link = {"peer": cluster.rpc[cluster.nodes.index(slow)], "seconds": SLOW_SECONDS}
     assert http(leader, "/debug/fault", {"delay": [link]})[0] == 200
     with psycopg.connect(leader.dsn(), autocommit=True) as connection:
