@@ -14,7 +14,7 @@ import secrets
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from cluster.ids import METADATA_GROUP, VSHARD_COUNT
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.catalog import Identity
 from cluster.metadata.command import (
     Batch,
@@ -30,9 +30,12 @@ from cluster.metadata.command import (
     VshardRange,
     decode_command,
 )
+from cluster.metadata.data import joined_ranges
 from cluster.metadata.settings import BY_NAME, canonical
+from cluster.rebalance.spread import GroupGoal, spread
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.catalog.metadata import stored_cluster
+from nodedb.kv.keys import counting_order
 from nodedb.kv.replica import CONF_CHANGE, stored_configuration
 from nodedb.member.first_groups import first_groups
 from nodedb.member.tuning import agreed_config, raft_config
@@ -133,18 +136,25 @@ def first_command(
             PromoteToActive(node_id),
             ClusterVersionBump(metadata.cluster.cluster_version, node.wire_version),
             SetGroups(groups),
-            *_first_routing(first_groups(config, has_rows=len(groups) == 2)),
+            *_first_routing(config, first_groups(config, has_rows=len(groups) == 2)),
             *_first_settings(config, metadata.cluster),
             *catalog,
         )
     )
 
 
-def _first_routing(data_groups: range) -> list[Command]:
-    """Spread the vshards evenly over the data groups, a range for each."""
+def _first_routing(config: NodeConfig, data_groups: range) -> list[Command]:
+    """Spread the vshards evenly over the data groups; a range for each if their number is given."""
     count = len(data_groups)
     if count == 1:
         return []  # It has all of them by itself.
+    if not config.num_groups:
+        owners: list[int] = [FIRST_DATA_GROUP] * VSHARD_COUNT
+        shares = spread(owners, GroupGoal(count, data_groups.start), counting_order())
+        for group_id, vshards in shares.items():
+            for vshard in vshards:
+                owners[vshard] = group_id
+        return [ReassignVshards(joined_ranges(owners))]
     bounds = [VSHARD_COUNT * position // count for position in range(count + 1)]
     ranges = zip(bounds, bounds[1:], data_groups, strict=False)
     return [ReassignVshards(tuple(VshardRange(*each) for each in ranges))]

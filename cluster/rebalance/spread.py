@@ -4,12 +4,15 @@ Each process is to lead a group, so there are as many as processes, unless the c
 with a number of its own. Every process has a replica of the first group, for the system's rows;
 where that is more replicas than are wanted, it has no vshards.
 
-Nothing is measured for this: vshards are hash buckets, and so about alike. What stays uneven is
-left to ``cluster.rebalance.plan``.
+Nothing is measured for this: vshards are hash buckets, and so about alike. But the few rows of a
+small table are in few of them, so vshards are dealt out in the order in which such tables fill
+them. What stays uneven is left to ``cluster.rebalance.plan``.
 """
 
 from __future__ import annotations
 
+from collections import Counter
+from hashlib import blake2b
 from itertools import count, islice
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -33,22 +36,46 @@ def goal_for(num_groups: int, *, process_count: int, copy_count: int) -> GroupGo
     return GroupGoal(min(group_count, VSHARD_COUNT), FIRST_DATA_GROUP + is_first_empty)
 
 
-def spread(owners: Sequence[int], goal: GroupGoal) -> dict[int, tuple[int, ...]]:
+def spread(
+    owners: Sequence[int], goal: GroupGoal, order: Sequence[int] = ()
+) -> dict[int, tuple[int, ...]]:
     """Return the vshards that groups are to get, which may have to be founded; {}: it is reached.
 
-    ``owners`` has the group of each vshard.
+    ``owners`` has the group of each vshard. Every beginning of ``order`` ends up evenly spread.
     """
-    held: dict[int, list[int]] = {}
-    for vshard, group_id in enumerate(owners):
-        held.setdefault(group_id, []).append(vshard)
-    free = held.pop(FIRST_DATA_GROUP, []) if goal.first_group > FIRST_DATA_GROUP else []
-    unused = (group_id for group_id in count(goal.first_group) if group_id not in held)
-    new = list(islice(unused, max(goal.group_count - len(held), 0)))
-    while len(free) < len(new) * (len(owners) // goal.group_count):
-        free.append(max(held.values(), key=len).pop())
-    counts = {group_id: len(vshards) for group_id, vshards in held.items()} | dict.fromkeys(new, 0)
-    shares = dict.fromkeys(new or sorted(held), 0)
-    for _ in free:
-        shares[min(shares, key=lambda group_id: counts[group_id] + shares[group_id])] += 1
-    ordered = iter(sorted(free))
-    return {group_id: tuple(islice(ordered, n)) for group_id, n in shares.items() if n}
+    counts = Counter(owners)
+    free = counts.pop(FIRST_DATA_GROUP, 0) if goal.first_group > FIRST_DATA_GROUP else 0
+    unused = (group_id for group_id in count(goal.first_group) if group_id not in counts)
+    new = list(islice(unused, max(goal.group_count - len(counts), 0)))
+    while free < len(new) * (len(owners) // goal.group_count):
+        counts[max(counts, key=counts.__getitem__)] -= 1
+        free += 1
+    for _ in range(free):
+        counts[min(reversed(new or sorted(counts)), key=counts.__getitem__)] += 1
+    return _deal(owners, counts, order or range(len(owners)))
+
+
+def _deal(
+    owners: Sequence[int], counts: Counter[int], order: Sequence[int]
+) -> dict[int, tuple[int, ...]]:
+    """Bring the groups to ``counts``: each vshard goes to who has the fewest of those before it."""
+    held = Counter(owners)
+    to_keep, to_give, to_take = held & counts, held - counts, counts - held
+    shares: dict[int, list[int]] = {group_id: [] for group_id in sorted(to_take)}
+    dealt: Counter[int] = Counter()
+    for vshard in order if shares else ():
+        owner = owners[vshard]
+        able = [owner] if to_keep[owner] else []
+        able += [group_id for group_id in shares if to_give[owner] and to_take[group_id]]
+        fewest = min(dealt[group_id] for group_id in able)
+        able = [group_id for group_id in able if dealt[group_id] == fewest]
+        # Not in turn, or keys that go up in steps would meet in one group.
+        chosen = able[int.from_bytes(blake2b(vshard.to_bytes(2)).digest()) % len(able)]
+        dealt[chosen] += 1
+        if chosen == owner:
+            to_keep[owner] -= 1
+        else:
+            to_give[owner] -= 1
+            to_take[chosen] -= 1
+            shares[chosen].append(vshard)
+    return {group_id: tuple(sorted(vshards)) for group_id, vshards in shares.items()}

@@ -27,6 +27,7 @@ from nodedb.admin.range_rows import report_load, rows_of
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_version import require_version
 from nodedb.context.reports import LoadReport
+from nodedb.kv.keys import counting_order
 from nodedb.waiter import Interrupts, Runner
 from sql.errors import (
     ActiveSqlTransaction,
@@ -243,7 +244,7 @@ class Rebalancer:
     async def _spread(self, goal: GroupGoal) -> None:
         cluster = self._node.metadata.cluster
         owners = [cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())]
-        if shares := spread(owners, goal):
+        if shares := spread(owners, goal, counting_order()):
             names = ", ".join(map(str, shares))
             self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
             await _give(self._node, shares, like=FIRST_DATA_GROUP)

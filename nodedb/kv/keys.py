@@ -9,6 +9,7 @@ tombstone. The vshard stands in the value so that moving one is a scan with a fi
 """
 
 import struct
+from functools import cache
 from typing import Final
 from zlib import crc32
 
@@ -56,6 +57,16 @@ def prefix_range(prefix: bytes) -> tuple[bytes, bytes]:
 def vshard_of(distribution_key: bytes) -> int:
     """Return the hash bucket of an encoded distribution key (without storage and index ids)."""
     return VSHARDS[crc32(distribution_key) % VSHARD_COUNT]
+
+
+@cache
+def counting_order() -> tuple[int, ...]:
+    """Return all vshards, in the order in which the integer keys 1, 2, 3 ... reach them.
+
+    A CRC is linear, so this is far from random: the first 127 are all in the upper half.
+    """
+    keys = (((1 << 63) + number).to_bytes(8, "big") for number in range(1, 4 * VSHARD_COUNT))
+    return tuple(dict.fromkeys((*map(vshard_of, keys), *VSHARDS)))
 
 
 def history_key(key: bytes, timestamp: int) -> bytes:

@@ -10,6 +10,7 @@ import pytest
 
 from tests.e2e.cluster_process import ClusterProcess, query, wait_for
 from tests.e2e.test_cluster_relocation import SEED, Transfers, groups, make_accounts, moving
+from tests.unit.nodedb.test_small_keys import shares
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -35,6 +36,8 @@ def leaders(cluster: ClusterProcess) -> dict[int, int]:
 @pytest.mark.timeout(180)
 def test_a_node_that_joins_gets_its_share_under_load(cluster: ClusterProcess) -> None:
     assert groups(cluster) == {2: 341, 3: 341, 4: 342}, "a group for each seed"
+    owners = [row[1] for row in query(cluster.nodes[0], "SHOW RANGES")]
+    assert shares(owners, range(1, 13)) == [4, 4, 4]
     make_accounts(cluster.nodes[0])
     with Transfers(cluster) as transfers:
         cluster.nodes.append(cluster.make_node(3))
