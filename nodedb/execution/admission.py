@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from nodedb.book.message import CATALOG_COMMIT
 from nodedb.errors import LeaderChanged
 from nodedb.gateway.placement import Placement
 from nodedb.gateway.retry import HERE, budget_seconds
@@ -51,7 +52,10 @@ async def new_context(
                 session.check_writable(plan.written_name)
         await lock_relations(session, plan)
     if session.node.transactions.has_lives and _needs_timestamp(session, transaction, plan):
-        await session.node.transactions.catch_up(session.interrupts)
+        if plan is not None and plan.reads_rows_and_catalog:
+            await _catch_up_between_changes(session, transaction)
+        else:
+            await session.node.transactions.catch_up(session.interrupts)
     if plan is not None:
         # Asked after every wait, in the turn that takes the snapshot (PROTOCOL rule 37).
         if plan.placement is not Placement.HERE and not session.leadership.may_serve:
@@ -67,6 +71,17 @@ async def new_context(
     if plan is not None:
         context.relations = plan.lock_relations
     return context
+
+
+async def _catch_up_between_changes(session: SessionContext, transaction: Transaction) -> None:
+    """Return in a step in which the newest catalog is that of the next snapshot."""
+    manager = session.node.transactions
+    await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+    try:
+        await manager.catch_up(session.interrupts)
+        await wait_until_served(session)
+    finally:
+        manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
 
 
 def _needs_timestamp(

@@ -191,6 +191,11 @@ def place_bound(bound: BoundStatement) -> Placement:
     return placement
 
 
+def reads_rows_and_catalog(bound: BoundStatement) -> bool:
+    """Tell whether a statement scans both tables and system tables."""
+    return {TableScan, VirtualScan} <= set(map(type, walk(bound.plan)))
+
+
 def made_user_types(bound: BoundStatement) -> frozenset[SqlType]:
     """Return the users' types that a statement makes values of, and so may have to check."""
     made = (node.type for node in walk(bound.plan) if isinstance(node, (CastExpr, CallExpr)))

@@ -20,6 +20,7 @@ from nodedb.gateway.placement import (
     made_user_types,
     needs_leader_beside_rows,
     place_bound,
+    reads_rows_and_catalog,
 )
 from nodedb.gateway.process_ids import node_of
 from sql.ast.query import (
@@ -89,6 +90,7 @@ class PreparedPlan:
         "_checks_by_routines",
         "_may_be_gateway",
         "_placement",
+        "_reads_rows_and_catalog",
         "_variants",
         "bound",
         "checked_privileges",
@@ -115,6 +117,7 @@ class PreparedPlan:
         self.bound = bound
         self.plan = plan
         self._placement: Placement | None = None
+        self._reads_rows_and_catalog: bool | None = None
         self._may_be_gateway: bool | None = None
         self._checks_by_routines: bool | None = None
         self._variants = Variants(bound, plan) if plan.guesses else None
@@ -155,6 +158,13 @@ class PreparedPlan:
         if self._placement is None:
             self._placement = place_bound(self.bound)
         return self._placement
+
+    @property
+    def reads_rows_and_catalog(self) -> bool:
+        """Tell whether it could see one half of a transaction that has changed both."""
+        if self._reads_rows_and_catalog is None:
+            self._reads_rows_and_catalog = reads_rows_and_catalog(self.bound)
+        return self._reads_rows_and_catalog
 
     def checks_by_routines(self, catalog: SessionCatalog) -> bool:
         """Tell whether its domains' constraints, which no plan holds, may run programs."""

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from nodedb.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.router import Router
+    from nodedb.waiter import Interrupts
 
 FINISH_SECONDS: Final = 60.0
 
@@ -42,8 +43,12 @@ class DecidedChanges:
             router.coordinator,
             lives,
             lambda: self._metadata.cluster,
-            transactions.catch_up,
+            self._catch_up,
         )
+
+    async def _catch_up(self, interrupts: Interrupts) -> int:
+        await self._transactions.catch_up(interrupts)
+        return self._transactions.recent_timestamp()
 
     async def status(self, request: r.Status) -> r.Answer:
         """Tell a group what has become of a transaction."""

@@ -1,8 +1,10 @@
 """The commit of a catalog change where every process coordinates (PROTOCOL rules 55, 77).
 
-Its rows are prepared; it takes its turn in the book; an entry of the metadata group that names its
-life and the change before it decides. Once all living processes have applied that, the rows are
-made visible and the client is answered.
+Its rows are prepared; it takes its turn in the book, and then its timestamp; an entry of the
+metadata group that names its life and the change before it decides. Once all living processes have
+applied that, the rows are made visible and the client is answered.
+
+So a snapshot that is taken under a shared ``CATALOG_COMMIT`` has rows and catalog of one moment.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ FINISHED_MAX: Final = 16
 
 
 class OrderedChanges:
-    """Those of one process. ``catch_up`` fetches the timestamp that a change is stamped with."""
+    """Those of one process. ``catch_up`` gives the timestamp that a change is stamped with."""
 
     def __init__(
         self,
@@ -44,7 +46,7 @@ class OrderedChanges:
         coordinator: Coordinator,
         lives: Lives,
         cluster: Callable[[], ClusterState],
-        catch_up: Callable[[Interrupts], Awaitable[object]],
+        catch_up: Callable[[Interrupts], Awaitable[int]],
     ) -> None:
         self.deciding: set[int] = set()
         """Transactions with rows, from their first prepare to their decision."""
@@ -70,7 +72,7 @@ class OrderedChanges:
         After 40003 the groups ask the metadata leader; after any other error nothing has happened.
         """
         if part is None:
-            index = await self._decide(transaction, make, CatalogChangeAt(b"", transaction.life))
+            index, _ = await self._decide(transaction, make, CatalogChangeAt(b"", transaction.life))
             await self._publish(index)
             return index
         began_index, timestamp = self._cluster().applied_index, 0
@@ -80,7 +82,7 @@ class OrderedChanges:
             draft = CatalogChangeAt(
                 b"", transaction.life, part.id, timestamp, prepared_index=began_index
             )
-            index = await self._decide(transaction, make, draft)
+            index, timestamp = await self._decide(transaction, make, draft)
         except SqlError as error:
             if timestamp and not isinstance(error, StatementCompletionUnknown):
                 self._coordinator.later(self._finish(part, 0))
@@ -93,18 +95,21 @@ class OrderedChanges:
 
     async def _decide(
         self, transaction: Transaction, make: Callable[[], bytes | None], draft: CatalogChangeAt
-    ) -> int:
+    ) -> tuple[int, int]:
+        """Return the change's index and its rows' timestamp, which is at least the draft's."""
         locks, node_id = self._running.table_locks, self._lives.node_id
         await locks.take(transaction, CATALOG_COMMIT, COMMIT_MODE)
         try:
             while True:
-                await self._catch_up(transaction.interrupts)
+                fresh = await self._catch_up(transaction.interrupts)
                 self._running.check_life(transaction)
                 base_index, payload = self._cluster().catalog_order.index, make()
                 assert payload is not None, "there was something to change a moment ago"
                 command = replace(draft, payload=payload, node_id=node_id, base_index=base_index)
+                if draft.transaction_id and fresh > draft.commit_timestamp:
+                    command = replace(command, commit_timestamp=fresh)
                 if index := await self._propose(command):
-                    return index
+                    return index, command.commit_timestamp
                 if self._cluster().catalog_order.index == base_index:
                     raise LeaderChanged  # Its life is over, or a group has given it up.
         finally:

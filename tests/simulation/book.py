@@ -120,8 +120,12 @@ class BookProcess:
         self.table_locks = TableLocks(self.locks, self.waits, self, self, lambda: True)
         background = type("Background", (), {"later": staticmethod(in_background)})
         self.changes = OrderedChanges(
-            self, background, self, lambda: self.replica.cluster, lambda _: self.sleep(0.001)
+            self, background, self, lambda: self.replica.cluster, self._catch_up
         )
+
+    async def _catch_up(self, _interrupts: object) -> int:
+        await self.sleep(0.001)
+        return 0
 
     def later(self, seconds: float, callback: Callable[[], None]) -> Call:
         call, time = Call(callback), self.world.time
