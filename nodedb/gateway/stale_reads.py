@@ -39,6 +39,13 @@ class ClosedSource(Protocol):
     def is_following(self) -> bool:
         """Tell whether the leaders have told it something lately: else what it knows is old."""
 
+    @property
+    def is_kept_up(self) -> bool:
+        """Tell whether what is closed follows the rows here, though nobody wants it."""
+
+    def lag_seconds(self) -> float:
+        """Return by how much it is behind them then."""
+
     def want(self) -> None:
         """Follow them for a while from now on."""
 
@@ -147,7 +154,7 @@ class StaleReads:
         if source is None:
             return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)
         source.want()
-        if not source.is_following:
+        if not source.is_following and not (wanted == Eventual() and source.is_kept_up):
             # What it knows may be hours old. The leader's answer is not, and the next read's
             # timestamp is on its way meanwhile.
             return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)

@@ -2,8 +2,12 @@
 
 A node whose sessions use stale reads asks the leaders every ``ASK_SECONDS``, until none has used
 one for ``INTEREST_SECONDS``. A leader answers an ask once, and sends nothing by itself; so in a
-cluster in which nobody uses stale reads there is not one message, nobody takes timestamps, and idle
-groups sleep. The rules are in ``cluster.follower_read``.
+cluster in which nobody writes or uses stale reads there is not one message, nobody takes
+timestamps, and idle groups sleep. The rules are in ``cluster.follower_read``.
+
+But with several groups no state of the replicas can be read that is not closed, and it is too late
+to ask when the leaders are gone. So a node that has all rows also asks while it has unclosed ones
+(``keep_up``).
 
 A leader whose group was asleep has no lease. It renews that first, by asking a quorum, and answers
 a moment later (``on_turn``). The oracle's node is asked first; the other leaders close at the
@@ -31,6 +35,7 @@ from cluster.follower_read import (
 from cluster.follower_read.message import decode_message, encode_message
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import Batch, CatalogCommand
+from cluster.metadata.oracle import physical_ms
 from cluster.transport.methods import CLOSED_TIMESTAMPS
 from nodedb.kv.closing import commit_bounds
 from nodedb.kv.group import DataGroup
@@ -51,6 +56,7 @@ ASK_SECONDS: Final = 0.2
 """How often an interested node asks: how old its reads are, roughly."""
 INTEREST_SECONDS: Final = 10.0
 """So long after the last stale read a node goes on asking."""
+KEEP_UP_SECONDS: Final = 1.0
 CATCH_UP_SECONDS: Final = 0.1
 HURRIED_SECONDS: Final = 0.02
 POLL_SECONDS: Final = 0.002
@@ -113,6 +119,33 @@ class FollowerReads:
     def is_following(self) -> bool:
         """Tell whether the leaders have answered since this node began to ask."""
         return self._is_asking and self._heard >= set(self._groups())
+
+    @property
+    def is_kept_up(self) -> bool:
+        """Tell whether ``keep_up`` sees to it that what is closed here is about all that is here."""
+        router, replicas = self._transactions.router, self._replicator.replicas
+        return (
+            router is not None
+            and self._transactions.has_lives
+            and len(self._metadata.cluster.nodes) > 1
+            and all(group_id in replicas for group_id in router.routing.groups)
+        )
+
+    def lag_seconds(self) -> float:
+        """Return by how much the newest commit here is above what is closed in all groups."""
+        if not self.is_kept_up:
+            return 0.0
+        machines = (replica.machine for replica in self._replicator.replicas.values())
+        newest = max(each.last_timestamp for each in machines if isinstance(each, DataGroup))
+        closed = min(self.usable())
+        if newest <= closed:
+            return 0.0
+        return max(physical_ms(newest) - physical_ms(closed), 1) / 1000 if closed else math.inf
+
+    def keep_up(self) -> None:
+        """Ask once if there are rows here that are not closed; every ``KEEP_UP_SECONDS``."""
+        if not self._is_asking and self.lag_seconds():
+            self._ask_oracle()
 
     def want(self) -> None:
         """Ask the leaders for a while from now on."""

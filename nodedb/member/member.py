@@ -41,7 +41,7 @@ from nodedb.errors import LeaderChanged
 from nodedb.lives.calls import error_of
 from nodedb.member.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
 from nodedb.member.directory import GroupDirectory
-from nodedb.member.follower_reads import FollowerReads
+from nodedb.member.follower_reads import KEEP_UP_SECONDS, FollowerReads
 from nodedb.member.leadership import DataLeadership
 from nodedb.member.newest_reads import NewestReads
 from nodedb.member.placing import PERIOD_SECONDS, Placing
@@ -306,6 +306,7 @@ class ClusterMember:
         self.supervisor.start("health", self.health.run())
         self.supervisor.repeat("placement", PERIOD_SECONDS, self.placing.step)
         self.supervisor.repeat("lives", LIVES_SECONDS, partial(self.lives.tick, self._is_live))
+        self.supervisor.repeat("closed timestamps", KEEP_UP_SECONDS, self.follower_reads.keep_up)
         self.supervisor.repeat("processor", LONELY_SECONDS, self._tell_trouble)
         self.supervisor.repeat("promise", LONELY_SECONDS, self._window.settle)
         self.supervisor.repeat("yielding", STEP_SECONDS, self._yield_leads)

@@ -71,6 +71,11 @@ def _stale_reads(reads: StaleReads) -> Iterator[Metric]:
         "Reads, or blocks of them, answered from this node's replicas",
         value=reads.served_count,
     )
+    yield GaugeMetricFamily(
+        "nodedb_follower_read_lag_seconds",
+        "With replicas of several groups: how far an eventual read is behind the newest row here",
+        value=0.0 if reads.source is None else reads.source.lag_seconds(),
+    )
     yield CounterMetricFamily(
         "nodedb_newest_reads",
         "Reads of the newest rows answered by this node while another node leads",

@@ -187,6 +187,12 @@ def http(
         return error.code, json.loads(error.read() or b"{}")
 
 
+def has_closed_all(node: NodeProcess) -> bool:
+    """Tell whether an eventual read there would show all that its replicas have; reads nothing."""
+    with urllib.request.urlopen(node.http_url + "/metrics", timeout=10) as answer:
+        return b"\nnodedb_follower_read_lag_seconds 0.0\n" in answer.read()
+
+
 @contextlib.contextmanager
 def running_cluster(
     directory: Path, size: int = 3, *flags: str, environment: dict[str, str] | None = None
@@ -210,6 +216,7 @@ __all__ = [
     "ClusterProcess",
     "NodeFailed",
     "free_ports",
+    "has_closed_all",
     "http",
     "query",
     "running_cluster",

@@ -29,7 +29,7 @@ def cluster_ids(cluster: ClusterProcess) -> set[str]:
 def voters(cluster: ClusterProcess) -> bool:
     for node in cluster.nodes:
         rows = query(node, "SELECT group_id, members FROM [SHOW RAFT GROUPS]")
-        if [row[1] for row in rows] != [len(cluster.nodes)] * 2:
+        if [row[1] for row in rows] != [len(cluster.nodes)] * 4:
             return False
     return True
 
@@ -46,7 +46,7 @@ def form(directory: Path, order: tuple[int, ...], seed: int, pause_max: float) -
         seconds = time.monotonic() - began - sum(pauses)
         assert len(cluster_ids(cluster)) == 1
         assert sorted(cluster.node_ids()) == [1, 2, 3]
-        wait_for(lambda: voters(cluster), 20, "three voters in both groups")
+        wait_for(lambda: voters(cluster), 20, "three voters in all groups")
         query(cluster.nodes[2], "CREATE TABLE t (a int)")
         query(cluster.nodes[1], "INSERT INTO t VALUES (1)")
         for node in cluster.nodes:

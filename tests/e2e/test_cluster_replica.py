@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import psycopg
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
+from tests.e2e.cluster_process import has_closed_all, query, running_cluster, wait_for
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -27,6 +27,7 @@ def test_a_replica_reads_and_never_votes(tmp_path: Path) -> None:
         # Writes go where they have to; what it reads is the newest.
         query(replica, "INSERT INTO t VALUES (101)")
         assert query(replica, "SELECT count(*) FROM t") == [(101,)]
+        wait_for(lambda: has_closed_all(replica), 10, "closed timestamp")
         for voter in cluster.nodes[:2]:
             voter.kill()
         groups = query(replica, "SELECT members, learners FROM [SHOW RAFT GROUPS]")

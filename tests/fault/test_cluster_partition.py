@@ -10,7 +10,14 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.e2e.cluster_process import (
+    ClusterProcess,
+    has_closed_all,
+    http,
+    query,
+    running_cluster,
+    wait_for,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -51,6 +58,7 @@ def heal(cluster: ClusterProcess) -> None:
 def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) -> None:
     victim = cluster.leader(1)
     others = [node for node in cluster.nodes if node is not victim]
+    wait_for(lambda: has_closed_all(victim), 10, "closed timestamp")
     with psycopg.connect(victim.dsn(), autocommit=True) as connection:
         isolate(cluster, victim)
         # A majority goes on.
@@ -61,9 +69,9 @@ def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) 
             connection.execute("INSERT INTO t VALUES (3, 0)")
         assert time.monotonic() - began < REFUSED_SECONDS_MAX
         assert caught.value.sqlstate == "57P03"
-        routed = connection.execute("SELECT group_id FROM [SHOW ROUTING FOR TABLE t KEY (3)]")
+        routed = connection.execute("SHOW ROUTING FOR TABLE t KEY (3)")
         named = (caught.value.diag.message_detail or "").partition(" cannot be reached")[0]
-        assert named in ("Group 1", f"Group {routed.fetchall()[0][0]}")
+        assert named in ("Group 1", f"Group {routed.fetchall()[0][1]}")
         connection.execute("SET statement_timeout = '1s'")
         began = time.monotonic()
         with pytest.raises(psycopg.Error) as caught:
