@@ -10,6 +10,7 @@ founded first. A group that is merged into another one stays, empty and asleep, 
 from __future__ import annotations
 
 import logging
+from contextlib import suppress
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
@@ -27,10 +28,12 @@ from nodedb.admin.range_rows import report_load, rows_of
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_version import require_version
 from nodedb.context.reports import LoadReport
+from nodedb.errors import LeaderChanged
 from nodedb.kv.keys import counting_order
 from nodedb.waiter import Interrupts, Runner
 from sql.errors import (
     ActiveSqlTransaction,
+    CannotConnectNow,
     InsufficientPrivilege,
     ObjectNotInPrerequisiteState,
     UndefinedObject,
@@ -80,6 +83,7 @@ async def move_vshards(
         vshards &= cluster.wanted.keys()
     if vshards:
         await _order(session.node, WantVshards(statement.group_id, tuple(sorted(vshards))))
+        await _until_known(session)
     return Result(tag)
 
 
@@ -100,11 +104,11 @@ async def resize_group(
             raise UndefinedObject(f"data group {named} does not exist")
     if not target:
         await split(node, group_id, await reports(session, "load", report_load))
-        return Result(tag)
-    vshards = _vshards_of(node, group_id)
-    if group_id == target or not vshards:
+    elif group_id != target and (vshards := _vshards_of(node, group_id)):
+        await _order(node, WantVshards(target, vshards))
+    else:
         raise ObjectNotInPrerequisiteState(f"group {group_id} has nothing to give to {target}")
-    await _order(node, WantVshards(target, vshards))
+    await _until_known(session)
     return Result(tag)
 
 
@@ -181,6 +185,7 @@ async def rebalance(
     found = _make_plan(session.node, await reports(session, "load", report_load))
     if found.moves and not statement.is_explained:
         await _order(session.node, _order_of(found))
+        await _until_known(session)
     rows: list[Row] = [
         (
             len(move.vshards),
@@ -310,6 +315,14 @@ async def _order(node: NodeContext, command: FoundGroup | WantVshards | Batch) -
     refusal = node.metadata.refusal(index)
     if refusal:
         raise ObjectNotInPrerequisiteState(refusal)
+
+
+async def _until_known(session: SessionContext) -> None:
+    """Wait until all processes know of an order: an empty SHOW MIGRATIONS then means it is done."""
+    lives = session.node.lives
+    if lives is not None and lives.is_on:
+        with suppress(CannotConnectNow, LeaderChanged):  # It stands all the same.
+            await lives.all_applied(session.node.metadata.cluster.applied_index)
 
 
 async def moving_rows(session: SessionContext) -> list[Row]:
