@@ -67,7 +67,8 @@ class LeaderLocks:
         part = self._part
         taken: dict[bytes, tuple[int, Granted, int]] = {}
         asked: list[tuple[int, list[bytes]]] = []
-        keys, self._pause = list(places), 0.0
+        keys = list(places)
+        self._begin_tries()
         try:
             while keys:
                 calls = []
@@ -138,7 +139,7 @@ class LeaderLocks:
         Raises what cancels the statement, DeadlockDetected (40P01), LockNotAvailable (55P03).
         """
         part, transaction, (key,) = self._part, self._transaction, wait.request.keys
-        self._pause = 0.0
+        self._begin_tries(self._ms(wait) / 1000)
         try:
             while True:
                 answer = await transaction.interrupts.wait(wait.call)
@@ -175,7 +176,7 @@ class LeaderLocks:
         """Have the newest versions of keys in ``Part.seen``; returns ``Inspected.lockers``."""
         part, keys = self._part, list(places)
         lockers: list[tuple[bytes, int, int]] = []
-        self._pause = 0.0
+        self._begin_tries()
         while keys:
             calls = [
                 (group_id, some, part.send(group_id, InspectKeys(part.id, some, vshards)))
@@ -248,6 +249,11 @@ class LeaderLocks:
         transaction.held.append(StrongerLock(key, before) if before else key)
         part.known[key], part.modes[key], part.places[key] = version, mode, group_id
 
+    def _begin_tries(self, seconds_ago: float = 0.0) -> None:
+        """Count the time for which no leader serves from when the first request has left."""
+        self._pause = 0.0
+        self._unserved_until = self._router.coordinator.now() - seconds_ago + REQUEST_SECONDS
+
     async def _before_next_try(self, group_id: int, answer: r.Answer | None) -> None:
         """Pause after a request that was not served; raises where another try is of no use."""
         assert answer is None or isinstance(answer, r.Refused)
@@ -255,7 +261,7 @@ class LeaderLocks:
         if answer is not None and answer.reason not in (r.NOT_SERVED, r.MOVED):
             raise refusal_error(answer)
         is_busy = answer is not None and (answer.reason == r.MOVED or answer.blockers)
-        if is_busy or not self._pause:
+        if is_busy:
             self._unserved_until = coordinator.now() + REQUEST_SECONDS
         if coordinator.now() > self._unserved_until or coordinator.is_silent(group_id):
             reason = "its leader does not answer" if answer is None else answer.detail
@@ -277,7 +283,7 @@ class LeaderLocks:
 
     async def _go_on_waiting(self, wait: RowWait) -> None:
         transaction, waited_ms = self._transaction, self._ms(wait)
-        self._pause = 0.0
+        self._begin_tries()
         if transaction.part is not self._part:
             raise LeaderChanged
         if 0 < transaction.lock_timeout_ms <= waited_ms:
