@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Final, Protocol
 
 from cluster.metadata.time_line import TimeLine
@@ -68,13 +69,12 @@ class LineClock:
         return self.line.at(self._real.wall_us() // 1000) * 1000
 
 
-def boot_seconds() -> float:
-    """Return seconds since the machine started, those included in which it slept.
+boot_seconds: Final[Callable[[], float]] = partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+"""Seconds since the machine started, those included in which it slept.
 
-    What leases are counted by: a clock that stood still during sleep would make them too long
-    (PROTOCOL rule 37).
-    """
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
+What leases are counted by: a clock that stood still during sleep would make them too long
+(PROTOCOL rule 37).
+"""
 
 
 def processor_seconds() -> float:

@@ -44,14 +44,17 @@ class Waiter(Generic[T]):
     Ignoring the second completion is what makes races harmless: a lock that is granted in the
     same turn as the statement's timeout fires goes to whichever came first, and the
     loser sees ``done``.
+
+    It lets go of whom it resumes, who mostly knows it in turn: such a cycle would keep a whole
+    transaction until the garbage collector comes, and the next one would get memory that is cold.
     """
 
-    __slots__ = ("_error", "_resume", "_value", "done")
+    __slots__ = ("_resume", "done", "error", "value")
 
     def __init__(self) -> None:
         self.done = False
-        self._value: T | None = None
-        self._error: BaseException | None = None
+        self.value: T | None = None
+        self.error: BaseException | None = None
         self._resume: Callable[[], None] | None = None
 
     def set_result(self, value: T) -> bool:
@@ -59,9 +62,10 @@ class Waiter(Generic[T]):
         if self.done:
             return False
         self.done = True
-        self._value = value
-        if self._resume is not None:
-            _resume_in_turn(self._resume)
+        self.value = value
+        if (resume := self._resume) is not None:
+            self._resume = None
+            _resume_in_turn(resume)
         return True
 
     def set_error(self, error: BaseException) -> bool:
@@ -69,20 +73,11 @@ class Waiter(Generic[T]):
         if self.done:
             return False
         self.done = True
-        self._error = error
-        if self._resume is not None:
-            _resume_in_turn(self._resume)
+        self.error = error
+        if (resume := self._resume) is not None:
+            self._resume = None
+            _resume_in_turn(resume)
         return True
-
-    @property
-    def error(self) -> BaseException | None:
-        """The exception it was completed with, if so."""
-        return self._error
-
-    @property
-    def value(self) -> T | None:
-        """The value it was completed with, if so."""
-        return self._value
 
     def on_done(self, resume: Callable[[], None]) -> None:
         """Register the single resumer; only runners call this."""
@@ -93,7 +88,7 @@ class Waiter(Generic[T]):
         """Suspend until it is complete; return the value or raise the error."""
         if not self.done:
             yield self
-        error, self._error = self._error, None
+        error, self.error = self.error, None
         if error is not None:
             try:
                 raise error
@@ -101,7 +96,7 @@ class Waiter(Generic[T]):
                 # The traceback holds this frame, so the frame must not hold the error: the
                 # cycle would keep the statement's frames alive until a full collection.
                 del error
-        return self._value  # type: ignore[return-value]  # set by set_result
+        return self.value  # type: ignore[return-value]  # set by set_result
 
 
 class Runner:

@@ -64,6 +64,7 @@ FRAME_TYPES: Final = frozenset(
 _HEADER: Final = struct.Struct("!BBHIIIQI")
 _CHECKED: Final = struct.Struct("!BBHIIIQ")
 _LENGTH: Final = struct.Struct("!I")
+_unpack: Final = _HEADER.unpack_from
 HEADER_BYTES: Final = _HEADER.size
 _CHECKED_BYTES: Final = _CHECKED.size
 _BUFFER_BYTES: Final = 256 * 1024
@@ -170,18 +171,24 @@ class FrameDecoder:
 
     def frames(self) -> list[Frame]:
         """Take out every complete frame."""
-        end = self._end
-        if end >= HEADER_BYTES and not (self._start or self.error):
-            # Mostly one whole frame has come, and nothing is wrong with it.
-            view = self._view
-            version, kind, tag, length, number, argument, sequence, crc = _HEADER.unpack_from(view)
-            if end - HEADER_BYTES == length <= self.payload_bytes_max and version == self.version:
-                payload = bytes(view[HEADER_BYTES:end])
-                is_next = sequence == self._sequence + 1 and kind in FRAME_TYPES
-                if is_next and crc == crc32(payload, crc32(view[:_CHECKED_BYTES])):
-                    self._sequence, self._end = sequence, 0
-                    return [(kind, tag, number, argument, payload)]
         frames: list[Frame] = []
+        view, start, end = self._view, self._start, self._end
+        # Mostly whole frames have come, and nothing is wrong with them.
+        while (body := start + HEADER_BYTES) <= end and not self.error:
+            version, kind, tag, length, number, argument, sequence, crc = _unpack(view, start)
+            following = body + length
+            if following > end or length > self.payload_bytes_max or version != self.version:
+                break
+            payload = view[body:following].tobytes()
+            is_next = sequence == self._sequence + 1 and kind in FRAME_TYPES
+            if not is_next or crc != crc32(payload, crc32(view[start : start + _CHECKED_BYTES])):
+                break
+            frames.append((kind, tag, number, argument, payload))
+            self._sequence = sequence
+            if following == end:
+                self._start = self._end = 0
+                return frames
+            start = self._start = following
         while (frame := self.next_frame()) is not None:
             frames.append(frame)
         return frames

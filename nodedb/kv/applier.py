@@ -10,6 +10,7 @@ and the next start applies it again from the log. Long entries are another matte
 from __future__ import annotations
 
 from collections import deque
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -36,7 +37,8 @@ if TYPE_CHECKING:
 
 COMMIT_INTERVAL_SECONDS: Final = 2.0
 """Rarer commits cost less, for hot pages are written once each, but stop the loop for longer."""
-REPLICATED_INTERVAL_SECONDS: Final = 0.5
+BUSY_INTERVAL_SECONDS: Final = 0.5
+"""With peers, who wait for heartbeats meanwhile, once ``LogRoom.busy_bytes`` are applied."""
 DISK_RETRY_SECONDS: Final = 0.2
 
 
@@ -276,9 +278,11 @@ class Applier:
             self.commit()
         elif not self._commit_is_scheduled:
             self._commit_is_scheduled = True
-            # With peers a longer interval was not measured yet.
-            seconds = REPLICATED_INTERVAL_SECONDS if self._has_peers else COMMIT_INTERVAL_SECONDS
-            self._schedule.later(seconds, self._on_commit_timer)
+            self._wait_for_commit(COMMIT_INTERVAL_SECONDS)
+
+    def _wait_for_commit(self, seconds_left: float) -> None:
+        seconds = BUSY_INTERVAL_SECONDS if self._has_peers else seconds_left
+        self._schedule.later(seconds, partial(self._on_commit_timer, seconds_left - seconds))
 
     def note_local_change(self, byte_count: int) -> None:
         """Note that the engine was changed without an entry (garbage collected).
@@ -289,7 +293,11 @@ class Applier:
         self._uncommitted_bytes += byte_count
         self._commit_soon()
 
-    def _on_commit_timer(self) -> None:
+    def _on_commit_timer(self, seconds_left: float) -> None:
+        is_busy = self._uncommitted_bytes >= self._log_room.busy_bytes
+        if seconds_left > 0 and not is_busy and not self._stopped:
+            self._wait_for_commit(seconds_left)
+            return
         self._commit_is_scheduled = False
         if self._uncommitted_bytes and not self._stopped:
             self.commit()

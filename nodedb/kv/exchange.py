@@ -22,7 +22,7 @@ import msgspec
 
 from cluster.transport.config import FRAME_BYTES_MAX
 from nodedb.kv import request as r
-from nodedb.waiter import Waiter
+from nodedb.kv.request import OnAnswer
 
 if TYPE_CHECKING:
     from cluster.transport.api import Duplex
@@ -34,9 +34,8 @@ ANSWER_SECONDS: Final = 8.0
 WAITING_MAX: Final = 50_000
 """Requests that wait for the answers of one peer."""
 
-OnAnswer = Callable[[r.Answer | None], object]
-Answering = Callable[[int, r.Request, int, int], r.Answer | Waiter[r.Answer]]
-"""Carries out (group, request, life, last cut)."""
+Answering = Callable[[int, r.Request, int, int, OnAnswer], None]
+"""Carries out (group, request, life, last cut), and replies once: now or later."""
 _Asked = tuple[int, int, int, r.Request]
 _Answered = tuple[int, r.Answer | None]
 _encode: Final = msgspec.msgpack.Encoder().encode
@@ -137,28 +136,15 @@ class Exchange:
             if newest > self._newest.value:
                 self._newest.observe(newest)
             self._deliver(answers)
-        carry_out = self._answer
+        carry_out, reply = self._answer, self._reply
         for number, group_id, life, request in requests:
-            answer: r.Answer | Waiter[r.Answer] | None
             try:
-                answer = carry_out(group_id, request, life, last_cut)
+                carry_out(group_id, request, life, last_cut, partial(reply, number))
             except Exception as error:  # noqa: BLE001  the others of the frame must not suffer
-                answer = None
                 note_failure(error)
-            if not isinstance(answer, Waiter):
-                self._answers.append((number, answer))
-            elif answer.done:
-                self._answer_late(number, answer)
-            else:
-                answer.on_done(partial(self._answer_late, number, answer))
-        if self._answers and not self._is_due:
-            self._is_due = True
-            self._on_due(self)
+                reply(number, None)
 
-    def _answer_late(self, number: int, waiter: Waiter[r.Answer]) -> None:
-        answer = waiter.value
-        if answer is None:
-            note_failure(waiter.error)
+    def _reply(self, number: int, answer: r.Answer | None) -> None:
         self._answers.append((number, answer))
         if not self._is_due:
             self._is_due = True

@@ -21,15 +21,15 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from cluster.transport.api import Duplex
-    from nodedb.kv.exchange import OnAnswer
     from nodedb.kv.local_leader import LocalLeader
+    from nodedb.kv.request import OnAnswer
     from nodedb.kv.served_group import NewestTimestamp
     from nodedb.schedule import Schedule
 
 EXPIRE_SECONDS: Final = 0.25
 """How often requests are looked at while some wait."""
 FRAME_TURNS: Final = 1
-_NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
+NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
 
 
 class Asker(Protocol):
@@ -67,13 +67,17 @@ def begin_answer(work: Awaitable[r.Answer]) -> Waiter[r.Answer]:
 
 
 class GroupRequests:
-    """Both ends, in one process. A subclass knows the cluster: the three methods at the end."""
+    """Both ends, in one process. A subclass knows the cluster: the two methods at the end.
+
+    ``leader_of(group)`` is the node that is taken to lead it, 0 for none.
+    """
 
     def __init__(
         self,
         node_id: int,
         asker: Asker,
         leaders: dict[int, LocalLeader],
+        leader_of: Callable[[int], int],
         schedule: Schedule,
         now: Callable[[], float],
     ) -> None:
@@ -82,6 +86,7 @@ class GroupRequests:
         self._node_id = node_id
         self._asker = asker
         self._leaders = leaders
+        self._leader_of = leader_of
         self._schedule = schedule
         self._now = now
         self._handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
@@ -119,7 +124,7 @@ class GroupRequests:
         exchange = self._by_node.get(node_id)
         if exchange is None or exchange.is_lost:
             if node_id == self._node_id:
-                self._send_here(group_id, request, on_answer)
+                self._answer(group_id, request, self._asker.life, self._last_cut(), on_answer)
                 return
             try:
                 exchange = self._watch(node_id)
@@ -127,15 +132,6 @@ class GroupRequests:
                 on_answer(r.Refused(r.NOT_SERVED, detail=str(error)))
                 return
         exchange.ask(group_id, request, self._asker.life, on_answer)
-
-    def _send_here(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
-        answer = self._answer(group_id, request, self._asker.life, self._last_cut())
-        if not isinstance(answer, Waiter):
-            on_answer(answer)
-        elif answer.done:
-            _hand_on(answer, on_answer)
-        else:
-            answer.on_done(partial(_hand_on, answer, on_answer))
 
     def _watch(self, node_id: int) -> Exchange:
         exchange = self._by_node[node_id] = self._exchange_with(node_id)
@@ -182,25 +178,19 @@ class GroupRequests:
     # Answering
 
     def _answer(
-        self, group_id: int, request: r.Request, life: int, last_cut: int
-    ) -> r.Answer | Waiter[r.Answer]:
+        self, group_id: int, request: r.Request, life: int, last_cut: int, reply: OnAnswer
+    ) -> None:
         leader = self._leaders.get(group_id)
         if leader is None:
             handler = self._handlers.get(type(request)) if group_id == METADATA_GROUP else None
-            return _NO_REPLICA if handler is None else handler(request, life)
+            _hand_on(NO_REPLICA if handler is None else handler(request, life), reply)
+            return
         at_once = leader.at_once.get(type(request))
-        answer = None if at_once is None else at_once(request, life)
-        if answer is None:
-            return begin_answer(_answer_later(leader, request, life, last_cut))
-        if last_cut < leader.fences.last_cut and not isinstance(answer, Waiter):
-            return leader.for_routing(last_cut, request, answer)
-        return answer
+        is_behind = last_cut < leader.fences.last_cut
+        if at_once is None or is_behind or not at_once(request, life, reply):
+            _hand_on(begin_answer(_answer_later(leader, request, life, last_cut)), reply)
 
     # The cluster
-
-    def _leader_of(self, group_id: int) -> int:
-        """Return the node that is taken to lead a group, 0 for none."""
-        raise NotImplementedError
 
     def _exchange_with(self, node_id: int) -> Exchange:
         """Return the exchange of a connection, made or being made. Raises PeerUnavailable."""
@@ -217,8 +207,12 @@ async def _answer_later(
     return leader.for_routing(last_cut, request, await leader.answer_coordinator(request, life))
 
 
-def _hand_on(waiter: Waiter[r.Answer], on_answer: OnAnswer) -> None:
-    answer = waiter.value
-    if answer is None:
-        note_failure(waiter.error)
-    on_answer(answer)
+def _hand_on(answer: r.Answer | Waiter[r.Answer], reply: OnAnswer) -> None:
+    if not isinstance(answer, Waiter):
+        reply(answer)
+    elif not answer.done:
+        answer.on_done(partial(_hand_on, answer, reply))
+    else:
+        if answer.value is None:
+            note_failure(answer.error)
+        reply(answer.value)

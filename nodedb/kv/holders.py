@@ -8,18 +8,20 @@ even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33)
 
 from __future__ import annotations
 
+from collections.abc import Callable, Hashable
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
+import msgspec
+
 from nodedb.kv.left_keys import LeftKeys
-from nodedb.kv.locks import ROW_MODES, LockTable
+from nodedb.kv.locks import ROW_MODES, LockRequest, LockTable
 from nodedb.waiter import Waiter
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator
+    from collections.abc import Iterator
 
-    from nodedb.kv.locks import LockRequest
     from nodedb.kv.request import Unlock
     from nodedb.schedule import Schedule
 
@@ -45,65 +47,41 @@ class Blocked(Exception):
         self.blockers = blockers
 
 
-class Holder:
+class Holder(msgspec.Struct, eq=False):
     """One transaction's locks. Implements ``nodedb.kv.locks.LockOwner``."""
 
-    __slots__ = (
-        "deadlock_name",
-        "held",
-        "is_busy",
-        "is_declared",
-        "is_expendable",
-        "is_gateway",
-        "is_wanted",
-        "life",
-        "lock_lease",
-        "modes",
-        "number",
-        "numbers",
-        "on_free",
-        "piece_count",
-        "poll",
-        "seen_at",
-        "staged_vshards",
-        "started",
-        "vshards",
-        "wait_number",
-        "wait_version",
-        "waiting",
-    )
-
-    def __init__(self, transaction_id: int, lock_lease: int, now: float) -> None:
-        self.started = transaction_id
-        self.deadlock_name = str(transaction_id)
-        self.is_expendable = False
-        self.held: list[Hashable] = []
-        self.waiting: LockRequest | None = None
-        self.lock_lease = lock_lease
-        self.modes: dict[bytes, int] = {}
-        """What it has locked, and in which strongest mode."""
-        self.numbers: dict[tuple[bytes, int], int] = {}
-        """The number of the last request for each key in each mode."""
-        self.is_declared = False
-        """Its plain locks are among them, which have no numbers: none is given back any more."""
-        self.piece_count = 0
-        """So many pieces of its writes were staged."""
-        self.staged_vshards: frozenset[int] = frozenset()
-        self.seen_at = now
-        self.is_busy = False
-        """A request of it is waiting."""
-        self.is_gateway = False
-        """Its transaction is run by another node than the coordinator."""
-        self.life = 0
-        """Of its process, where all coordinate; what follows is only of such transactions."""
-        self.number = 0
-        """Requests with a lower one come too late."""
-        self.vshards: set[int] = set()
-        self.is_wanted = False
-        self.wait_number = self.wait_version = -1
-        """Of its last request that would wait, and the timestamp of the version that it found."""
-        self.poll: Waiter[None] | None = None
-        self.on_free: Callable[[], None] | None = None
+    started: int
+    deadlock_name: str
+    lock_lease: int
+    seen_at: float
+    is_expendable: bool = False
+    held: list[Hashable] = []
+    waiting: LockRequest | None = None
+    modes: dict[bytes, int] = {}
+    """What it has locked, and in which strongest mode."""
+    numbers: dict[tuple[bytes, int], int] = {}
+    """The number of the last request for each key in each mode."""
+    is_declared: bool = False
+    """Its plain locks are among them, which have no numbers: none is given back any more."""
+    piece_count: int = 0
+    """So many pieces of its writes were staged."""
+    staged_vshards: frozenset[int] = frozenset()
+    is_busy: bool = False
+    """A request of it is waiting."""
+    is_gateway: bool = False
+    """Its transaction is run by another node than the coordinator."""
+    life: int = 0
+    """Of its process, where all coordinate; what follows is only of such transactions."""
+    number: int = 0
+    """Requests with a lower one come too late."""
+    vshards: set[int] = set()
+    is_wanted: bool = False
+    wait_number: int = -1
+    """Of its last request that would wait."""
+    wait_version: int = -1
+    """The timestamp of the version that this one found."""
+    poll: Waiter[None] | None = None
+    on_free: Callable[[], None] | None = None
 
 
 class Holders:
@@ -112,6 +90,8 @@ class Holders:
     def __init__(self, term: int, schedule: Schedule, now: Callable[[], float]) -> None:
         self.locks = LockTable()
         self._all: dict[int, Holder] = {}
+        self.get = self._all.get
+        """Returns what a transaction holds, whatever its lock lease."""
         self._schedule = schedule
         self._now = now
         self._next_lock_lease = term << _COUNT_BITS | 1
@@ -126,10 +106,6 @@ class Holders:
         """Return how many there are."""
         return len(self._all)
 
-    def get(self, transaction_id: int) -> Holder | None:
-        """Return what a transaction holds, whatever its lock lease."""
-        return self._all.get(transaction_id)
-
     def has_lock_lease(self, transaction_id: int, lock_lease: int) -> bool:
         """Tell whether all that was locked under a lock lease is locked still."""
         holder = self._all.get(transaction_id)
@@ -138,7 +114,7 @@ class Holders:
     def add(self, transaction_id: int) -> Holder:
         """Begin a lock lease."""
         assert transaction_id not in self._all
-        holder = Holder(transaction_id, self._next_lock_lease, self._now())
+        holder = Holder(transaction_id, str(transaction_id), self._next_lock_lease, self._now())
         self._next_lock_lease += 1
         self._all[transaction_id] = holder
         return holder
@@ -273,7 +249,7 @@ class Holders:
 
     def end(self) -> None:
         """End every lock lease: the term is over."""
-        self._all = {}
+        self._all.clear()
         for request in self.locks.waiting():
             request.waiter.set_error(LockLeaseOver())
 

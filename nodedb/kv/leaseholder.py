@@ -24,7 +24,7 @@ through several groups; those end by the limit of the wait.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv import request as r
 from nodedb.kv.effects import (
@@ -156,7 +156,10 @@ class Leaseholder(ServedCommits):
             return r.Ended(r.FORGOTTEN)  # An earlier leader may have committed it.
         pending = self._validate(request)
         if request.life:
-            return await self._number(request, pending)
+            numbered: Waiter[Any] = Waiter()
+            self._number(request, pending, numbered.set_result)
+            answer: r.Answer = await numbered
+            return answer
         try:
             timestamp = await self._commit_timestamp(pending, deadline)
         except r.Unanswered as error:

@@ -52,7 +52,7 @@ class LockGrants(MovingGroup):
             InspectKeys: self._inspect,
             NoteLeftKeys: self._note_left_keys,
         }
-        self.at_once[TakeLocks] = self.take_at_once
+        self.at_once[TakeLocks] = self._grant_at_once
         self._core = self._replica.core
         self.on_wait: Callable[[], None] = lambda: None
         self.is_handing_over = False
@@ -75,9 +75,15 @@ class LockGrants(MovingGroup):
 
     # Taking
 
-    def take_at_once(self, request: TakeLocks, life: int = 0) -> Granted | None:
+    def _grant_at_once(self, request: TakeLocks, _life: int, reply: r.OnAnswer) -> bool:
+        granted = self.take_at_once(request)
+        if granted is None:
+            return False
+        reply(granted)
+        return True
+
+    def take_at_once(self, request: TakeLocks) -> Granted | None:
         """Grant all of a request if nothing is in its way; None, and what was free may be taken."""
-        del life
         keys, core = request.keys, self._core
         is_serving = core.term == self._term and core.may_serve(self._now())
         if not is_serving or self.pending.writer_of(keys) is not None:

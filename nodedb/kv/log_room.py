@@ -29,6 +29,7 @@ KEPT_LOG_BYTES_MAX: Final = 512 * 1024 * 1024
 
 COMMIT_BYTES: Final = 8 * 1024 * 1024
 """What an entry replaces counts too: half of it is new where rows are updated."""
+BUSY_BYTES: Final = 256 * 1024
 LONG_ENTRY_BYTES: Final = 64 * 1024
 """Longer ones are asked about before they are proposed."""
 FLUSH_BYTES: Final = 64 * 1024
@@ -63,6 +64,8 @@ class LogRoom:
         self._engine = engine
         self.commit_bytes = COMMIT_BYTES
         """After so many bytes the engine commits, if ``is_commit_due`` agrees."""
+        self.busy_bytes = BUSY_BYTES
+        """With so many, a node that has peers does not wait for the whole interval."""
         self.is_commit_due: Callable[[int], bool] = _always
         """Asked anew each time on a disk that is getting full: a commit's pages have to fit."""
         self.check_entry: Callable[[bytes], None] = _check_nothing

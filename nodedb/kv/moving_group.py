@@ -187,13 +187,16 @@ class MovingGroup(CopyingGroup):
             return r.Refused(r.NOT_SERVED, detail="vshards have moved, which is not known here yet")
         return answer
 
-    def _get_at_once(self, request: r.Get, life: int) -> r.Answer | None:
-        del life
+    def _get_at_once(self, request: r.Get, _life: int, reply: r.OnAnswer) -> bool:
         try:
             self._serve()
-            return self._get_unmarked(request)
+            answer = self._get_unmarked(request)
         except (Refusal, SnapshotTooOld):
-            return None
+            return False
+        if answer is None:
+            return False
+        reply(answer)
+        return True
 
     async def _get(self, request: r.Get) -> r.Payloads:
         await self._enter()

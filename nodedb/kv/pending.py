@@ -17,54 +17,37 @@ Memory only; a new leader makes it of the intents in its group (``nodedb.kv.outc
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
+from nodedb.kv.recent_writes import ReadSet
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
+    from collections.abc import Collection, Iterator
 
     from nodedb.kv.effects import Write
-    from nodedb.kv.recent_writes import Range, ReadSet
+    from nodedb.kv.recent_writes import Range
 
 
 NOT_PREPARED: Final = -1
 
 
-class Pending:
+class Pending(msgspec.Struct, eq=False):
     """One transaction; ``since`` is when it was last heard of, on the leader's monotonic clock."""
 
-    __slots__ = (
-        "_sorted",
-        "bound",
-        "followers",
-        "holds",
-        "keys",
-        "primary",
-        "since",
-        "spans",
-        "transaction_id",
-    )
-
-    def __init__(
-        self,
-        transaction_id: int,
-        bound: int,
-        keys: Sequence[bytes],
-        holds: ReadSet | None,
-        since: float,
-        spans: ReadSet | None = None,
-    ) -> None:
-        self.transaction_id = transaction_id
-        self.bound = bound
-        self.keys = keys
-        self._sorted: list[bytes] | None = None
-        self.spans = spans
-        self.holds = holds
-        self.since = since
-        self.primary = NOT_PREPARED
-        """The group whose log has the decision, once the transaction is prepared."""
-        self.followers: list[Waiter[None]] = []
+    transaction_id: int
+    bound: int
+    keys: Sequence[bytes]
+    holds: ReadSet | None
+    since: float
+    spans: ReadSet | None = None
+    primary: int = NOT_PREPARED
+    """The group whose log has the decision, once the transaction is prepared."""
+    followers: list[Waiter[None]] = []
+    _sorted: list[bytes] | None = None
 
     @property
     def is_prepared(self) -> bool:
@@ -98,6 +81,8 @@ class PendingTable:
 
     def __init__(self) -> None:
         self._all: dict[int, Pending] = {}
+        self.get = self._all.get
+        """Returns a transaction's entry."""
         self._marks: dict[bytes, Pending] = {}
         self._long: dict[int, Pending] = {}
         self.holding: dict[int, Pending] = {}
@@ -109,10 +94,6 @@ class PendingTable:
     def __iter__(self) -> Iterator[Pending]:
         """Iterate over them, a copy, in the order in which they came."""
         return iter(list(self._all.values()))
-
-    def get(self, transaction_id: int) -> Pending | None:
-        """Return a transaction's entry."""
-        return self._all.get(transaction_id)
 
     def add(self, pending: Pending) -> None:
         """Mark its keys and hold its reads."""

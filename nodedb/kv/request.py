@@ -12,6 +12,7 @@ Form between nodes: MessagePack of the tagged struct.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, Final, Union
 
 import msgspec
@@ -404,6 +405,8 @@ Answer = Union[
     Done,
     Refused,
 ]
+OnAnswer = Callable[[Answer | None], object]
+"""Hears an answer; None: none has come, and the request may have been carried out."""
 _encode = msgspec.msgpack.Encoder().encode
 _request: msgspec.msgpack.Decoder[Request] = msgspec.msgpack.Decoder(Request)
 _answer: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)

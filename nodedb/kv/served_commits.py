@@ -44,8 +44,8 @@ SHARED_BYTES_MAX: Final = 1 << 18
 """Of the writes in an entry that is shared."""
 _NO_TIMESTAMP: Final = r.Refused(r.NOT_SERVED, detail="no timestamps are to be had")
 _DEPOSED: Final = r.Refused(r.NOT_SERVED, detail="the leader has changed")
-_Validated = tuple[r.Commit, Pending, Waiter[r.Answer]]
-_Step = tuple[CommitStep, Pending, Waiter[r.Answer]]
+_Validated = tuple[r.Commit, Pending, r.OnAnswer]
+_Step = tuple[CommitStep, Pending, r.OnAnswer]
 
 
 class ServedCommits(ServedLocks):
@@ -221,54 +221,53 @@ class ServedCommits(ServedLocks):
         except Refusal:
             return None
 
-    def _commit_at_once(self, request: r.Commit, _life: int) -> Waiter[r.Answer] | None:
+    def _commit_at_once(self, request: r.Commit, _life: int, reply: r.OnAnswer) -> bool:
         if not request.life or self.has_ended(request.life):
-            return None
+            return False
         if not (request.lock_lease or self._would_know(request)):
-            return None
-        pending = self._validate_at_once(request)
-        return None if pending is None else self._number(request, pending)
-
-    def _prepare_at_once(self, request: r.Prepare, life: int) -> Waiter[r.Answer] | None:
-        if not request.renewed or self.has_ended(life):
-            return None
+            return False
         pending = self._validate_at_once(request)
         if pending is None:
-            return None
-        answer: Waiter[r.Answer] = Waiter()
+            return False
+        self._number(request, pending, reply)
+        return True
+
+    def _prepare_at_once(self, request: r.Prepare, life: int, reply: r.OnAnswer) -> bool:
+        if not request.renewed or self.has_ended(life):
+            return False
+        pending = self._validate_at_once(request)
+        if pending is None:
+            return False
         intent = self._intent(request, pending)
         if intent.reads or intent.ranges:
-            self._propose_steps([(intent, pending, answer)], self._term)  # Nobody has weighed them.
+            self._propose_steps([(intent, pending, reply)], self._term)  # Nobody has weighed them.
         else:
-            self._add_step((intent, pending, answer), request.writes)
-        return answer
+            self._add_step((intent, pending, reply), request.writes)
+        return True
 
-    def _finish_at_once(self, request: r.Finish, _life: int) -> Waiter[r.Answer] | None:
+    def _finish_at_once(self, request: r.Finish, _life: int, reply: r.OnAnswer) -> bool:
         """Propose an outcome; that takes no lease, for nothing is said before it is applied."""
         name, timestamp = request.transaction_id, request.commit_timestamp
         intent, pending = self._records.intents.get(name), self.pending.get(name)
         if intent is None or pending is None or pending.spans is not None:
-            return None
+            return False
         if self._replica.core.term != self._term or not pending.is_prepared:
-            return None
+            return False
         self._newest.observe(timestamp)
-        answer: Waiter[r.Answer] = Waiter()
         told = Outcome(name, timestamp, is_decision=False)
-        self._add_step((told, pending, answer), intent.writes)
-        return answer
+        self._add_step((told, pending, reply), intent.writes)
+        return True
 
     # The timestamp
 
-    def _number(self, request: r.Commit, pending: Pending) -> Waiter[r.Answer]:
+    def _number(self, request: r.Commit, pending: Pending, reply: r.OnAnswer) -> None:
         """Commit what has just been validated, at a timestamp that is asked for from now on."""
-        answer: Waiter[r.Answer] = Waiter()
         asking = self._allocate()
         if asking is self._asking:
-            self._validated.append((request, pending, answer))
+            self._validated.append((request, pending, reply))
         else:
-            self._asking, self._validated = asking, [(request, pending, answer)]
+            self._asking, self._validated = asking, [(request, pending, reply)]
             Runner(self._number_all(asking, self._validated, self._term), ignore_silence).step()
-        return answer
 
     async def _number_all(
         self, asking: Awaitable[int], commits: list[_Validated], term: int
@@ -278,21 +277,21 @@ class ServedCommits(ServedLocks):
         except r.Unanswered:
             timestamp = 0
         self._newest.observe(timestamp)
-        for request, pending, answer in commits:
+        for request, pending, reply in commits:
             name, writes = request.transaction_id, request.writes
             if self.pending.get(name) is not pending:
-                answer.set_result(_DEPOSED)
+                reply(_DEPOSED)
             elif timestamp <= pending.bound:
                 self.pending.remove(name)
-                answer.set_result(_NO_TIMESTAMP)
+                reply(_NO_TIMESTAMP)
             elif self.has_ended(request.life):
                 # With the timestamp came all ends of lives below it (rule 73).
                 self._end(name, term)
-                answer.set_result(r.Refused(r.FENCED))
+                reply(r.Refused(r.FENCED))
             elif timestamp - request.renewed > r.COMMIT_SPAN and timestamp > request.open_until:
                 # Its sender may have given up, and let go of its tables (rule 85).
                 self.pending.remove(name)
-                answer.set_result(r.Refused(r.BEFORE_TERM))
+                reply(r.Refused(r.BEFORE_TERM))
             else:
                 pending.bound = timestamp - 1
                 commit = (
@@ -300,7 +299,7 @@ class ServedCommits(ServedLocks):
                     if request.groups
                     else OneGroupCommit(name, timestamp, writes)
                 )
-                self._add_step((commit, pending, answer), writes)
+                self._add_step((commit, pending, reply), writes)
         commits.clear()
 
     # The entry
@@ -336,25 +335,25 @@ class ServedCommits(ServedLocks):
             assert isinstance(error, SqlError), error
             self._answer_unapplied(steps, term, error)
             return
-        for step, pending, answer in steps:
+        for step, pending, reply in steps:
             if isinstance(step, Intent):
-                answer.set_result(self._prepared(pending, step.primary, term))
+                reply(self._prepared(pending, step.primary, term))
                 continue
             outcome = self._records.outcome(step.transaction_id)  # 0 behind an abort mark.
             self._end(step.transaction_id, term)
             # None: a snapshot has brought the entry.
-            answer.set_result(r.Ended(r.UNKNOWN if outcome is None else outcome))
+            reply(r.Ended(r.UNKNOWN if outcome is None else outcome))
         steps.clear()
 
     def _answer_unapplied(self, steps: list[_Step], term: int, error: SqlError) -> None:
-        for step, _, answer in steps:
+        for step, _, reply in steps:
             if isinstance(error, StatementCompletionUnknown):
-                answer.set_result(r.Ended(r.UNKNOWN))
+                reply(r.Ended(r.UNKNOWN))
             elif isinstance(step, Outcome):
-                answer.set_result(_DEPOSED)  # What is decided has to be told again.
+                reply(_DEPOSED)  # What is decided has to be told again.
             elif isinstance(error, LeaderChanged):
                 # Not final: another try may have been taken by the next leader.
                 self._end(step.transaction_id, term)
-                answer.set_result(_DEPOSED)
+                reply(_DEPOSED)
             else:
-                answer.set_result(self._not_proposed(error, term, step.transaction_id).answer)
+                reply(self._not_proposed(error, term, step.transaction_id).answer)

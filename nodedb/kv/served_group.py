@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks import LockTable
     from nodedb.kv.replicator import Replicator
+    from nodedb.kv.request import OnAnswer
     from nodedb.schedule import Schedule
     from nodedb.waiter import Waiter
 
@@ -93,8 +94,8 @@ class ServedGroup:
         """A timestamp from after the term's beginning, 0 until it is there."""
         self._holders = Holders(0, schedule, self._now)
         self._handlers: dict[type, Callable[[Any], Awaitable[r.Answer]]] = {}
-        self.at_once: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer] | None]] = {}
-        """Handlers without a coroutine, of a request and a life. None: nothing was done."""
+        self.at_once: dict[type, Callable[[Any, int, OnAnswer], bool]] = {}
+        """Handlers without a coroutine, of (request, life, reply). False: it is declined."""
 
     @property
     def locks(self) -> LockTable:

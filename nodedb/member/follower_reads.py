@@ -122,7 +122,7 @@ class FollowerReads:
 
     @property
     def is_kept_up(self) -> bool:
-        """Tell whether ``keep_up`` sees to it that what is closed here is about all that is here."""
+        """Tell whether ``keep_up`` has about all rows here closed."""
         router, replicas = self._transactions.router, self._replicator.replicas
         return (
             router is not None

@@ -17,7 +17,7 @@ from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
 from cluster.transport.methods import DATA_GROUP
 from nodedb.kv import request as r
 from nodedb.kv.exchange import ANSWER_SECONDS, Exchange
-from nodedb.kv.group_requests import GroupRequests, begin_answer
+from nodedb.kv.group_requests import NO_REPLICA, GroupRequests, begin_answer
 from nodedb.kv.silent_peers import SilentPeers
 from nodedb.member.replica_reads import READS, ReplicaReads
 from sql.errors import SqlError
@@ -54,7 +54,12 @@ class GroupCalls(GroupRequests):
     ) -> None:
         replicator = transactions.replicator
         super().__init__(
-            replicator.node_id, transactions, leaders, transactions.schedule, replicator.now
+            replicator.node_id,
+            transactions,
+            leaders,
+            member.directory.leader_of,
+            transactions.schedule,
+            replicator.now,
         )
         self._member = member
         self._transactions = transactions
@@ -88,9 +93,6 @@ class GroupCalls(GroupRequests):
             return super().ask(group_id, request)
         return self._call(group_id, request)
 
-    def _leader_of(self, group_id: int) -> int:
-        return self._member.directory.leader_of(group_id)
-
     def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
         """Also give up a request that lasts when its peer turns out to be silent."""
         if group_id == _NO_GROUP:
@@ -99,15 +101,12 @@ class GroupCalls(GroupRequests):
         return self._silent.is_silent(node_id) or super()._is_led_elsewhere(group_id, node_id)
 
     def _probe(self, node_id: int) -> None:
-        request = r.AskApplied()
-        expected = self._answer(_NO_GROUP, request, 0, 0)
-
         def answered(answer: r.Answer | None) -> None:
-            if answer == expected:
+            if answer == NO_REPLICA:
                 self._silent.heard(node_id)
 
         with suppress(PeerUnavailable):
-            self._connected(node_id).ask(_NO_GROUP, request, 0, answered)
+            self._connected(node_id).ask(_NO_GROUP, r.AskApplied(), 0, answered)
 
     def _exchange_with(self, node_id: int) -> Exchange:
         if self._silent.is_silent(node_id):
@@ -136,7 +135,7 @@ class GroupCalls(GroupRequests):
                 return r.Refused(r.NOT_SERVED, detail=error.message)
         replica = self._replicator.replicas.get(group_id)
         if replica is None:
-            return r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
+            return NO_REPLICA
         core = replica.core
         if core.is_leader:
             return await self._answer_call(group_id, life, request)
@@ -165,7 +164,7 @@ class GroupCalls(GroupRequests):
         if group_id != METADATA_GROUP:
             leaseholder = self._leaders.get(group_id)
             if leaseholder is None:
-                return r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
+                return NO_REPLICA
             answer = await leaseholder.answer_coordinator(request, life)
             # A call names no routing: its sender has not heard that every process coordinates.
             has_lives = self._metadata.cluster.has_lives

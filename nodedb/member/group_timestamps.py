@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from cluster.transport.api import Peer
     from nodedb.catalog.metadata import MetadataState
-    from nodedb.kv.exchange import OnAnswer
+    from nodedb.kv.request import OnAnswer
     from nodedb.member.group_calls import GroupCalls
     from nodedb.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager

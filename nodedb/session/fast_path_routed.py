@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext as Session
     from nodedb.context.prepared import PreparedStatement
     from nodedb.gateway.plan_cache import PreparedPlan
+    from nodedb.txn.part import RowWait
     from nodedb.txn.store import StatementStore
     from nodedb.txn.transaction import Transaction
     from sql.planner.physical import PointPlan
@@ -142,7 +143,7 @@ class RoutedWrite(LoneWrite):
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
     ) -> None:
         super().__init__(session, prepared, plan, point)
-        self._locking: Waiter[None] | None = None
+        self._locking: Waiter[Any] | None = None
         self._parameters: tuple[Datum, ...] = ()
         self._was_stopped = False
         self._row: Row | None = None
@@ -151,7 +152,7 @@ class RoutedWrite(LoneWrite):
     def _lock_keys(self, store: StatementStore, gone: Sequence[Row], come: Sequence[Row]) -> bool:
         """Ask for the keys that change as a row goes and comes; False: that is to be awaited."""
         places = store.places_to_write(self._codec, self._makers, gone, come)
-        self._locking = store.begin_lock(places, ROW_UPDATE, "locking")
+        self._locking = store.begin_lock(places, ROW_UPDATE)
         if self._locking is None:
             return True
         self._row = (come or gone)[0]
@@ -224,7 +225,7 @@ class RoutedInsert(RoutedWrite):
 class RoutedChange(RoutedWrite):
     """UPDATE and DELETE: the row is asked for, and then the unique entries that change with it."""
 
-    __slots__ = ("_encoded", "_mode", "_purpose")
+    __slots__ = ("_asked", "_encoded", "_mode", "_purpose")
 
     def __init__(
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
@@ -233,6 +234,23 @@ class RoutedChange(RoutedWrite):
         self._mode = blind_mode(point)
         self._purpose = purpose_of(point)
         self._encoded = b""
+        self._asked: RowWait | None = None
+
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
+        """Go on with the answer of the row's leader, or with whatever else was awaited."""
+        wait, self._asked = self._asked, None
+        if wait is not None:
+            session = self._session
+            session.interrupts.unwatch(None)
+            if failure is not None:
+                wait.call.error, failure = failure, None  # Whoever goes on waiting takes it back.
+            assert session.block.point_store is not None
+            locking = session.block.point_store.take_row(wait)
+            if locking is not None:
+                self._locking = locking
+                if not locking.done:
+                    return locking
+        return RoutedWrite.finish(self, failure)
 
     @gives_up()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
@@ -266,9 +284,12 @@ class RoutedChange(RoutedWrite):
         if self._mode and encoded not in transaction.writes:
             transaction.lock_timeout_ms = session.settings.lock_timeout_ms
             transaction.log_waits_ms = session.settings.log_waits_ms
-            places = ((encoded, self._codec.vshard(encoded, key)),)
-            self._locking = store.begin_lock(places, self._mode, self._purpose, if_present=True)
-        return self._locking is None
+            wait = store.ask_for_row(self._codec, encoded, key, self._mode, self._purpose)
+            if wait is not None:
+                self._asked, self._locking = wait, wait.call
+                session.interrupts.watch(wait.call)
+                return False
+        return True
 
     def _replace(self, store: StatementStore, old: Row, new: Row | None) -> bool:
         if new is None:

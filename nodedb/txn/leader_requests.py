@@ -15,7 +15,7 @@ from sql.errors import CannotConnectNow
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
 
-    from nodedb.kv.exchange import OnAnswer
+    from nodedb.kv.request import OnAnswer
     from nodedb.kv.served_group import NewestTimestamp
     from nodedb.schedule import Schedule
 
@@ -26,8 +26,8 @@ PAUSE_SECONDS_MIN: Final = 0.01
 PAUSE_SECONDS_MAX: Final = 0.3
 FRESH_SECONDS: Final = 10.0
 """A commit begins with a timestamp no older than that: abort marks are kept for a while only."""
-FORGET_SECONDS: Final = 0.1
-"""For so long decisions are gathered that their primary may forget."""
+FORGET_SECONDS: Final = 1.0
+"""For so long decisions are gathered that their primary may forget: each request is an entry."""
 
 
 class LeaderRequests:

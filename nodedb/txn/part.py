@@ -11,6 +11,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+import msgspec
+
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import vshard_of
@@ -58,8 +60,7 @@ GROUP_KEYS_MAX: Final = 100_000
 _Result = TypeVar("_Result")
 
 
-@dataclass(slots=True, eq=False)
-class RowWait:
+class RowWait(msgspec.Struct, eq=False):
     """A row that a transaction has asked its leader for; ``since`` is monotonic."""
 
     request: TakeLocks

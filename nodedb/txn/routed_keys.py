@@ -13,7 +13,6 @@ Which group has a key: ``vshard_of`` its distribution key, by the routing table.
 from __future__ import annotations
 
 from collections import deque
-from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
@@ -28,13 +27,13 @@ from nodedb.txn.moves import follow
 from nodedb.txn.part import RowWait, interruptible
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
 from nodedb.txn.transaction import PAYLOAD, Transaction
-from nodedb.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.router import Router
+    from nodedb.waiter import Waiter
     from sql.executor.store import WaitPolicy
     from sql.types.base import Row
 
@@ -208,44 +207,10 @@ class RoutedKeys:
         for key, vshard in places:
             if modes.get(key, 0) < mode and (wanted or not locks.try_plainly(key, vshard, mode)):
                 wanted[key] = vshard
-        if not wanted:
-            return None
-        done: Waiter[None] = Waiter()
-        Runner(locks.try_all(wanted, mode, in_order=True), partial(_complete, done)).step()
-        return done
+        return started(locks.try_all(wanted, mode, in_order=True)) if wanted else None
 
-    def begin_present(
-        self, key: bytes, vshard: int, mode: int, purpose: str
-    ) -> Waiter[None] | None:
-        """Begin to lock the one row of a statement, if it is there; ``read_now`` tells afterwards.
-
-        Only an answer out of the ordinary takes a coroutine.
-        """
-        locks, transaction = self.at_leaders, self.transaction
-        assert locks is not None
-        present_at = self.timestamp if transaction.is_snapshot else TIMESTAMP_MAX
-        if self.part.modes.get(key, 0) >= mode:
-            return None
-        wait = locks.ask_for(key, vshard, mode, purpose, present_at)
-        if wait is None:
-            return None
-        done: Waiter[None] = Waiter()
-
-        def answered() -> None:
-            transaction.interrupts.unwatch(None)
-            if locks.take_if_free(wait):
-                done.set_result(None)
-            else:
-                Runner(self._wait_for_present(wait), partial(_complete, done)).step()
-
-        if wait.call.done or transaction.interrupts.pending is not None:
-            answered()
-        else:
-            transaction.interrupts.watch(wait.call)
-            wait.call.on_done(answered)
-        return done
-
-    async def _wait_for_present(self, wait: RowWait) -> None:
+    async def wait_for_present(self, wait: RowWait) -> None:
+        """Wait for the one row of a statement, which is given back if it turns out to be gone."""
         transaction, (key,) = self.transaction, wait.request.keys
         assert self.at_leaders is not None
         mark = len(transaction.held)
@@ -477,13 +442,6 @@ class RoutedKeys:
             entries = [key for key, _ in places if not key.startswith(codec.rows.prefix)]
             pointers = filter(None, map(self.newest, entries))
             await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
-
-
-def _complete(done: Waiter[None], error: BaseException | None) -> None:
-    if error is None:
-        done.set_result(None)
-    else:
-        done.set_error(error)
 
 
 def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.fibers import own_fiber
 from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
+from nodedb.lives.calls import started
 from nodedb.txn.moves import follow, follow_own
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, Transaction
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.kv.locks import LockOwner
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.checks import Checks
+    from nodedb.txn.part import RowWait
     from nodedb.txn.routed_keys import RoutedKeys, ShardedKey
     from nodedb.txn.running import RunningTransactions
     from nodedb.waiter import Waiter
@@ -167,27 +169,42 @@ class RowLocks:
         if routed.at_leaders is None:
             return await routed.lock_unseen(codec, clustering, mode, is_alone=True) is not None
         purpose = "deleting" if mode == ROW_UPDATE else "updating"
-        key, vshard = routed.row_place(codec, clustering)
-        if (locking := routed.begin_present(key, vshard, mode, purpose)) is not None:
-            await locking
+        key, _ = routed.row_place(codec, clustering)
+        if (wait := self.ask_for_row(codec, key, clustering, mode, purpose)) is not None:
+            await routed.wait_for_present(wait)
         if not self._transaction.is_snapshot:
             return True
         return routed.part.modes.get(key, 0) >= mode and routed.part.known[key][0] <= self.timestamp
 
-    def begin_lock(
-        self, places: Sequence[ShardedKey], mode: int, purpose: str, *, if_present: bool = False
-    ) -> Waiter[None] | None:
-        """Ask leaders for locks, for a caller without a coroutine; None: it is done already.
+    def ask_for_row(
+        self, codec: TableCodec, key: bytes, clustering: Values, mode: int, purpose: str
+    ) -> RowWait | None:
+        """Ask for the one row of an UPDATE or DELETE, if it is there; None: it is locked.
 
-        ``if_present``: the one row of an UPDATE or DELETE, which is waited for; ``read_now`` tells
-        the rest. Otherwise keys are locked as far as they are free. An interrupt ends the waiter.
+        ``take_row`` follows when the call is done. Then ``read_now`` tells the rest.
         """
         routed = self._routed
         assert routed is not None
-        if if_present:
-            key, vshard = places[0]
-            return routed.begin_present(key, vshard, mode, purpose)
-        return routed.begin_free(places, mode)
+        assert routed.at_leaders is not None
+        if routed.part.modes.get(key, 0) >= mode:
+            return None
+        vshard = codec.vshard(key, clustering)
+        present_at = self.timestamp if self._transaction.is_snapshot else TIMESTAMP_MAX
+        return routed.at_leaders.ask_for(key, vshard, mode, purpose, present_at)
+
+    def take_row(self, wait: RowWait) -> Waiter[None] | None:
+        """Have the row that was asked for; only an answer out of the ordinary is awaited."""
+        routed = self._routed
+        assert routed is not None
+        assert routed.at_leaders is not None
+        if routed.at_leaders.take_if_free(wait):
+            return None
+        return started(routed.wait_for_present(wait))
+
+    def begin_lock(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
+        """Begin to lock keys as far as they are free; None: they are locked already."""
+        assert self._routed is not None
+        return self._routed.begin_free(places, mode)
 
     def places_to_write(
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]

@@ -26,8 +26,8 @@ from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from nodedb.kv.effects import Write
-    from nodedb.kv.exchange import OnAnswer
     from nodedb.kv.recent_writes import Range, ReadSet
+    from nodedb.kv.request import OnAnswer
     from nodedb.tracing import TraceSpan
 
 RENEWALS_MAX: Final = 10

@@ -19,7 +19,7 @@ from nodedb.waiter import Waiter
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from nodedb.kv.exchange import OnAnswer
+    from nodedb.kv.request import OnAnswer
     from nodedb.schedule import Schedule, Timer
     from nodedb.txn.leader_requests import LeaderRequests
 

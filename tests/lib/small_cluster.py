@@ -193,6 +193,7 @@ class SmallCluster(World):
             outside=node,
         )
         replicator.log_room.kept_entries = self._kept_entries
+        replicator.log_room.busy_bytes = 0
         return replicator
 
     # Driving

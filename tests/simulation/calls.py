@@ -7,7 +7,7 @@ delivered once at most, and not to a node that was started since.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -15,6 +15,8 @@ from cluster.transport.api import CallUnanswered, RemoteError
 from nodedb.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
+    from nodedb.kv import request as r
+    from nodedb.kv.leaseholder import Leaseholder
     from tests.simulation.node import SimulatedMember
 
 CALL_SECONDS = 1.0
@@ -97,3 +99,11 @@ def raise_bugs(error: BaseException | None) -> None:
     """Let a failure of the code under test end the run; others are part of it."""
     if error is not None:
         raise error
+
+
+async def answer_plainly(leader: Leaseholder, request: r.Request, life: int) -> r.Answer:
+    """Have a leader answer without a coroutine where it can, as a node does."""
+    answer: Waiter[Any] = Waiter()
+    at_once = leader.at_once.get(type(request))
+    is_taken = at_once is not None and at_once(request, life, answer.set_result)
+    return await (answer if is_taken else leader.answer(request))

@@ -227,4 +227,5 @@ def make_replicator(node: SimulatedMember, kind: type[Replicator] = Replicator) 
         outside=node,
     )
     replicator.log_room.kept_entries = KEPT_ENTRIES
+    replicator.log_room.busy_bytes = 0  # As under load: runs are short.
     return replicator

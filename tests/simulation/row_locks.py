@@ -35,6 +35,7 @@ from nodedb.txn.waiting import LockWaits
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import LockNotAvailable, QueryCanceled, SqlError
 from tests.lib.raft_checks import Violation
+from tests.simulation.calls import answer_plainly
 from tests.simulation.virtual_time import Call, VirtualTime
 
 if TYPE_CHECKING:
@@ -127,8 +128,7 @@ class LockingProcess:
 
     async def answer(self, payload: bytes) -> bytes:
         request = r.decode_request(payload)
-        at_once: Any = self.leader.at_once.get(type(request))
-        return r.encode((at_once and at_once(request, 0)) or await self.leader.answer(request))
+        return r.encode(await answer_plainly(self.leader, request, 0))
 
     async def _call(
         self, other: LockingProcess, answer: Callable[[], Awaitable[bytes]]

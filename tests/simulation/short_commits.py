@@ -19,9 +19,9 @@ from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
 from nodedb.txn.refusals import conflict
 from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.timestamp_batches import BatchedTimestamps, TimestampBatch
-from nodedb.waiter import Runner, Waiter
+from nodedb.waiter import Runner
 from tests.simulation import transaction_canaries as mistakes
-from tests.simulation.calls import raise_bugs
+from tests.simulation.calls import answer_plainly, raise_bugs
 from tests.simulation.transactions import (
     DATA_GROUPS,
     HastyWorld,
@@ -33,8 +33,8 @@ from tests.simulation.transactions import (
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.kv.exchange import OnAnswer
     from nodedb.kv.pending import Pending
+    from nodedb.kv.request import OnAnswer
 
 LIFE: Final = 1 << 32
 TURN_SECONDS: Final = 0.01
@@ -140,8 +140,9 @@ class BatchingMember(TransactionMember):
             return r.encode(await self._give(request.count))
         leader = self.leaseholders[group_id]
         is_step = isinstance(request, r.Commit | r.Prepare | r.Finish)
-        begun = leader.at_once[type(request)](request, LIFE) if is_step else None
-        answer = await (begun or leader.answer(request))
+        answer = await (
+            answer_plainly(leader, request, LIFE) if is_step else leader.answer(request)
+        )
         self.world.paths["renewed"] += answer == r.Refused(r.BEFORE_TERM)
         self.world.check_answer(self, group_id, request, answer)
         return r.encode(answer)
@@ -181,20 +182,19 @@ class HastyShortWorld(ShortWorld, HastyWorld):
 class JoinsWhatHasLeft(Leaseholder):
     """Gives a commit the timestamp that was asked for before its marks (rule 72)."""
 
-    def _number(self, request: r.Commit, pending: Pending) -> Waiter[r.Answer]:
+    def _number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
         if self._asking is None or not self._validated:
-            return super()._number(request, pending)
-        answer: Waiter[r.Answer] = Waiter()
+            super()._number(request, pending, reply)
+            return
         pending.bound = self._validated[0][1].bound
-        self._validated.append((request, pending, answer))
-        return answer
+        self._validated.append((request, pending, reply))
 
 
 class NoDecision(Leaseholder):
     """Commits as an only group would, and so tells the others that nothing came of it (rule 20)."""
 
-    def _number(self, request: r.Commit, pending: Pending) -> Waiter[r.Answer]:
-        return super()._number(msgspec.structs.replace(request, groups=()), pending)
+    def _number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
+        super()._number(msgspec.structs.replace(request, groups=()), pending, reply)
 
     async def _status(self, request: r.Status) -> r.Ended:
         self._records._recent.pop(request.transaction_id, None)  # As after a restart.

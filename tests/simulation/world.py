@@ -162,7 +162,7 @@ class World:
     def _answered(self, group_id: int, value: bytes, waiter: Waiter[int]) -> None:
         error = waiter.error
         if error is None:
-            index = waiter._value
+            index = waiter.value
             assert index is not None
             self.acknowledged[group_id][value] = index
             self.acknowledged_max[group_id] = max(self.acknowledged_max[group_id], index)
@@ -187,8 +187,8 @@ class World:
             waiter = node.replicator.read_index(group_id)
 
             def confirmed() -> None:
-                self.answers["confirmed" if waiter._value else "unconfirmed"] += 1
-                if waiter._value and replica.applied_index < wanted:
+                self.answers["confirmed" if waiter.value else "unconfirmed"] += 1
+                if waiter.value and replica.applied_index < wanted:
                     raise Violation(
                         f"group {group_id}: node {node.node_id} confirms a read at "
                         f"{replica.applied_index}, {wanted} was acknowledged before it began"

@@ -208,3 +208,21 @@ def test_a_raised_interrupt_leaves_nothing_to_the_collector() -> None:
 
 class Held:
     """Something a frame holds."""
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_who_was_resumed_is_freed_without_the_garbage_collector(fails: bool) -> None:
+    class Asker:
+        def __init__(self) -> None:
+            self.waiter: Waiter[None] = Waiter()
+            self.waiter.on_done(self.go_on)
+
+        def go_on(self) -> None:
+            pass
+
+    asker = Asker()
+    waiter, watched = asker.waiter, weakref.ref(asker)
+    del asker
+    assert watched() is not None
+    assert waiter.set_error(ValueError()) if fails else waiter.set_result(None)
+    assert watched() is None

@@ -11,7 +11,6 @@ import pytest
 from nodedb.kv import request as r
 from nodedb.kv.exchange import ANSWER_SECONDS, WAITING_MAX, Exchange
 from nodedb.kv.served_group import NewestTimestamp
-from nodedb.waiter import Waiter
 
 
 class End:
@@ -21,7 +20,7 @@ class End:
         self.frames: deque[bytes] = deque()
         self.violations: list[str] = []
         self.done: list[tuple[bytes, int, int]] = []
-        self.late: list[tuple[Waiter[r.Answer], bytes]] = []
+        self.late: list[tuple[r.OnAnswer, bytes]] = []
         self.heard: list[tuple[bytes, r.Answer | None]] = []
         self.due: list[Exchange] = []
         self.newest = NewestTimestamp()
@@ -34,16 +33,16 @@ class End:
         self.violations.append(reason)
 
     def _answer(
-        self, _group_id: int, request: r.Request, life: int, last_cut: int
-    ) -> r.Answer | Waiter[r.Answer]:
+        self, _group_id: int, request: r.Request, life: int, last_cut: int, reply: r.OnAnswer
+    ) -> None:
         assert isinstance(request, r.Get)
         self.done.append((request.key, life, last_cut))
         if request.key == b"fails":
             raise r.Unanswered
         if request.key.startswith(b"late"):
-            self.late.append((Waiter(), request.key))
-            return self.late[-1][0]
-        return r.Payloads([bytes(1000) if request.key == b"long" else request.key])
+            self.late.append((reply, request.key))
+        else:
+            reply(r.Payloads([bytes(1000) if request.key == b"long" else request.key]))
 
     def ask(self, *keys: bytes, group_id: int = 2) -> None:
         for key in keys:
@@ -78,7 +77,7 @@ def test_a_turn_has_one_frame_for_requests_and_answers() -> None:
     assert one.newest.value == 12
     assert one.heard == [(b"fails", None), (b"a", r.Payloads([b"a"]))]
     assert one.done == [(b"b", 7, 99)]
-    two.late[0][0].set_result(r.Done())
+    two.late[0][0](r.Done())
     two.send_to(one)
     assert one.heard[2:] == [(b"late", r.Done())]
     assert one.exchange.is_idle
@@ -145,8 +144,8 @@ def walk(seed: int, kind: type[Exchange]) -> None:
                 if source.random() < 0.9:
                     other.exchange.on_frame(frame)
             case 4 if own.late:
-                waiter, key = own.late.pop(source.randrange(len(own.late)))
-                waiter.set_result(r.Payloads([key]))
+                reply, key = own.late.pop(source.randrange(len(own.late)))
+                reply(r.Payloads([key]))
             case _:
                 now += source.random() / 2
                 own.exchange.expire(now, stays)

@@ -17,6 +17,7 @@ from nodedb.kv.applier import DISK_RETRY_SECONDS
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.log_room import BUSY_BYTES
 from nodedb.kv.replica import stored_configuration
 from nodedb.kv.replicator import REPLICATED_ENTRY_BYTES_MAX, UNKNOWN_AFTER_SECONDS
 from sql.errors import ConfigurationLimitExceeded
@@ -65,7 +66,7 @@ def test_an_entry_is_acknowledged_once_a_quorum_has_it_durably() -> None:
     cluster.network.heal()
     cluster.wait_for(lambda: waiter.done)
     assert fate(waiter) == "ok"
-    durable = [n for n in cluster.nodes.values() if n.wal.durable_index(GROUP) >= waiter._value]
+    durable = [n for n in cluster.nodes.values() if n.wal.durable_index(GROUP) >= waiter.value]
     assert len(durable) >= 2
 
 
@@ -94,7 +95,7 @@ def test_a_follower_answers_after_its_flush_and_not_before() -> None:
     follower.on_place, follower.send = watch, note
     waiter = propose(leader, 1)
     cluster.wait_for(lambda: waiter.done)
-    index = waiter._value
+    index = waiter.value
     assert seen.index(("synced", index)) < seen.index(("answered", index))
 
 
@@ -556,11 +557,11 @@ def test_a_confirmed_read_needs_a_quorum() -> None:
     leader = cluster.elect(1)
     read = leader.replicator.read_index(GROUP)
     cluster.wait_for(lambda: read.done)
-    assert read._value is True
+    assert read.value is True
     cluster.isolate(1)
     read = leader.replicator.read_index(GROUP)
     cluster.wait_for(lambda: read.done)
-    assert read._value is False
+    assert read.value is False
 
 
 def test_a_node_that_has_failed_leaves_nobody_waiting_for_a_read() -> None:
@@ -577,7 +578,7 @@ def test_a_node_that_has_failed_leaves_nobody_waiting_for_a_read() -> None:
     cluster.pass_time(0.01)
     assert failed
     assert read.done
-    assert read._value is False
+    assert read.value is False
     assert fate(waiter) == fate(last) == "40003"
 
 
@@ -586,4 +587,18 @@ def test_an_only_voters_reads_are_answered() -> None:
     node = cluster.server()
     read = node.replicator.read_index(GROUP)
     cluster.wait_for(lambda: read.done)
-    assert read._value is True
+    assert read.value is True
+
+
+@pytest.mark.parametrize(("row_bytes", "seconds"), [(10, 2.0), (BUSY_BYTES, 0.5)])
+def test_the_engine_commits_sooner_when_there_is_much(row_bytes: int, seconds: float) -> None:
+    cluster = SmallCluster()
+    leader = cluster.elect(1)
+    cluster.pass_time(3)
+    leader.replicator.log_room.busy_bytes = BUSY_BYTES
+    before, waiter = leader.replicator.commit_count, propose(leader, 1, bytes(row_bytes))
+    cluster.wait_for(lambda: waiter.done)
+    cluster.pass_time(seconds - 0.1)
+    assert leader.replicator.commit_count == before
+    cluster.pass_time(0.2)
+    assert leader.replicator.commit_count == before + 1

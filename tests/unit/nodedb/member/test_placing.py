@@ -53,7 +53,7 @@ class Placed(SmallCluster):
         waiter = leader.replicator.propose(METADATA_GROUP, encode_command(command), command)
         self.wait_for(lambda: waiter.done)
         assert waiter.error is None
-        assert leader.metadata.refusal(waiter._value) == ""
+        assert leader.metadata.refusal(waiter.value) == ""
 
     def join(self, *node_ids: int) -> None:
         joins = tuple(

@@ -63,7 +63,7 @@ def cluster() -> SmallCluster:
     waiter = leader.replicator.propose(METADATA_GROUP, encode_command(command), command)
     made.wait_for(lambda: waiter.done)
     assert waiter.error is None
-    assert leader.metadata.refusal(waiter._value) == ""
+    assert leader.metadata.refusal(waiter.value) == ""
     made.wait_for(lambda: len(made.node(2).metadata.cluster.nodes) == 3)
     return made
 
