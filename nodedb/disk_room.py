@@ -3,7 +3,7 @@
 ====== ============================== =========================================================
 level  room that statements may use   what happens
 ====== ============================== =========================================================
-ample  more than the reserve          nothing
+ample  more than the reserve          the log keeps no more for peers than that
 low    less                           it is logged; others get to lead this node's groups; the log
                                       keeps nothing for peers, and replaced versions go after
                                       seconds
@@ -124,6 +124,9 @@ class RoomKeeper:
         level = self._level_of(self.room.left_bytes)
         if level is not self.level:
             self._enter(level)
+        # No more than is left: it would else fill the disk between two looks, and get rows refused.
+        kept_bytes = self.room.left_bytes if level is RoomLevel.AMPLE else 0
+        self._replicator.log_room.kept_bytes_max = min(kept_bytes, KEPT_LOG_BYTES_MAX)
         for collection in self._collections:
             collection.hurry(self.level is not RoomLevel.AMPLE)
         self._schedule.later(LOOK_SECONDS, self._look)
@@ -195,7 +198,6 @@ class RoomKeeper:
     def _enter(self, level: RoomLevel) -> None:
         before, self.level = self.level, level
         is_ample = level is RoomLevel.AMPLE
-        self._replicator.log_room.kept_bytes_max = KEPT_LOG_BYTES_MAX if is_ample else 0
         self._wal.limit_spares(SPARE_SEGMENTS_MAX if is_ample else 1)
         path, left = self._engine.path, max(self.room.left_bytes, 0) >> 20
         if level is RoomLevel.FULL:

@@ -162,3 +162,12 @@ def test_it_ends_with_the_engine(
     engine.has_failed = True
     node.schedule.advance(1.0)
     assert not node.schedule.timers
+
+
+@pytest.mark.parametrize(("left_mib", "kept_mib"), [(5000, 512), (200, 200), (10, 0)])
+def test_the_log_keeps_no_more_for_peers_than_is_left(
+    node: SimulatedNode, engine: FakeEngine, keeper: RoomKeeper, left_mib: int, kept_mib: int
+) -> None:
+    engine.disk_free = RESERVE + left_mib * MIB
+    keeper.run([], None)
+    assert node.replicator.log_room.kept_bytes_max == kept_mib * MIB
