@@ -147,7 +147,7 @@ class FrameDecoder:
         """Return where to put what arrives next; never empty."""
         if self._body is not None:
             return self._body[self._body_filled :]
-        return self._view[self._end :]
+        return self._view[self._end :] if self._end else self._view
 
     def advance(self, count: int) -> None:
         """Count bytes put into ``get_buffer()``."""

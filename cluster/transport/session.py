@@ -372,22 +372,22 @@ class PeerSession:
         self._is_receiving = True
         peer = self.peer
         assert peer is not None
-        now, messages = self._environment.now, self._environment.messages
-        until = now() + WORK_SECONDS
+        environment, until = self._environment, 0.0
         try:
             for frame_type, tag, number, argument, payload in frames:
                 if self.lost_by:
                     return
-                if now() > until:
-                    self.flush()
-                    until = now() + WORK_SECONDS
-                if frame_type == f.MESSAGE:
-                    self._on_message(messages.get(tag), peer, payload)
-                    continue
                 if frame_type == f.DUPLEX and (owner := self._duplex or self.duplex_owner()):
-                    self._environment.counters.messages_received += 1
+                    environment.counters.messages_received += 1
                     owner.on_frame(payload)
                     continue
+                if frame_type == f.MESSAGE:
+                    self._on_message(environment.messages.get(tag), peer, payload)
+                    continue
+                if environment.now() > until:
+                    if until:
+                        self.flush()
+                    until = environment.now() + WORK_SECONDS
                 violation = self._on_frame(frame_type, tag, number, argument, payload)
                 if violation:
                     self.violate(violation)
