@@ -28,13 +28,9 @@ from nodedb.kv.leaseholder import Leaseholder
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from nodedb.kv.group import DataGroup
     from nodedb.kv.pending import Pending
-    from nodedb.kv.replicator import Replicator
-    from nodedb.kv.served_group import NewestTimestamp
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
 FENCE_SECONDS: Final = 0.02
 BAR_SECONDS: Final = 0.001
@@ -44,16 +40,8 @@ BAR_SECONDS: Final = 0.001
 class CoordinatedGroup(Leaseholder):
     """A group whose leader tells coordinators and gateway transactions apart."""
 
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
-    ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate, ask)
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
+        super().__init__(group, host)
         self._handlers |= {r.Fence: self._fence, r.Bar: self._bar}
         self._fence_term = 0
         self._running: dict[int, int] = {}

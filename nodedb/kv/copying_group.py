@@ -24,13 +24,11 @@ from nodedb.waiter import Runner
 from sql.errors import DiskFull
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection
+    from collections.abc import Collection
 
     from nodedb.kv.effects import Write
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replicator import Replicator
-    from nodedb.kv.served_group import NewestTimestamp
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
 COPY_SECONDS: Final = 60.0
 """A copy is given up when nothing was heard of it for so long."""
@@ -45,16 +43,8 @@ class CopyingGroup(CoordinatedGroup):
     batch_rows = 1024
     """So many are looked at in a turn, and about so many are in an entry."""
 
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
-    ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate, ask)
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
+        super().__init__(group, host)
         self._handlers |= {
             m.VshardSizes: self._sizes,
             r.NoteWrites: self._note_writes,

@@ -39,19 +39,17 @@ from nodedb.kv.effects import (
 )
 from nodedb.kv.locks import ROW_SHARE_LOCK
 from nodedb.kv.served_commits import ServedCommits
-from nodedb.kv.served_group import WAIT_SECONDS_MAX, NewestTimestamp, Refusal, wake
+from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, wake
 from nodedb.waiter import Runner, Waiter
 from sql.errors import SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Sequence
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.pending import Pending
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
-__all__ = ["Leaseholder", "NewestTimestamp"]
 ENTRY_SECONDS: Final = 1.0
 """How long a prepare waits for who writes the same entry of an index: its row was free already, so
 that one is decided, and only has to be told here."""
@@ -64,23 +62,10 @@ _COUNTER_BITS: Final = 18
 
 
 class Leaseholder(ServedCommits):
-    """One group on this node: answers while the node leads it, and says who does otherwise.
+    """One group on this node: answers while the node leads it, and says who does otherwise."""
 
-    ``allocate`` gives a fresh timestamp of the oracle; ``ask(group, request)`` reaches the leader
-    of another group, or raises what it may raise.
-    """
-
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
-    ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate)
-        self._ask = ask
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
+        super().__init__(group, host)
         self._repairing: set[int] = set()
         """Transactions that are being finished without their coordinator."""
         self._told_at: dict[int, float] = {}

@@ -16,32 +16,23 @@ from typing import TYPE_CHECKING
 from nodedb.kv.lock_grants import LockGrants
 from nodedb.kv.locks import ROW_SHARE_LOCK
 from nodedb.kv.pending import Pending
-from nodedb.kv.served_group import NewestTimestamp, Refusal
+from nodedb.kv.served_group import Refusal
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
-    from nodedb.kv import request as r
     from nodedb.kv.group import DataGroup
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
 
 class LocalLeader(LockGrants):
     """One group. ``is_locked(key, mode)`` looks into the lock table of the process."""
 
     def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
-        is_locked: Callable[[bytes, int], bool],
+        self, group: DataGroup, host: LeaderHost, is_locked: Callable[[bytes, int], bool]
     ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate, ask)
+        super().__init__(group, host)
         self._is_locked = is_locked
 
     def _is_locked_plainly(self, key: bytes, mode: int) -> bool:

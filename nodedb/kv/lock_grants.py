@@ -23,30 +23,21 @@ from nodedb.kv.request_locks import (
     NoteLeftKeys,
     TakeLocks,
 )
-from nodedb.kv.served_group import WAIT_SECONDS_MAX, NewestTimestamp, Refusal
+from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Callable, Sequence
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.holders import Holder
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
 
 class LockGrants(MovingGroup):
     """One group. ``on_wait`` is called whenever somebody has joined a line."""
 
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
-    ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate, ask)
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
+        super().__init__(group, host)
         self._handlers |= {
             TakeLocks: self._take,
             InspectKeys: self._inspect,
@@ -55,8 +46,6 @@ class LockGrants(MovingGroup):
         self.at_once[TakeLocks] = self._grant_at_once
         self._core = self._replica.core
         self.on_wait: Callable[[], None] = lambda: None
-        self.is_handing_over = False
-        """Another process is about to lead: newcomers would lose their locks, and get none."""
 
     def is_serving(self) -> bool:
         """Tell whether this process may answer for the group in this very step (rule 37)."""

@@ -27,15 +27,13 @@ from nodedb.kv.vshard_fences import TABLE_KEYS, written_vshards
 from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection
+    from collections.abc import Collection
 
     from nodedb.kv.effects import Intent, Write
     from nodedb.kv.group import DataGroup
     from nodedb.kv.holders import Holder
     from nodedb.kv.pending import Pending
-    from nodedb.kv.replicator import Replicator
-    from nodedb.kv.served_group import NewestTimestamp
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
 CLOSE_SECONDS: Final = 0.3
 """For so long those are waited for who have locks in vshards that are to leave."""
@@ -49,16 +47,8 @@ _READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate
 class MovingGroup(CopyingGroup):
     """A group whose leader keeps writers from vshards that move, or have left."""
 
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
-    ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate, ask)
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
+        super().__init__(group, host)
         self._handlers |= {
             r.FenceVshards: self._fence_vshards,
             m.FenceCut: self._fence_cut,

@@ -28,17 +28,16 @@ from nodedb.kv.effects import (
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.pending import Pending
 from nodedb.kv.recent_writes import Range, ReadSet
-from nodedb.kv.served_group import NewestTimestamp, Refusal, ignore_silence
+from nodedb.kv.served_group import Refusal, ignore_silence
 from nodedb.kv.served_locking import ServedLocks
 from nodedb.waiter import Runner, Waiter
 from sql.errors import ConfigurationLimitExceeded, DiskFull, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Sequence
+    from collections.abc import Awaitable, Collection, Sequence
 
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
 SHARED_BYTES_MAX: Final = 1 << 18
 """Of the writes in an entry that is shared."""
@@ -49,20 +48,10 @@ _Step = tuple[CommitStep, Pending, r.OnAnswer]
 
 
 class ServedCommits(ServedLocks):
-    """The validating part of ``nodedb.kv.leaseholder.Leaseholder``.
+    """The validating part of ``nodedb.kv.leaseholder.Leaseholder``."""
 
-    ``allocate`` returns the same object for as long as its request has not left.
-    """
-
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-    ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate)
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
+        super().__init__(group, host)
         self.at_once |= {
             r.Commit: self._commit_at_once,
             r.Prepare: self._prepare_at_once,

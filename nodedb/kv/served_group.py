@@ -9,7 +9,7 @@ are made again from the log.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
@@ -63,27 +63,36 @@ class Refusal(Exception):
         self.answer = r.Refused(reason, leader_id, detail, blockers)
 
 
+class LeaderHost(NamedTuple):
+    """What the leaders of one process have of it."""
+
+    replicator: Replicator
+    schedule: Schedule
+    newest: NewestTimestamp
+    allocate: Callable[[], Awaitable[int]]
+    """Gives a fresh timestamp of the oracle; the same object while its request has not left."""
+    ask: Callable[[int, r.Request], Awaitable[r.Answer]]
+    """Reaches the leader of another group."""
+
+
 class ServedGroup:
     """One group, while this node leads it."""
 
+    # With those of the subclasses they would be too many for CPython's compact attributes.
+    __slots__ = (
+        "_allocate", "_ask", "_began", "_handlers", "_holders", "_newest", "_now", "_records",
+        "_replica", "_replicator", "_schedule", "_term", "at_once", "group", "has_ended",
+        "is_handing_over", "pending",
+    )  # fmt: skip
+
     overdue_seconds = OVERDUE_SECONDS
 
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-    ) -> None:
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
         self.group = group
         self.pending = PendingTable()
-        self._replicator = replicator
-        self._replica = replicator.replicas[group.group_id]
-        self._schedule = schedule
-        self._newest = newest
-        self._allocate = allocate
-        self._now = replicator.now
+        self._replicator, self._schedule, self._newest, self._allocate, self._ask = host
+        self._replica = host.replicator.replicas[group.group_id]
+        self._now = host.replicator.now
         self._records = group.records
         self.has_ended: Callable[[int], bool] = lambda _: False
         """Tells whether this process has applied the end of a life (rule 73)."""
@@ -92,7 +101,7 @@ class ServedGroup:
         self._term = 0
         self._began = 0
         """A timestamp from after the term's beginning, 0 until it is there."""
-        self._holders = Holders(0, schedule, self._now)
+        self._holders = Holders(0, host.schedule, self._now)
         self._handlers: dict[type, Callable[[Any], Awaitable[r.Answer]]] = {}
         self.at_once: dict[type, Callable[[Any, int, OnAnswer], bool]] = {}
         """Handlers without a coroutine, of (request, life, reply). False: it is declined."""

@@ -7,17 +7,14 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv import request as r
 from nodedb.kv.holders import Blocked, LockLeaseOver
 from nodedb.kv.keys import TIMESTAMP_MAX
-from nodedb.kv.served_group import WAIT_SECONDS_MAX, NewestTimestamp, Refusal
+from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal
 from nodedb.kv.served_reads import ServedReads
 from sql.errors import DeadlockDetected
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from nodedb.kv.group import DataGroup
     from nodedb.kv.holders import Holder
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.served_group import LeaderHost
 
 READER_SECONDS: Final = 30.0
 """For how long a word of old readers counts."""
@@ -26,15 +23,8 @@ READER_SECONDS: Final = 30.0
 class ServedLocks(ServedReads):
     """The locking part of ``nodedb.kv.leaseholder.Leaseholder``."""
 
-    def __init__(
-        self,
-        group: DataGroup,
-        replicator: Replicator,
-        schedule: Schedule,
-        newest: NewestTimestamp,
-        allocate: Callable[[], Awaitable[int]],
-    ) -> None:
-        super().__init__(group, replicator, schedule, newest, allocate)
+    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
+        super().__init__(group, host)
         self._handlers |= {
             r.Lock: self._lock,
             r.Release: self._release,

@@ -12,8 +12,8 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.fault_points import OperationStep, pass_no_step
-from nodedb.kv.leaseholder import NewestTimestamp
 from nodedb.kv.local_leader import LocalLeader
+from nodedb.kv.served_group import LeaderHost, NewestTimestamp
 from nodedb.member.decided_changes import DecidedChanges
 from nodedb.member.fencing import Fencing
 from nodedb.member.gateway_statements import GatewayStatements
@@ -151,15 +151,8 @@ class DataGroups:
         self.gateway_statements.attach()
 
     def _make_leader(self, group: DataGroup) -> LocalLeader:
-        leader = LocalLeader(
-            group,
-            self._replicator,
-            self._schedule,
-            self._newest,
-            self.allocate,
-            self.ask,
-            self.router.is_locked_plainly,
-        )
+        host = LeaderHost(self._replicator, self._schedule, self._newest, self.allocate, self.ask)
+        leader = LocalLeader(group, host, self.router.is_locked_plainly)
         leader.on_wait = self._transactions.lock_waits.note_wait
         leader.has_ended = self._member.lives.has_ended
         return leader

@@ -22,7 +22,7 @@ from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.lock_grants import LockGrants
 from nodedb.kv.locks import ROW_MODES, ROW_UPDATE, LockTable
-from nodedb.kv.served_group import NewestTimestamp
+from nodedb.kv.served_group import LeaderHost, NewestTimestamp
 from nodedb.lives.calls import in_background
 from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.txn.deadlocks import Deadlocks
@@ -60,7 +60,7 @@ class LockingProcess:
         core = SimpleNamespace(term=self.life, is_leader=True, is_quiescent=False, may_serve=bool)
         self.replicas = {node_id: SimpleNamespace(core=core, is_installing=False)}
         newest, group = NewestTimestamp(), DataGroup(node_id, MemoryEngine())
-        self.leader = LockGrants(group, own, own, newest, self._allocate, self._ask)
+        self.leader = LockGrants(group, LeaderHost(own, own, newest, self._allocate, self._ask))
         self.coordinator = Coordinator(self._ask, self._allocate, newest, own, self.now)
         self.local = LocalGroups(newest)
         self.local.leaders[node_id] = own.leader

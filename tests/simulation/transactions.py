@@ -33,11 +33,11 @@ from nodedb.kv.effects import (
     encode_effects,
 )
 from nodedb.kv.group import DataGroup
-from nodedb.kv.leaseholder import Leaseholder, NewestTimestamp
+from nodedb.kv.leaseholder import Leaseholder
 from nodedb.kv.locks import CONFLICTS
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.replica_digest import replica_digest
-from nodedb.kv.served_group import OVERDUE_SECONDS
+from nodedb.kv.served_group import OVERDUE_SECONDS, LeaderHost, NewestTimestamp
 from nodedb.txn.distributed import Coordinator, Level
 from tests.lib.raft_checks import Violation
 from tests.simulation.node import SimulatedMember
@@ -271,14 +271,10 @@ class TransactionWorld(World):
         return self.oracle_type(node.replicator, lambda: state.window, node, node)
 
     def make_leaseholder(self, node: TransactionMember, group_id: int) -> Leaseholder:
-        leaseholder = self.leaseholder_type(
-            node.machines[group_id],
-            node.replicator,
-            node,
-            node.newest,
-            lambda: self.number_for_commit(node),
-            node.ask,
+        host = LeaderHost(
+            node.replicator, node, node.newest, lambda: self.number_for_commit(node), node.ask
         )
+        leaseholder = self.leaseholder_type(node.machines[group_id], host)
         leaseholder.overdue_seconds = self.overdue_seconds
         return leaseholder
 

@@ -9,8 +9,8 @@ from cluster.raft.message import VoteResponse
 from nodedb.kv import request as r
 from nodedb.kv.coordinated_group import CoordinatedGroup
 from nodedb.kv.keys import index_prefix, vshard_of
-from nodedb.kv.leaseholder import NewestTimestamp
 from nodedb.kv.locks import ROW_UPDATE
+from nodedb.kv.served_group import LeaderHost, NewestTimestamp
 from nodedb.waiter import Runner, Waiter
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
@@ -30,14 +30,9 @@ class Leader:
         self.newest = NewestTimestamp()
         self.held_back: Waiter[None] | None = None
         """While it is there, no timestamp arrives."""
-        self.leaseholder = CoordinatedGroup(
-            self.node.group,
-            self.node.replicator,
-            self.node.schedule,
-            self.newest,
-            self._allocate,
-            self._ask,
-        )
+        node = self.node
+        host = LeaderHost(node.replicator, node.schedule, self.newest, self._allocate, self._ask)
+        self.leaseholder = CoordinatedGroup(node.group, host)
 
     async def _allocate(self) -> int:
         if self.held_back is not None:

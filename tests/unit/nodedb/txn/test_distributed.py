@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
-from nodedb.kv.leaseholder import NewestTimestamp
+from nodedb.kv.served_group import NewestTimestamp
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import COMMIT_SECONDS, Coordinator, DistributedTransaction, Level
 from nodedb.waiter import Runner
