@@ -44,6 +44,15 @@ LEADER: Final = RaftRole.LEADER
 class ReplicaState:
     """The common part. Invariants: the term never falls; one vote per term, never taken back."""
 
+    # With those of the subclasses they would be too many for CPython's compact attributes.
+    __slots__ = (
+        "_ack_is_due", "_ack_round", "_election_deadline", "_floor", "_history", "_is_only_voter",
+        "_is_voter", "_leader_heard_at", "_matched_index", "_now", "_outbox", "_quorum", "_random",
+        "_read_states", "_silent_until", "_snapshot_peers", "applied_index", "commit_index",
+        "config", "configuration", "group_id", "is_quiescent", "leader_id", "lease_until", "log",
+        "node_id", "progress", "role", "term", "transferring_to", "voted_for",
+    )  # fmt: skip
+
     def __init__(
         self,
         *,

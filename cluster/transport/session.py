@@ -50,6 +50,15 @@ class PeerSession:
     ``on_silent_call`` is told when a call was given up during which nothing at all arrived.
     """
 
+    __slots__ = (
+        "_calls", "_calls_running", "_connect_waiters", "_duplex", "_environment",
+        "_first_after_silence", "_gate_in", "_gate_out", "_heard_count", "_io", "_is_dialler",
+        "_is_flush_due", "_is_input_paused", "_is_paused", "_is_receiving", "_next_number",
+        "_on_silent_call", "_outbox", "_ping_at", "_ping_number", "_sequence", "_silent_intervals",
+        "_streams", "_unsent_bytes", "_version", "address", "dropped_count", "is_superseded",
+        "lost_by", "peer", "round_trip_seconds", "serial",
+    )  # fmt: skip
+
     def __init__(
         self,
         environment: Environment,

@@ -78,6 +78,15 @@ ROWS_UNKNOWN: Final = 1000
 class RunningTransactions:
     """All of one node. ``group`` is the first data group, which has the system's own rows."""
 
+    # With those of the subclasses they would be too many for CPython's compact attributes.
+    __slots__ = (
+        "_active", "_bytes_max", "_clock", "_finished", "_id_step", "_next_id", "_requests",
+        "_snapshot_age_seconds_max", "allocate_timestamp", "change_count", "checks", "commit_count",
+        "finishing_count", "group", "has_lives", "is_replicated", "leader_term", "life",
+        "lock_waits", "locks", "memory", "moves", "needed_snapshots", "outcome_of", "recent_writes",
+        "replicator", "rollback_count", "schedule", "table_locks", "timestamps", "written",
+    )  # fmt: skip
+
     def __init__(
         self,
         *,
