@@ -9,7 +9,7 @@ PYTEST := $(BIN)/python -m pytest
 FAST   := not slow and not docker and not browser
 
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.
-WORKERS ?= 2
+WORKERS ?= 3
 
 # Passed to `make bench` and `make bench-cluster`: one benchmark's name (empty: all), seconds per run, --full for everything.
 NAME    ?=
