@@ -43,6 +43,18 @@ def delay(cluster: ClusterProcess, sender: Client, receiver: Client, seconds: fl
     assert http(sender.node, "/debug/fault", {"delay": [link]})[0] == 200
 
 
+def test_a_move_is_known_everywhere_when_it_is_ordered(
+    cluster: ClusterProcess, clients: list[Client]
+) -> None:
+    a, b, leader = clients
+    first = query(a.node, "SHOW RANGES")[0][1]
+    delay(cluster, leader, b, 0.3)
+    for target in (first % 3 + 1, first):
+        a(f"ALTER CLUSTER MOVE VSHARDS 0 TO GROUP {target}")
+        wait_for(lambda: not b("SELECT count(*) FROM [SHOW MIGRATIONS]"), SECONDS, "the move")
+        assert query(b.node, "SHOW RANGES")[0][1] == target
+
+
 def test_rows_are_free_when_that_is_answered(
     cluster: ClusterProcess, clients: list[Client]
 ) -> None:
