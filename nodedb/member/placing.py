@@ -224,7 +224,7 @@ class Placing:
             # A decommission ends by the record: nobody gets a vote that it knows nothing of.
             recorded = cluster.groups[group_id].replicas if group_id in cluster.groups else ()
             matches = {peer: index for peer, index in matches.items() if peer in recorded}
-        if cluster.has_lives:
+        if cluster.has_lives and len(core.configuration.voters) == 1:
             # An only voter commits before it sends: under load nobody is ever near to it.
             commit_index = self._committed.get(group_id) or commit_index
         copies = replication_factor(cluster)
