@@ -9,6 +9,9 @@ from typing import Final, Protocol
 
 from nodedb.waiter import Waiter
 
+GROUP_WITH_THE_ROWS: Final = "Group 1, which has the rows,"
+METADATA_LEADER: Final = "The leader of the metadata group"
+
 
 class Leadership(Protocol):
     """The data group's leadership as this node knows it."""
@@ -43,6 +46,10 @@ class Leadership(Protocol):
         Not while it is installing a snapshot, nor after it was removed (rule 51).
         """
 
+    @property
+    def awaited(self) -> str:
+        """Whom a node that may not serve has to reach, as the subject of an error's detail."""
+
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done as soon as one of these may have changed."""
 
@@ -55,6 +62,7 @@ class AlwaysLeader:
     leader_term: Final = 1
     leader_address: Final = None
     may_serve_stale: Final = True
+    awaited: Final = GROUP_WITH_THE_ROWS
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is never done."""
@@ -92,6 +100,11 @@ class WithReplica:
     def may_serve_stale(self) -> bool:
         """Tell whether this node's replica may answer."""
         return self._leadership.may_serve_stale
+
+    @property
+    def awaited(self) -> str:
+        """Whom this node has to reach."""
+        return self._leadership.awaited
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done as soon as the leadership may have changed."""

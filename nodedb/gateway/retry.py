@@ -89,7 +89,7 @@ class Retry:
                     reason = error.reason
             left = deadline - self._clock.monotonic()
             if left <= 0:
-                raise _cannot_serve(reason)
+                raise _cannot_serve(asked.awaited, reason)
             self.retry_count += 1
             has_changed = await self._wait(min(pause, left), interrupts)
             # A new leader may need a moment before it serves: it is asked often at first.
@@ -114,10 +114,10 @@ def budget_seconds(statement_timeout_ms: int) -> float:
     return min(statement_timeout_ms / 1000, BUDGET_SECONDS_MAX)
 
 
-def _cannot_serve(reason: str) -> CannotConnectNow:
+def _cannot_serve(awaited: str, reason: str) -> CannotConnectNow:
     return CannotConnectNow(
         "the database system is not accepting connections",
-        detail=f"Group 1, which has the rows, cannot be reached: {reason}. Nothing was executed.",
+        detail=f"{awaited} cannot be reached: {reason}. Nothing was executed.",
         hint="Try again in a moment.",
     )
 

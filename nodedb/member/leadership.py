@@ -25,6 +25,7 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import CatalogFence, Command, encode_command
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.metadata.outcome import CommandRefused
+from nodedb.gateway.leadership import GROUP_WITH_THE_ROWS
 from nodedb.txn.catalog_commit import finish_orphans
 from nodedb.waiter import Interrupts, Runner, Waiter
 from sql.errors import SqlError
@@ -117,6 +118,11 @@ class DataLeadership:
         """The rpc address of the data group's leader if that is another node, and known."""
         leader = self._data.leader_id
         return None if leader in (0, self._node_id) else self._address_of(leader)
+
+    @property
+    def awaited(self) -> str:
+        """Whom this node has to reach."""
+        return GROUP_WITH_THE_ROWS
 
     @property
     def may_serve_stale(self) -> bool:

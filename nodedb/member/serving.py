@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nodedb.gateway.leadership import METADATA_LEADER
 from nodedb.lives.calls import LifeCalls
 from nodedb.lives.process import Lives
 from nodedb.waiter import Waiter
@@ -78,6 +79,11 @@ class Serving:
     def may_serve_stale(self) -> bool:
         """Tell whether this process may answer from its applied state."""
         return self._leadership.may_serve_stale
+
+    @property
+    def awaited(self) -> str:
+        """Who grants the lease of a life, or else who coordinates."""
+        return METADATA_LEADER if self._lives.is_on else self._leadership.awaited
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done as soon as something may have changed, in a later turn."""

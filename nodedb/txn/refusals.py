@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cluster.ids import METADATA_GROUP
 from nodedb.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.kv import request as r
 from sql.errors import (
@@ -63,8 +64,9 @@ def outcome_unknown() -> StatementCompletionUnknown:
 
 def unreachable(group_id: int, reason: str) -> CannotConnectNow:
     """Return the error (57P03) of a request that no leader has taken."""
+    who = "The leader of the metadata group" if group_id == METADATA_GROUP else f"Group {group_id}"
     return CannotConnectNow(
         "the database system is not accepting connections",
-        detail=f"Group {group_id} cannot be reached: {reason}. Nothing was executed.",
+        detail=f"{who} cannot be reached: {reason}. Nothing was executed.",
         hint="Try again in a moment.",
     )

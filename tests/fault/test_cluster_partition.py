@@ -71,7 +71,8 @@ def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) 
         assert caught.value.sqlstate == "57P03"
         routed = connection.execute("SHOW ROUTING FOR TABLE t KEY (3)")
         named = (caught.value.diag.message_detail or "").partition(" cannot be reached")[0]
-        assert named in ("Group 1", f"Group {routed.fetchall()[0][1]}")
+        # The process's lease may run out before it asks the row's group, or afterwards.
+        assert named in ("The leader of the metadata group", f"Group {routed.fetchall()[0][1]}")
         connection.execute("SET statement_timeout = '1s'")
         began = time.monotonic()
         with pytest.raises(psycopg.Error) as caught:

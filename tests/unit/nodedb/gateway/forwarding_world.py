@@ -50,6 +50,7 @@ class ScriptedLeadership:
         self.leader_term = int(may_serve)
         self.leader_address = leader_address
         self.may_serve_stale = True
+        self.awaited = "Group 1"
         self._waiters: list[Waiter[None]] = []
 
     @property
