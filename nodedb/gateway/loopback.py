@@ -11,6 +11,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Final
 
 from cluster.transport.api import Peer, PeerUnavailable, StreamBroken
+from nodedb.gateway.leadership import GROUP_WITH_THE_ROWS
 from nodedb.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -30,6 +31,7 @@ class ForwardingLeadership:
     has_lease: Final = False
     leader_term: Final = 0
     may_serve_stale: Final = True
+    awaited: Final = GROUP_WITH_THE_ROWS
     leader_address: Final = ADDRESS
 
     def changed(self) -> Waiter[None]:
