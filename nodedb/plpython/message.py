@@ -14,11 +14,9 @@ from __future__ import annotations
 
 import io
 import pickle
-import struct
 from decimal import Decimal
 from typing import Any, Final
 
-LENGTH: Final = struct.Struct(">I")
 MESSAGE_BYTES_MAX: Final = 256 << 20
 PlainMessage = tuple[Any, ...]
 ValueShape = tuple[Any, ...]
@@ -48,9 +46,8 @@ class _PlainUnpickler(pickle.Unpickler):
 
 
 def encode(message: PlainMessage) -> bytes:
-    """Return a message with its length before it."""
-    body = pickle.dumps(message)
-    return LENGTH.pack(len(body)) + body
+    """Return what follows the length."""
+    return pickle.dumps(message)
 
 
 def decode(body: bytes | bytearray) -> PlainMessage:

@@ -6,7 +6,8 @@ import os
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.plpython.message import LENGTH, PlainMessage, decode, encode
+from nodedb.child_life import LENGTH
+from nodedb.plpython.message import PlainMessage, decode, encode
 from nodedb.plpython.worker.errors import exception_of
 
 if TYPE_CHECKING:
@@ -46,7 +47,8 @@ class NodeChannel:
     def _send(self, message: PlainMessage) -> None:
         if self._user != (os.getpid(), get_ident()):
             raise RuntimeError("plpy can only be used by the thread that runs the function")
-        self._writer.write(encode(message))
+        body = encode(message)
+        self._writer.write(LENGTH.pack(len(body)) + body)
         self._writer.flush()
 
 

@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-import fcntl
-import os
-import select
-import signal
 import sys
 from typing import TYPE_CHECKING, Final
 
+from nodedb.child_life import become_child
 from nodedb.plpython.worker.channel import NODE
 from nodedb.plpython.worker.dictionaries import Dictionaries
 from nodedb.plpython.worker.errors import CallRefused, report_of, spiexceptions
@@ -24,27 +20,8 @@ _FRAMES_PER_CALL: Final = 20
 
 
 def main() -> None:
-    """Serve the socket whose descriptor is the last argument."""
-    _end_with_node()
-    # Short of memory, the system is to end this process and not the node.
-    with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as file:
-        file.write("1000")
-    NODE.serve(int(sys.argv[-1]), FunctionServer().answer)
-
-
-def _end_with_node() -> None:
-    """Have the kernel kill the process group when the node's end of standard input closes.
-
-    That needs no thread, which a long call in C would keep from running.
-    """
-    pipe = os.dup(0)
-    with open(os.devnull) as nothing:
-        os.dup2(nothing.fileno(), 0)
-    fcntl.fcntl(pipe, fcntl.F_SETOWN, -os.getpgrp())
-    fcntl.fcntl(pipe, fcntl.F_SETSIG, signal.SIGKILL)
-    fcntl.fcntl(pipe, fcntl.F_SETFL, os.O_ASYNC)
-    if select.select([pipe], [], [], 0)[0]:
-        sys.exit()
+    """Serve the node."""
+    NODE.serve(become_child(), FunctionServer().answer)
 
 
 class FunctionServer:
