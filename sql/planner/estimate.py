@@ -10,15 +10,17 @@ Source: PostgreSQL docs, "Row Estimation Examples" and "Statistics Used by the P
 from __future__ import annotations
 
 from math import prod
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from sql.binder import bound as b
 from sql.errors import SqlError
 from sql.planner.histogram import Histogram
 from sql.planner.prefixes import PREFIXES, text_after
 from sql.planner.walk import called_functions, has_subquery, same_expression, used_columns
-from sql.types.compare import compatible
-from sql.types.io import text_output
+from sql.types.base import NO_TYPMOD
+from sql.types.catalog import BPCHAR, NUMERIC
+from sql.types.compare import KeyFunction, compatible, hash_key
+from sql.types.io import text_input, text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -563,4 +565,9 @@ def _equal_measure(left: Any, origins: ColumnOrigins) -> Callable[[Datum], float
     others = max(0.0, 1.0 - sum(known.values()) - statistics.null_fraction)
     other = others / max(1.0, distinct - len(known))
     write = text_output(left.type)
+    if left.type.base in (BPCHAR, NUMERIC):
+        # Equal values have other texts: a constant lacks the column's padding, or its scale.
+        read, key = text_input(left.type.base), cast("KeyFunction", hash_key(left.type))
+        shares = {key(read(text, NO_TYPMOD)): share for text, share in known.items()}
+        return lambda value: SHARE_MIN if value is None else shares.get(key(value), other)
     return lambda value: SHARE_MIN if value is None else known.get(write(value), other)

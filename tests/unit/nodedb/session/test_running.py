@@ -129,3 +129,11 @@ def test_a_session_that_only_reads_drops_its_temporary_tables_too(user: User) ->
     other.run("CREATE TEMP TABLE mine (a int); SET default_transaction_read_only = on")
     other.close()
     assert user.run("SELECT count(*) FROM pg_class WHERE relname = 'mine'") == [(0,)]
+
+
+def test_usual_values_are_found_whatever_their_padding_or_scale() -> None:
+    user = Sessions().user()
+    user.run("CREATE TABLE t (c char(5), n numeric(4,2))")
+    user.run("INSERT INTO t SELECT g % 4, g % 4 FROM generate_series(1, 400) g; ANALYZE t")
+    for condition in ("c = '1'", "n = 1.0"):
+        assert "rows=100 " in user.run(f"EXPLAIN SELECT * FROM t WHERE {condition}")[0][0]
