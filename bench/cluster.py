@@ -313,10 +313,7 @@ def print_line(comparison: Comparison) -> None:
 
 
 def fill(server: Server) -> None:
-    """Make the tables of pgbench and of the upserts, each branch in a transaction of its own.
-
-    ``pgbench -i`` loads all in one: with several data groups more than each of them takes at once.
-    """
+    """Make the tables of pgbench and of the upserts, each branch in a transaction of its own."""
     command = [find_program("pgbench"), "-i", "-q", "-s", str(SCALE), "-I", "dtp"]
     subprocess.run(command, env=server.environment(), capture_output=True, check=True)
     with server.connect() as connection:

@@ -1,7 +1,7 @@
 """The 22 queries of TPC-H on a node and on PostgreSQL 15: seconds, CPU, and whether the rows agree.
 
 ``tpchgen-cli`` makes the data (``pip install -e '.[bench]'``). Both servers get it by COPY, with
-primary keys, indexes for the foreign keys, and ANALYZE. Each query runs once to warm up and once to
+primary keys, indexes for the foreign keys, and ANALYZE. Each query runs twice to warm up, then to
 be measured. Rows are compared as text, so a numeric has to have PostgreSQL's digits; where a query
 orders them, in their order. PostgreSQL's CPU is its backend's, which uses no parallel workers.
 
@@ -26,6 +26,8 @@ from bench.side_by_side import ROOT
 from bench.tpch_queries import INDEXES, QUERIES, TABLES
 
 CHUNK_BYTES: Final = 1 << 20
+WARM_UP_RUNS: Final = 2
+"""A node copies a table of middle size, or keeps its rows, when it is read the second time."""
 
 
 class Run(NamedTuple):
@@ -65,8 +67,15 @@ def text_of(number: int, scale: float) -> str:
     return QUERIES[number].replace("{fraction}", f"{0.0001 / scale:.10f}")
 
 
+def family_cpu_ns(process_id: int) -> int:
+    """Return the time that a process and its workers have run."""
+    tasks = Path(f"/proc/{process_id}/task").iterdir()
+    workers = [int(each) for task in tasks for each in (task / "children").read_text().split()]
+    return sum(map(cpu_ns, (process_id, *workers)))
+
+
 def measure(server: Server, text: Any) -> Run:
-    """Run a query twice, on a connection of its own: an error or a timeout ends it alone."""
+    """Run a query on a connection of its own: an error or a timeout ends it alone."""
     with server.connect() as connection:
         connection.execute("SET statement_timeout = '10min'")
         process_id = server.process_id
@@ -74,12 +83,13 @@ def measure(server: Server, text: Any) -> Run:
             connection.execute("SET max_parallel_workers_per_gather = 0")
             process_id = connection.info.backend_pid
         try:
-            connection.execute(text).fetchall()
-            started, before = time.perf_counter(), cpu_ns(process_id)
+            for _ in range(WARM_UP_RUNS):
+                connection.execute(text).fetchall()
+            started, before = time.perf_counter(), family_cpu_ns(process_id)
             found = connection.execute(text).fetchall()
         except psycopg.Error as error:
             return Run(0.0, 0.0, [], str(error).splitlines()[0])
-        seconds, cpu = time.perf_counter() - started, (cpu_ns(process_id) - before) / 1e9
+        seconds, cpu = time.perf_counter() - started, (family_cpu_ns(process_id) - before) / 1e9
     rows = [str(row) for row in found]
     return Run(seconds, cpu, rows if "ORDER BY" in text else sorted(rows))
 
@@ -95,18 +105,20 @@ def judge(ours: Run, theirs: Run, seconds_max: float) -> str:
 
 def compare(servers: tuple[Server, Server], numbers: list[int], scale: float, limit: float) -> int:
     """Print a line for each query; return how many are wrong or slow."""
-    faults = 0
+    faults, seconds = 0, [0.0, 0.0]
     print(f"{'query':>5} {'nodedb s':>9} {'CPU s':>7} {'PG s':>7} {'CPU s':>7} {'ratio':>6}  rows")
     for number in numbers:
         ours, theirs = (measure(server, text_of(number, scale)) for server in servers)
         fault = judge(ours, theirs, limit)
         faults += bool(fault)
+        seconds = [seconds[0] + ours.seconds, seconds[1] + theirs.seconds]
         ratio = ours.cpu_seconds / max(theirs.cpu_seconds, 0.001)
         print(
             f"{number:>5} {ours.seconds:9.2f} {ours.cpu_seconds:7.2f} {theirs.seconds:7.2f}"
             f" {theirs.cpu_seconds:7.2f} {ratio:6.1f}  {fault or f'{len(ours.rows)} agree'}",
             flush=True,
         )
+    print(f"{'all':>5} {seconds[0]:9.2f} {'':7} {seconds[1]:7.2f}")
     return faults
 
 

@@ -39,8 +39,8 @@ from nodedb.clock import (
     boot_seconds,
     processor_seconds,
 )
+from nodedb.columns.pool import ColumnWorkers
 from nodedb.config.node_config import RELOADED_SETTINGS, Address, changed_settings
-from nodedb.config.node_facts import node_facts
 from nodedb.console.console import Console
 from nodedb.cron.scheduler import Scheduler
 from nodedb.descriptors import take_budget
@@ -68,7 +68,6 @@ from nodedb.member.session_wiring import join_sessions
 from nodedb.member.timekeeping import Timekeeping
 from nodedb.memory import (
     MemoryReturn,
-    NodeMemory,
     fitting_map_bytes,
     memory_releaser,
     private_bytes,
@@ -81,6 +80,7 @@ from nodedb.metrics.cluster import (
     collect_swim,
     collect_transport,
 )
+from nodedb.metrics.columns import collect_columns
 from nodedb.metrics.logins import collect_logins
 from nodedb.metrics.memory import collect_memory
 from nodedb.metrics.processor import collect_processor
@@ -106,7 +106,7 @@ from nodedb.storage.wal import Wal
 from nodedb.supervisor import LoopSchedule, loop_result
 from nodedb.temporary_files import TemporaryFiles
 from nodedb.tracing import Tracer
-from nodedb.variables.settings import BY_NAME
+from nodedb.variables.node_defaults import session_defaults
 from sql.ast.utility import MoveNode
 from sql.errors import SqlError
 
@@ -352,7 +352,7 @@ class NodeServer:
             clock=self._clock,
             make_scram_secret=make_scram_secret,
             collect_garbage=self.data.collect_garbage,
-            defaults=_session_defaults(config, self.transactions.memory, config.sql_addr.port),
+            defaults=session_defaults(config, self.transactions.memory, config.sql_addr.port),
             node_id=self.node_id,
             rpc_address=str(config.advertise_rpc or config.rpc_addr),
             connections_max=self._descriptors.sessions,
@@ -361,6 +361,12 @@ class NodeServer:
             temporary_files=TemporaryFiles(config.store, config.disk_reserve_bytes, self.node_id),
             room=self.room,
         )
+        workers = ColumnWorkers(
+            schedule, count_max=config.column_workers, node_memory_bytes=memory.limit_bytes
+        )
+        self._closers.append(workers.close)
+        self.sessions.column_workers = workers if workers.count_max else None
+        self.metrics.add("columns", lambda: collect_columns(workers))
         self._scheduler = Scheduler(self.sessions)
         self.metrics.add("schedules", lambda: collect_schedules(self._scheduler))
         self.metrics.add("sql", lambda: collect_sql(self.sessions))
@@ -530,7 +536,7 @@ class NodeServer:
 
     def _renew_defaults(self) -> None:
         memory = self.transactions.memory
-        self.sessions.set_defaults(_session_defaults(self._config, memory, self.sql.port))
+        self.sessions.set_defaults(session_defaults(self._config, memory, self.sql.port))
 
     def _register_reloads(self) -> None:
         """Say what SIGHUP reads again."""
@@ -685,9 +691,3 @@ class NodeServer:
             close = self._closers.pop()
             with contextlib.suppress(StorageError):
                 close()
-
-
-def _session_defaults(config: NodeConfig, memory: NodeMemory, sql_port: int) -> dict[str, str]:
-    given = {k: v for k, v in config.variables.items() if k.lower() in BY_NAME}
-    bytes_max = f"{memory.transaction_bytes // 1024}kB"
-    return {"max_transaction_bytes": bytes_max, **given, **node_facts(config, sql_port)}

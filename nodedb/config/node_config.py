@@ -73,6 +73,7 @@ class NodeConfig:
     max_connections: int = 1000
     superuser_reserved_connections: int = 3
     memory_bytes: int = 0
+    column_workers: int = 2
     client_buffer_bytes: int = 256 * 1024 * 1024
     wal_segment_bytes: int = 64 * 1024 * 1024
     map_bytes: int = 1 << 40

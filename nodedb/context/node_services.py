@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
     from nodedb.catalog.session_catalog import VirtualTables
     from nodedb.clock import Clock
+    from nodedb.columns.pool import ColumnWorkers
     from nodedb.context.client import ClientIdentity
     from nodedb.context.cluster_view import ClusterView
     from nodedb.context.reports import Colleagues
@@ -116,6 +117,7 @@ class NodeServices(Generic[SessionT]):
         "cluster",
         "colleagues",
         "collect_garbage",
+        "column_workers",
         "error_count",
         "executor_leadership",
         "executors",
@@ -205,6 +207,7 @@ class NodeServices(Generic[SessionT]):
         """The way to sessions of other nodes, to cancel or end them; None without a cluster."""
         self.colleagues: Colleagues | None = None
         """Who else is to be asked about sessions and load; None without a cluster."""
+        self.column_workers: ColumnWorkers | None = None
         self.room = room
         self.temporary_files = temporary_files
         self.cluster: ClusterView = SoloClusterView(transactions, metadata, node_id, rpc_address)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.columns.pool import SessionEngine
 from nodedb.context.api import ResultColumn
 from nodedb.context.prepared import PlannedCall, Portal, PreparedStatement
 from nodedb.execution.result_shape import changed_result_type, has_same_shape
@@ -17,6 +18,7 @@ from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
 from sql.binder.procedure import bind_call
 from sql.errors import InvalidSqlStatementName
+from sql.executor.columnar import ENGINE
 from sql.planner import plan_statement
 from sql.types.catalog import VOID
 
@@ -110,11 +112,21 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
 def suited_plan(
     session: SessionContext, prepared: PreparedPlan, context: ExecutionContext
 ) -> PhysicalPlan:
-    """Return the plan that suits an execution's values."""
-    if not prepared.plan.guesses:
-        return prepared.plan
-    mode = session.settings.get("plan_cache_mode")
-    return prepared.suited(context, _readable_catalog(session), mode)
+    """Return the plan that suits an execution's values, and the place where it runs."""
+    suited = prepared.plan
+    if suited.guesses:
+        mode = session.settings.get("plan_cache_mode")
+        suited = prepared.suited(context, _readable_catalog(session), mode)
+    workers = session.node.column_workers
+    if suited.columnar is None or workers is None or session.reads_newest:
+        return suited
+    # Leaders of an earlier cluster version have no change logs, and stale reads need no leader.
+    if context.store.is_routed and (
+        session.is_stale_read or not session.node.transactions.has_lives
+    ):
+        return suited
+    context.cache[ENGINE] = SessionEngine(workers, session.interrupts)
+    return suited.columnar
 
 
 def find(session: SessionContext, name: str) -> PreparedStatement:

@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Final, cast
 import msgspec
 
 from cluster.ids import VSHARD_COUNT
+from nodedb.kv.change_log import ChangeLogs
 from nodedb.kv.completions import CompletionRecord, CompletionTable
 from nodedb.kv.effects import (
     ClearStorage,
@@ -170,6 +171,7 @@ class DataGroup:
         self.vshard_keys = array("q", bytes(8 * VSHARD_COUNT))
         self.vshard_bytes = array("q", bytes(8 * VSHARD_COUNT))
         self.kept = KeptRows()
+        self.changes = ChangeLogs()
         self.notes: CopyNotes | None = None
         """Of vshards that are being copied; in the memory of who led when that began."""
         self._load()
@@ -199,6 +201,7 @@ class DataGroup:
         An entry that was being applied in slices is part of it, or comes again.
         """
         self.kept.clear()
+        self.changes.end()
         self.notes = None
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
@@ -410,6 +413,8 @@ class DataGroup:
             return self._apply_writes(timestamp, writes)
         if self.kept.ranges:
             self.kept.forget_written((writes[0][1],))
+        if self.changes.logs:
+            self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
         stamp = _TIMESTAMP.pack(timestamp)
@@ -429,6 +434,8 @@ class DataGroup:
     def _apply_writes(self, timestamp: int, writes: list[Write]) -> int:
         if self.kept.ranges:
             self.kept.forget_written(map(_write_key, writes))
+        if self.changes.logs:
+            self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
         rows, history = self.rows, self.history
@@ -672,6 +679,7 @@ class DataGroup:
         """Remove some keys of a prefix of ``clearing``, whose ids never come again."""
         self._emptied[prefix] = None
         self.kept.forget_storage(prefix)
+        self.changes.end(prefix)
         if len(self._emptied) > EMPTIED_MAX:
             del self._emptied[next(iter(self._emptied))]
         start, end = prefix_range(prefix)

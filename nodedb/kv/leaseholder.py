@@ -75,6 +75,8 @@ class Leaseholder(ServedCommits):
             r.Look: self._look,
             r.Scan: self._scan,
             r.Aggregate: self._aggregate,
+            r.ReadVersions: self._versions,
+            r.ReadChanges: self._changes,
             r.Extract: self._extract,
             r.Commit: self._commit,
             r.Stage: self._stage,

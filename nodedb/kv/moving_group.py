@@ -41,7 +41,7 @@ POLL_SECONDS: Final = 0.005
 CUT_SECONDS: Final = 4.0
 """A cut that is not prepared so long after its fence is given up."""
 _vshard_of: Final = itemgetter(0)
-_READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate
+_READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate, r.ReadVersions, r.ReadChanges
 
 
 class MovingGroup(CopyingGroup):

@@ -84,6 +84,31 @@ class Aggregate(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=16):
     values: bytes
 
 
+class ReadVersions(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=40):
+    """Up to ``limit`` keys of [start, end), once all that commits up to a timestamp is there.
+
+    The answer is ``Items`` of their newest versions as stored: with headers, and tombstones too.
+    """
+
+    start: bytes
+    end: bytes
+    timestamp: int
+    limit: int
+
+
+ChangesPlace = tuple[int, tuple[int, int]]
+"""A leader's term, and a place in one of its change logs (``nodedb.kv.change_log``)."""
+
+
+class ReadChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=41):
+    """A table's keys written behind a place, likewise; the answer is ``ChangedKeys``."""
+
+    start: bytes
+    end: bytes
+    timestamp: int
+    place: ChangesPlace | None
+
+
 class Extract(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=17):
     """The rows of vshards in [start, end) as of a timestamp; the answer is ``Extracted``."""
 
@@ -260,6 +285,8 @@ Request = Union[
     Look,
     Scan,
     Aggregate,
+    ReadVersions,
+    ReadChanges,
     Extract,
     LockingRequest,
     Commit,
@@ -296,6 +323,13 @@ class Groups(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=8):
 
     groups: list[Any]
     bound: bytes | None
+
+
+class ChangedKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=40):
+    """A page of keys with vshard and commit timestamp, None if unknown; and the next place."""
+
+    changes: list[tuple[bytes, int, int]] | None
+    place: ChangesPlace
 
 
 class Extracted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
@@ -397,6 +431,7 @@ Answer = Union[
     Payloads,
     Items,
     Groups,
+    ChangedKeys,
     Extracted,
     LockingAnswer,
     CaughtUp,

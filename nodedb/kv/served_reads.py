@@ -10,6 +10,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv import request as r
+from nodedb.kv.copy_reads import read_changes, read_versions
 from nodedb.kv.pushdown import PushdownCache, PushdownFailed
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, ServedGroup, wake
 from nodedb.waiter import Waiter
@@ -88,6 +89,14 @@ class ServedReads(ServedGroup):
             raise Refusal(r.NOT_PUSHED_DOWN) from error
         return r.Groups(groups.packed(), bound)
 
+    async def _versions(self, request: r.ReadVersions) -> r.Items:
+        await self._settle_range(request)
+        return read_versions(self.group, request)
+
+    async def _changes(self, request: r.ReadChanges) -> r.ChangedKeys:
+        await self._settle_range(request)
+        return read_changes(self.group, request, self._term)
+
     async def _extract(self, request: r.Extract) -> r.Extracted:
         await self._settle_range(request)
         scan = partial(
@@ -102,7 +111,9 @@ class ServedReads(ServedGroup):
         bound = await self._pass_over(request, take, scan)
         return r.Extracted(found, bound)
 
-    async def _settle_range(self, request: r.Scan | r.Aggregate | r.Extract) -> None:
+    async def _settle_range(
+        self, request: r.Scan | r.Aggregate | r.ReadVersions | r.ReadChanges | r.Extract
+    ) -> None:
         """Wait until nothing can commit in a range at or below a timestamp any more."""
         start, end, timestamp = request.start, request.end, request.timestamp
         self._newest.observe(timestamp)

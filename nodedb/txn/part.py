@@ -250,6 +250,15 @@ class Part(DistributedTransaction):
                     reads.add_range(start, answer.bound or end)
         return answers
 
+    async def copy_from(
+        self, group_id: int, request: r.ReadChanges | r.ReadVersions, interrupts: Interrupts
+    ) -> r.Answer:
+        """Ask a group for the sake of a table's copy; the whole range counts as read."""
+        (answer,) = await interruptible(self._all([(group_id, request)]), interrupts)
+        if isinstance(request, r.ReadChanges) and self._is_recorded(request.timestamp):
+            self._read_set(group_id).add_range(request.start, request.end)
+        return answer
+
     async def aggregate_at(
         self,
         asked: Sequence[tuple[int, bytes]],

@@ -24,6 +24,7 @@ from nodedb.txn.scan import (
     StoredScan,
 )
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, decoded
+from nodedb.txn.table_versions import RoutedVersions, TableVersions
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
@@ -126,6 +127,21 @@ class RowReads(RowLocks):
         if self._routed is not None:
             return None
         return self._group.kept.open(prefix, form, self._manager.memory)
+
+    @property
+    def is_routed(self) -> bool:
+        """Tell whether the rows are asked of their groups' leaders."""
+        return self._routed is not None
+
+    def versions(self, table: Table) -> TableVersions:
+        """Return the way to a copy of a table, all of which counts as read."""
+        keys = codec_of(table).rows.whole()
+        if self._routed is not None:
+            return RoutedVersions(self._routed, keys)
+        if self._reads is not None:
+            self._reads.add_range(*keys)
+        group, transaction = self._group, self._transaction
+        return TableVersions(group, transaction, keys, self.timestamp, self.before_command)
 
     def aggregate(
         self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown

@@ -9,6 +9,7 @@ from cluster.follower_read import ReadLevel, Strong, parse_level
 from nodedb.variables.variable_values import split_identifiers
 from sql.ast.deparse_names import quoting_all
 from sql.parser.rules import STANDARD, Rules
+from sql.planner.columnar.choice import COLUMNS, ROWS
 from sql.types.io import FormatContext, RegNames
 
 if TYPE_CHECKING:
@@ -188,6 +189,7 @@ def _set_replication_role(settings: EffectiveSettings, value: str) -> None:
 def _set_methods(settings: EffectiveSettings, _value: str) -> None:
     """Have statements planned without the methods that are off, where there are others."""
     off = [name for name in _METHODS if settings.get(name) == "off"]
+    off += {"off": [COLUMNS], "always": [ROWS]}.get(settings.get("nodedb.columns"), [])
     settings.avoided_methods = frozenset(name.removeprefix("enable_") for name in off)
     _renew_meaning(settings)
 
@@ -292,7 +294,7 @@ _CLIENT_ONLY_ENCODINGS: Final = frozenset(
 """In these a backslash may be a part of another character."""
 EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     **dict.fromkeys(RULES, _set_rules),
-    **dict.fromkeys(_METHODS, _set_methods),
+    **dict.fromkeys((*_METHODS, "nodedb.columns"), _set_methods),
     "client_encoding": _set_encoding,
     "array_nulls": lambda s, v: replace_format(s, array_nulls=v == "on"),
     "datestyle": lambda s, v: replace_format(s, date_style=v),

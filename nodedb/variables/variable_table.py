@@ -246,6 +246,7 @@ VARIABLES: Final = (
     ("min_parallel_table_scan_size", "integer", "1024", "8kB", "0", "715827882", "", "user", "Query Tuning / Planner Cost Constants", "Sets the minimum amount of table data for a parallel scan."),
     ("min_wal_size", "integer", "80", "MB", "2", "2147483647", "", "sighup", "Write-Ahead Log / Checkpoints", "Sets the minimum size to shrink the WAL to."),
     ("nodedb.as_of_system_time", "string", "", "", "", "", "", "user", "nodedb", "Has all transactions read as of a time, as AS OF SYSTEM TIME does."),
+    ("nodedb.columns", "enum", "on", "", "", "", "on/off/always", "user", "nodedb", "Lets workers compute large queries on columnar copies of their tables; always: small ones too."),
     ("nodedb.inject_retry_errors", "bool", "off", "", "", "", "", "user", "nodedb", "Fails the first statement of transaction blocks with 40001, to test an application's retry loop."),
     ("nodedb.read_consistency", "string", "strong", "", "", "", "", "user", "nodedb", "Read consistency: strong, bounded_staleness:<secs> or eventual."),
     ("old_snapshot_threshold", "integer", "-1", "min", "-1", "86400", "", "postmaster", "Resource Usage / Asynchronous Behavior", "Time before a snapshot is too old to read pages changed after the snapshot was taken."),

@@ -9,6 +9,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from sql.executor.columnar import REFUSAL, ColumnarNode
 from sql.executor.cte import WithNode
 from sql.executor.deparse import Deparser
 from sql.executor.explain_formats import WRITERS, Properties, changed_texts, single_lines
@@ -233,7 +234,7 @@ def _write(
         " " * (column - len(arrow)) + arrow + entry.title + _numbers(entry.node, options, measures)
     )
     margin = " " * (column + 2)
-    for name, text in sorted(entry.details, key=lambda d: _DETAIL_RANK.get(d[0], 5)):
+    for name, text in sorted(_details(entry, measures), key=lambda d: _DETAIL_RANK.get(d[0], 5)):
         lines.append(f"{margin}{name}: {text}")
         if name == "Filter" and measures is not None:
             measure = measures.get(id(entry.node))
@@ -247,6 +248,12 @@ def _write(
             lines.append(margin + line)
     for name, child in entry.children:
         _write(child, lines, column + (8 if name else 6), name, options, measures)
+
+
+def _details(entry: ExplainEntry, measures: Any) -> list[tuple[str, str]]:
+    """Return what stands below a node, with what only its execution has shown."""
+    refusal = None if measures is None else measures.get((id(entry.node), REFUSAL))
+    return entry.details if refusal is None else [*entry.details, (REFUSAL, refusal)]
 
 
 def _numbers(node: PlanNode, options: ExplainOptions, measures: Any) -> str:
@@ -308,6 +315,8 @@ def _node_properties(
         out["Node Type"] = "Hash Join" if method == "Hash" else method
     if isinstance(node, ModifyNode):
         out["Node Type"], out["Operation"] = "ModifyTable", node.verb
+    if isinstance(node, ColumnarNode) and title != "Hash":
+        out["Node Type"], out["Custom Plan Provider"] = node.name, "Columnar"
     if label:
         place = "SubPlan" if label.startswith("SubPlan") else "InitPlan"
     if place:
@@ -337,7 +346,7 @@ def _node_properties(
         out["Actual Loops"] = measure.loops
         if entry.space_of is not None and id(entry.space_of) in measures:
             out |= space_properties(entry.space_of, measures[id(entry.space_of)])
-    for name, text in entry.details:
+    for name, text in _details(entry, measures):
         out[name] = text.split(", ") if name in {"Sort Key", "Group Key", "Output"} else text
     places = iter(("Outer", "Inner") if len(entry.children) < 3 else ())
     plans = [

@@ -103,11 +103,13 @@ class PhysicalPlan:
 
     ``point`` runs a single-row statement without operators; ``awaiting_point`` is the same for
     an INSERT whose row must be awaited (``make_row_async``), and ``point`` then is None.
+    ``columnar`` is the plan to take instead where there is an engine for columns.
     """
 
     __slots__ = (
         "avoided",
         "awaiting_point",
+        "columnar",
         "columns",
         "guesses",
         "kind",
@@ -129,6 +131,7 @@ class PhysicalPlan:
         self.avoided: frozenset[str] = frozenset()
         self.columns = columns
         self.root = root
+        self.columnar: PhysicalPlan | None = None
         awaits = point is not None and point.make_row_async is not None
         self.point = None if awaits else point
         self.awaiting_point = point if awaits else None

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from sql.binder.bound import RulePlan
 from sql.errors import StatementTooComplex
 from sql.executor.instead import RuleNode
+from sql.planner.columnar.choice import ColumnarPlanner, may_gain
 from sql.planner.effects import CallRules
 from sql.planner.physical import PhysicalPlan
 from sql.planner.plan import Planner
@@ -18,6 +19,7 @@ from sql.planner.semijoin import apply_semi_joins
 if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement
     from sql.catalog.catalog import Catalog
+    from sql.executor.node import PlanNode
     from sql.planner.estimate import ExecutionValues
 
 
@@ -33,18 +35,27 @@ def plan_statement(
     take only where nothing else will do.
     """
     planner = Planner(catalog, HANDLERS, apply_semi_joins, values, avoided)
-    planner.calls = CallRules(bound)
     try:
         if isinstance(bound.plan, RulePlan):
             return _plan_steps(bound, bound.plan, catalog, avoided)
-        root = planner.plan_root(bound.plan)
-        planner.compile_stages()
+        root = _plan_root(planner, bound)
         point = point_plan(bound, catalog)
+        plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
+        if point is None and may_gain(bound, planner, root):
+            other = ColumnarPlanner(catalog, HANDLERS, apply_semi_joins, values, avoided)
+            root = _plan_root(other, bound)
+            plan.columnar = PhysicalPlan(bound.kind, bound.columns, root, None, other.names)
     except RecursionError:
         raise StatementTooComplex("stack depth limit exceeded") from None
-    plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
     plan.guesses, plan.avoided = planner.guesses(), avoided
     return plan
+
+
+def _plan_root(planner: Planner, bound: BoundStatement) -> PlanNode:
+    planner.calls = CallRules(bound)
+    root = planner.plan_root(bound.plan)
+    planner.compile_stages()
+    return root
 
 
 def _plan_steps(

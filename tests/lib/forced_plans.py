@@ -12,10 +12,11 @@ _AVOIDED: Final = {
     "index": ("hashjoin", "seqscan", "sort"),
     "no-index": ("indexscan", "indexonlyscan", "bitmapscan"),
     "spill": (),
+    "columns": (),
 }
 FORCES: Final = tuple(_AVOIDED)
 """``hash``, ``nested`` and ``index`` are how tables are joined; ``spill`` has operators put what
-they hold into temporary files."""
+they hold into temporary files; ``columns`` has workers compute whatever they can."""
 
 
 def program(force: str) -> tuple[str, ...]:
@@ -25,5 +26,7 @@ def program(force: str) -> tuple[str, ...]:
 
 def flags(force: str) -> list[str]:
     """Return the flags of ``nodedb start``."""
+    if force == "columns":
+        return ["--set", "nodedb.columns=always"]
     methods = _AVOIDED[force] if force else ()
     return [part for name in methods for part in ("--set", f"enable_{name}=off")]

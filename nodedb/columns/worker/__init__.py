@@ -1,0 +1,1 @@
+"""What runs in a worker. The node imports none of it: its libraries are large."""

@@ -1,0 +1,89 @@
+"""Which keys of some tables were written lately, for whoever holds a copy of their rows.
+
+A log begins when somebody asks for it, lives in memory, and ends when it has lost entries that
+nobody had read. Writers of other tables pay for one look at a dictionary.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.keys import PREFIX
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.kv.effects import Write
+
+ENTRIES_MAX: Final = 200_000
+"""Of all logs of a group: some 25 MB."""
+LOGS_MAX: Final = 1024
+PAGE_ENTRIES: Final = 4096
+_PREFIX_BYTES: Final = PREFIX.size
+Change = tuple[bytes, int, int]
+"""A key, its vshard, and the commit timestamp."""
+LogPlace = tuple[int, int]
+"""The number of a log, and how many of its entries were read."""
+
+
+class ChangeLog:
+    """One range's; ``entries`` begin at position ``start``, and were read up to ``read_to``."""
+
+    __slots__ = ("entries", "number", "read_to", "start")
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+        self.entries: list[Change] = []
+        self.start = self.read_to = 0
+
+
+class ChangeLogs:
+    """Those of one data group, by the prefix of their keys."""
+
+    __slots__ = ("_begun_count", "_entry_count", "logs")
+
+    def __init__(self) -> None:
+        self.logs: dict[bytes, ChangeLog] = {}
+        self._begun_count = self._entry_count = 0
+
+    def note(self, timestamp: int, writes: Iterable[Write]) -> None:
+        """Note writes that are being applied."""
+        logs = self.logs
+        for vshard, key, _ in writes:
+            log = logs.get(key[:_PREFIX_BYTES])
+            if log is not None:
+                log.entries.append((key, vshard, timestamp))
+                self._entry_count += 1
+        while self._entry_count > ENTRIES_MAX:
+            prefix, log = max(logs.items(), key=lambda item: len(item[1].entries))
+            count = min(len(log.entries) // 8 + 1, log.read_to - log.start)
+            if not count:
+                self.end(prefix)
+                continue
+            del log.entries[:count]
+            log.start += count
+            self._entry_count -= count
+
+    def read(self, prefix: bytes, place: LogPlace | None) -> tuple[list[Change] | None, LogPlace]:
+        """Return a page of the entries behind a place, and the next place.
+
+        None if they are not known: the place is then the end of the log, which may begin now.
+        """
+        log = self.logs.get(prefix)
+        if log is None:
+            if len(self.logs) >= LOGS_MAX:
+                self.end(next(iter(self.logs)))
+            self._begun_count += 1
+            log = self.logs[prefix] = ChangeLog(self._begun_count)
+        page, end = None, log.start + len(log.entries)
+        if place is not None and place[0] == log.number and place[1] >= log.start:
+            first = place[1] - log.start
+            page = log.entries[first : first + PAGE_ENTRIES]
+            end = place[1] + len(page)
+        log.read_to = max(log.read_to, end)
+        return page, (log.number, end)
+
+    def end(self, prefix: bytes = b"") -> None:
+        """End the logs of the ranges that have a prefix."""
+        for each in [each for each in self.logs if each.startswith(prefix)]:
+            self._entry_count -= len(self.logs.pop(each).entries)

@@ -1,0 +1,103 @@
+"""Which parts of a plan are computed on columns: the largest that can be, if rows cost more."""
+
+from __future__ import annotations
+
+from math import inf
+from typing import TYPE_CHECKING, Any, Final
+
+from sql.binder import bound as b
+from sql.executor.columnar import REFUSAL, ColumnarNode, ColumnQuery, NotByColumns
+from sql.executor.cte import WithNode
+from sql.planner.columnar.relations import QueryTranslator, is_sorted
+from sql.planner.estimate import table_rows
+from sql.planner.plan import Planner, Want
+from sql.planner.walk import walk
+from sql.types.catalog import BOOL
+
+if TYPE_CHECKING:
+    from sql.executor.node import PlanNode
+    from sql.functions.context import ExecutionContext
+
+COLUMNS, ROWS = "columns", "rows"
+"""Among the methods that a plan avoids."""
+COST_MIN: Final = 1000.0
+"""About a scan of 50,000 rows."""
+_COST_OF_RESULT_ROW: Final = 0.06
+"""A row from the engine costs as much as one from a scan; a query has to save a few times that."""
+_COST_OF_TABLE_ROW: Final = 0.001
+"""No table is copied for a plan that reads less than a twentieth of it."""
+_TOPS: Final = (
+    b.AggregatePlan,
+    b.DistinctPlan,
+    b.FilterPlan,
+    b.JoinPlan,
+    b.LimitPlan,
+    b.ProjectPlan,
+    b.SortPlan,
+    b.WindowPlan,
+)
+_WRITING: Final = (b.LockPlan, b.UpdatePlan, b.DeletePlan, b.MergePlan)
+"""They lock the rows that they read, and look at them again."""
+
+
+def may_gain(bound: b.BoundStatement, planner: Planner, root: PlanNode) -> bool:
+    """Tell whether a statement that was planned by rows is worth planning with columns."""
+    if planner.avoids(COLUMNS) or bound.row_keys:
+        return False
+    parts = [root, *(sub_plan.node for sub_plan in planner.sub_plans.values())]
+    parts += [d.node for node in planner.nodes if type(node) is WithNode for d in node.definitions]
+    if not planner.avoids(ROWS) and all(part.total_cost < COST_MIN for part in parts):
+        return False
+    kinds = set(map(type, walk(bound.plan)))
+    return b.TableScan in kinds and kinds.isdisjoint(_WRITING)
+
+
+class ColumnarPlanner(Planner):
+    """Plans as always, and puts a ``ColumnarNode`` on top of such parts."""
+
+    _is_inside = False
+    _has_told = False
+
+    def plan(self, logical: Any, conditions: list[Any], needed: set[int], want: Want) -> PlanNode:
+        """Plan a logical node."""
+        if self._is_inside or not isinstance(logical, _TOPS):
+            return super().plan(logical, conditions, needed, want)
+        whole = logical
+        if conditions:
+            whole = b.FilterPlan(logical, b.BoolExpr("and", tuple(conditions), BOOL))
+        layout = [c for c in dict.fromkeys(column.id for column in logical.columns) if c in needed]
+        is_ordered = not want.any_order or is_sorted(logical)
+        definitions = dict(self.cte_inline)
+
+        def translate(context: ExecutionContext | None) -> ColumnQuery:
+            translator = QueryTranslator(context, definitions)
+            try:
+                return translator.query(whole, layout, is_ordered=is_ordered)
+            except RecursionError:
+                raise NotByColumns("a query that nests too deeply") from None
+
+        try:
+            tables = [table for table, _ in translate(None).tables]
+        except NotByColumns as refusal:
+            return self._by_rows(super().plan(logical, conditions, needed, want), str(refusal))
+        self._is_inside = True
+        child = super().plan(logical, conditions, needed, want)
+        self._is_inside = False
+        cost = child.startup_cost if want.first_rows else child.total_cost
+        if self.avoids(ROWS):
+            cost = inf
+        size = sum(map(table_rows, tables)) * _COST_OF_TABLE_ROW
+        if cost < max(COST_MIN, size, child.rows * _COST_OF_RESULT_ROW):
+            return child
+        child = self.pick(child, layout)
+        node = ColumnarNode(child, translate, cost, [table.name for table in tables])
+        self.inherit(node, child)
+        node.order = ()
+        return node
+
+    def _by_rows(self, node: PlanNode, reason: str) -> PlanNode:
+        """Have EXPLAIN tell why, at the first node that is costly and stays with the rows."""
+        if node.total_cost >= COST_MIN and not self._has_told:
+            self._has_told = True
+            node.details.append(("Rows Above" if type(node) is ColumnarNode else REFUSAL, reason))
+        return node
