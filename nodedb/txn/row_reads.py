@@ -134,14 +134,13 @@ class RowReads(RowLocks):
         return self._routed is not None
 
     def versions(self, table: Table) -> TableVersions:
-        """Return the way to a copy of a table, all of which counts as read."""
+        """Return the way to a copy of a table."""
         keys = codec_of(table).rows.whole()
         if self._routed is not None:
             return RoutedVersions(self._routed, keys)
-        if self._reads is not None:
-            self._reads.add_range(*keys)
-        group, transaction = self._group, self._transaction
-        return TableVersions(group, transaction, keys, self.timestamp, self.before_command)
+        return TableVersions(
+            self._group, self._transaction, keys, self.timestamp, self.before_command, self._reads
+        )
 
     def aggregate(
         self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown

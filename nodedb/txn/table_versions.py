@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.kv.group import DataGroup
+    from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.routed_keys import RoutedKeys, ShardedKey
     from nodedb.txn.transaction import Transaction
 
@@ -31,8 +32,10 @@ class TableVersions:
         keys: tuple[bytes, bytes],
         timestamp: int,
         before_command: int,
+        reads: ReadSet | None = None,
     ) -> None:
-        """``keys`` is the range of its rows."""
+        """``keys`` is the range of its rows; all of it counts as read with its changes."""
+        self._reads = reads
         self._group = group
         self._transaction = transaction
         self._before_command = before_command
@@ -52,6 +55,8 @@ class TableVersions:
     async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
         """Return the next keys that were written; those up to the timestamp are all there."""
         del group_id
+        if self._reads is not None:
+            self._reads.add_range(self.start, self._end)
         request = r.ReadChanges(self.start, self._end, self.timestamp, place)
         return read_changes(self._group, request, 0)
 

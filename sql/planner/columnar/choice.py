@@ -15,6 +15,7 @@ from sql.planner.walk import walk
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
+    from sql.catalog.descriptor import Table
     from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
 
@@ -22,6 +23,7 @@ COLUMNS, ROWS = "columns", "rows"
 """Among the methods that a plan avoids."""
 COST_MIN: Final = 1000.0
 """About a scan of 50,000 rows."""
+ROWS_MIN: Final = 5000
 _COST_OF_RESULT_ROW: Final = 0.06
 """A row from the engine costs as much as one from a scan; a query has to save a few times that."""
 _COST_OF_TABLE_ROW: Final = 0.001
@@ -48,8 +50,15 @@ def may_gain(bound: b.BoundStatement, planner: Planner, root: PlanNode) -> bool:
     parts += [d.node for node in planner.nodes if type(node) is WithNode for d in node.definitions]
     if not planner.avoids(ROWS) and all(part.total_cost < COST_MIN for part in parts):
         return False
-    kinds = set(map(type, walk(bound.plan)))
-    return b.TableScan in kinds and kinds.isdisjoint(_WRITING)
+    nodes = list(walk(bound.plan))
+    tables = [node.table for node in nodes if type(node) is b.TableScan]
+    return _has_many_rows(planner, tables) and not any(isinstance(n, _WRITING) for n in nodes)
+
+
+def _has_many_rows(planner: Planner, tables: list[Table]) -> bool:
+    """Tell whether a table is known to be large: joins of those without statistics seem costly."""
+    rows_min = 0 if planner.avoids(ROWS) else ROWS_MIN
+    return any((t.statistics.rows if t.statistics else 0) >= rows_min for t in tables)
 
 
 class ColumnarPlanner(Planner):
@@ -87,7 +96,8 @@ class ColumnarPlanner(Planner):
         if self.avoids(ROWS):
             cost = inf
         size = sum(map(table_rows, tables)) * _COST_OF_TABLE_ROW
-        if cost < max(COST_MIN, size, child.rows * _COST_OF_RESULT_ROW):
+        is_cheap = cost < max(COST_MIN, size, child.rows * _COST_OF_RESULT_ROW)
+        if is_cheap or not _has_many_rows(self, tables):
             return child
         child = self.pick(child, layout)
         node = ColumnarNode(child, translate, cost, [table.name for table in tables])
