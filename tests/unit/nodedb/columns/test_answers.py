@@ -193,3 +193,57 @@ def test_generated_numbers_have_the_same_digits(user: User, seed: int) -> None:
         if expected.startswith("["):
             assert outcome(user, text) == expected, text
     assert pool.computed_count - before >= 25
+
+
+def condition(rng: random.Random, aliases: list[str], depth: int) -> str:
+    a, b = rng.choice(aliases), aliases[-1]
+    x, y = rng.choice([("i", "i"), ("i", "n"), ("n", "n"), ("t", "t"), ("c", "c"), ("c", "t")])
+    plain = f"{a}.{x} {rng.choice(['=', '=', '<', '<>', 'IS NOT DISTINCT FROM'])} {b}.{y}"
+    inner = f"s{len(aliases)}"
+    kind = rng.randrange(8) if depth else rng.randrange(3)
+    if kind < 3:
+        return (plain, f"{a}.{x} IS NULL", f"{b}.i IN (1, 2, {rng.choice(['7', 'NULL'])})")[kind]
+    if kind < 5:
+        parts = (condition(rng, aliases, depth - 1) for _ in range(2))
+        return f"{rng.choice(['', 'NOT'])} ({rng.choice([' AND ', ' OR ']).join(parts)})"
+    rest = f"FROM {rows(rng, depth - 1)} {inner} WHERE {condition(rng, [*aliases, inner], 0)}"
+    if kind == 5:
+        return f"{rng.choice(['', 'NOT'])} EXISTS (SELECT {rest})"
+    if kind == 6:
+        return f"{a}.{x} {rng.choice(['', 'NOT'])} IN (SELECT {inner}.{x} {rest})"
+    return f"{a}.n >= (SELECT {rng.choice(['count', 'sum', 'max'])}({inner}.n) {rest})"
+
+
+def rows(rng: random.Random, depth: int) -> str:
+    """Return an item of FROM that has the columns i, n, t and c."""
+    if not depth:
+        return "small"
+    one, other = rows(rng, depth - 1), rows(rng, rng.randrange(depth))
+    kind = rng.choice(["", "LEFT", "RIGHT", "FULL"])
+    on = "a.i = b.i" if kind == "FULL" else condition(rng, ["a", "b"], 0)
+    forms = [
+        f"SELECT i, n, t, c FROM {one} a WHERE {condition(rng, ['a'], depth)}",
+        f"SELECT a.i, b.n, coalesce(b.t, 'x') t, a.c FROM {one} a {kind} JOIN {other} b ON {on}",
+        f"SELECT 1 i, a.n + 1 n, b.t, b.c FROM {one} a {kind} JOIN {other} b ON {on}",
+        f"SELECT i, sum(n) n, min(t) t, c FROM {one} a GROUP BY i, c",
+        f"SELECT count(*)::int i, max(n) n, max(t) t, min(c) c FROM {one} a",
+        f"SELECT DISTINCT i, n, t, c FROM {one} a",
+        f"SELECT i, n, t, c FROM {one} a ORDER BY t DESC, i, n, c LIMIT 5 OFFSET 1",
+        f"SELECT i, sum(n) OVER (PARTITION BY c ORDER BY i) n, t, c FROM {one} a",
+        f"SELECT i, n, t, c FROM {one} a UNION ALL SELECT i, n, t, c FROM {other} b",
+    ]
+    return f"({rng.choice(forms)})"
+
+
+@pytest.mark.parametrize(
+    "seed", [0, 1, *(pytest.param(n, marks=pytest.mark.slow) for n in range(2, 40))]
+)
+def test_generated_queries_have_the_same_rows(user: User, seed: int) -> None:
+    print(f"seed {seed}")
+    rng, pool = random.Random(seed), user.sessions.pool
+    before = pool.computed_count
+    for _ in range(40):
+        text = f"SELECT *, count(*) FROM (SELECT i, n, t, c FROM {rows(rng, 3)} q) r"
+        text += " GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 4"
+        assert outcome(user, text) == by_rows(user, text), text
+    assert pool.computed_count - before >= 30
