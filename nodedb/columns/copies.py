@@ -20,6 +20,7 @@ from sql.executor.columnar import (
     column_scale,
     copy_name,
     engine_type,
+    scale_name,
 )
 from sql.planner.estimate import table_rows
 from sql.types.catalog import NUMERIC
@@ -54,7 +55,8 @@ def copied_column(column: Column) -> m.CopiedColumn | None:
     if held_as is None or scale is None:
         return None
     name, kind = column_name(column.position), "enum" if base.kind == "e" else base.name
-    return m.CopiedColumn(column.position, name, kind, held_as, scale, column.missing_value)
+    scales, missing = scale_name(column), column.missing_value
+    return m.CopiedColumn(column.position, name, kind, held_as, scale, scales, missing)
 
 
 def column_bytes(table: Table) -> dict[int, int]:

@@ -18,7 +18,8 @@ class ColumnsMessage(msgspec.Struct, array_like=True, tag=True, gc=False):
 class CopiedColumn(msgspec.Struct, array_like=True, frozen=True):
     """A column of stored rows: ``type`` is PostgreSQL's name, ``held_as`` the engine's.
 
-    ``missing_value`` is as in ``sql.catalog.descriptor.Column``.
+    ``scale_name``, if any, is a further column with the scale of each numeric. ``missing_value`` is
+    as in ``sql.catalog.descriptor.Column``.
     """
 
     position: int
@@ -26,6 +27,7 @@ class CopiedColumn(msgspec.Struct, array_like=True, frozen=True):
     type: str
     held_as: str
     scale: int
+    scale_name: str
     missing_value: bytes
 
 

@@ -28,6 +28,8 @@ KEY: Final = "k"
 WIDE: Final = "WIDE_INTEGER"
 """In a query's text, the type that numerics are computed in: 64 bits, or 128 if those overflow."""
 SCALE_MAX: Final = 30
+FREE_SCALE: Final = 6
+"""Of a numeric column without a modifier. Each value's own stands in a second column."""
 ENGINE_TYPES: Final[dict[SqlType, str]] = {
     types.BOOL: "BOOLEAN",
     types.INT2: "SMALLINT",
@@ -60,9 +62,9 @@ def engine_type(sql_type: SqlType) -> str | None:
 
 
 def column_scale(column: Column) -> int | None:
-    """Return the scale that all values of a numeric column have, None unless they have one."""
+    """Return the scale whose units a numeric column's copy counts, None if there is none."""
     if column.typmod < 0:
-        return None
+        return FREE_SCALE
     scale = numeric_precision_and_scale(column.typmod)[1]
     return scale if 0 <= scale <= SCALE_MAX else None
 
@@ -75,6 +77,11 @@ def copy_name(storage_id: int) -> str:
 def column_name(position: int) -> str:
     """Return what queries call a column of a copy."""
     return f"c{position}"
+
+
+def scale_name(column: Column) -> str:
+    """Return what queries call the scales of a column's values, "" if they are all the same."""
+    return f"s{column.position}" if column.type.base is types.NUMERIC and column.typmod < 0 else ""
 
 
 class ColumnQuery(NamedTuple):

@@ -34,11 +34,11 @@ class EngineCopy:
         self._database = database
         self._name, self._key = request.name, key
         self._maker = ArrayMaker(request.columns)
-        self._names = [key, *(column.name for column in request.columns)]
+        self._names = [key, *(name for name, _ in self._maker.held)]
         self._added: list[Any] = []
         self._removed: list[bytes] = []
         self._row_count = self._byte_count = 0
-        columns = "".join(f", {column.name} {column.held_as}" for column in request.columns)
+        columns = "".join(f", {name} {kind}" for name, kind in self._maker.held)
         database.execute(f"CREATE OR REPLACE TABLE {self._name} ({key} BLOB{columns})")
 
     def load(self, items: list[tuple[bytes, bytes]], timestamp: int) -> m.Loaded:

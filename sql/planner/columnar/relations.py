@@ -21,6 +21,7 @@ from sql.executor.columnar import (
     column_scale,
     copy_name,
     engine_type,
+    scale_name,
 )
 from sql.functions.registry import AggregateFunction
 from sql.planner.columnar import aggregates
@@ -174,7 +175,10 @@ class QueryTranslator(ExpressionTranslator):
         for column, described in zip(scan.columns, table.columns, strict=True):
             if column.id in needed:
                 sql = f"{alias}.{column_name(described.position)}"
-                self.columns[column.id] = EngineValue(sql, column.type.base, _scale(described))
+                shown = (name := scale_name(described)) and f"{alias}.{name}"
+                self.columns[column.id] = EngineValue(
+                    sql, column.type.base, _scale(described), shown
+                )
                 positions.add(described.position)
         self._tables[table.storage_id] = table, frozenset(positions)
         order = (OrderTerm(f"{alias}.{KEY}"),) if is_ordered else ()
@@ -364,7 +368,7 @@ def _scale(column: Column) -> int:
     if base is BPCHAR and column.typmod >= 0:
         return column.typmod - _LENGTH_HEADER
     if base is NUMERIC:
-        raise NotByColumns(f'column "{column.name}" has no fixed scale')
+        raise NotByColumns(f'column "{column.name}" has a negative or very large scale')
     return UNKNOWN_WIDTH if base is BPCHAR else 0
 
 

@@ -53,3 +53,4 @@ SELECT g + 1, g - g, g / 3, abs(g) * s, r + g FROM t WHERE s >= 0 AND r < 8 ORDE
 SELECT o, e, grouping(e, o), count(*), sum(n) FROM t GROUP BY ROLLUP (o, e) ORDER BY 3, 1, 2
 SELECT c, i + 1, max(d) FROM t WHERE id < 0 GROUP BY GROUPING SETS ((c), (i + 1), (), ()) ORDER BY 1, 2
 SELECT o, c, grouping(o), count(*) FROM t GROUP BY CUBE (o, c) HAVING o IS NULL ORDER BY 1, 2, 3, 4
+SELECT i, sum(x), avg(x), sum(x * n), count(DISTINCT x) FROM t WHERE x <> 1.5 OR o GROUP BY i ORDER BY i

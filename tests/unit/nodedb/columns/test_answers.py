@@ -26,6 +26,7 @@ VALUES = {
     "b int8": ["0", "5", "-5", "4000000000", "-4000000000", "9000000000000000000"],
     "n numeric(12,2)": ["0", "0.05", "-0.05", "1.5", "-2.5", "9999999999.99", "7"],
     "m numeric(20,8)": ["0", "0.00000001", "1.5", "-1234.56785", "7"],
+    "x numeric": ["0", "0.00", "1e3", "1.5", "1.500", "-0.000001", "123456789012.5"],
     "f float8": ["0", "0.1", "-2.5", "NaN", "Infinity", "-Infinity", "1e300"],
     "g float8": ["0.1", "-0.7", "1e17", "-1e17", "3.3e-5", "12345.678"],
     "r float4": ["0.1", "-2.5", "NaN", "7"],
@@ -71,7 +72,8 @@ LEFT_TO_ROWS = {
     "SELECT i FROM t GROUP BY i HAVING avg(n) > 1 ORDER BY i": "computing with an average",
     "SELECT sum(b * n * b * n) FROM t": "the engine has raised OutOfRangeException",
     "SELECT sum(b::numeric * b) FROM t": "the engine has raised",
-    "SELECT sum(free) FROM odd": 'column "free" has no fixed scale',
+    "SELECT sum(free) FROM odd": 'column "free" has NaN, minus zero or a very long numeric',
+    "SELECT max(x) FROM t": "equal numerics of different",
     "SELECT sum(nan) FROM odd": 'column "nan" has NaN',
     "SELECT sum(long) FROM odd": 'column "long" has NaN, minus zero or a very long numeric',
     "SELECT min(zero) FROM odd": 'column "zero" has NaN, minus zero',
@@ -95,7 +97,7 @@ def user() -> User:
         "CREATE TABLE odd (free numeric, nan numeric(5,1), long numeric(30,2), zero float8,"
         " d date, j jsonb);"
         "INSERT INTO odd VALUES (1.0, 1, 1e25, 0, 'infinity', '1'),"
-        " (1.00, 'NaN', 1, '-0', '0044-03-15 BC', NULL)"
+        " (1.0000000, 'NaN', 1, '-0', '0044-03-15 BC', NULL)"
     )
     # So EXPLAIN tells why it stays with the rows.
     user.run("SET enable_seqscan = off")
@@ -156,7 +158,7 @@ def test_floats_are_added_in_the_order_of_the_rows() -> None:
 
 def number(rng: random.Random, depth: int) -> str:
     if not depth:
-        return rng.choice(["s", "i", "n", "m", "n", "m", "2", "-3", "0.5", "1.250", "NULL::int"])
+        return rng.choice(["s", "i", "n", "m", "n", "x", "2", "-3", "0.5", "1.250", "NULL::int"])
     a, b = number(rng, depth - 1), number(rng, rng.randrange(depth))
     return rng.choice(
         [
