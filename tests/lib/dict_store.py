@@ -9,6 +9,8 @@ PostgreSQL words it.
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
+from operator import is_, itemgetter
 from typing import TYPE_CHECKING, Any
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
@@ -21,6 +23,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 Row = tuple[Any, ...]
+Keyed = list[tuple[Row, Row]]
+"""Rows behind their ``index_order``, in that order."""
 
 
 class _Unread:
@@ -71,6 +75,7 @@ class DictStore:
         self.is_remote = False
         """Whether rows have to be awaited."""
         self.frozen = True
+        self._orders: dict[tuple[int, int], tuple[Sequence[Any], Keyed]] = {}
 
     def begin_statement(self) -> None:
         """Take the statement's snapshot."""
@@ -108,11 +113,14 @@ class DictStore:
         pushdown: Any = None,
         lock: Any = None,
     ) -> ListCursor:
-        entries = [
-            (key_of(table, row), _readable(row, columns)) for row in self._rows(table).values()
-        ]
         rules = [(sort_key(table.columns[p].type), False, False) for p in table.clustering_key]
-        return self._cursor(entries, rules, spans, reverse, limit)
+        keyed = self._in_order(
+            table,
+            PRIMARY_INDEX_ID,
+            rules,
+            lambda rows: [(key_of(table, r), r) for r in rows.values()],
+        )
+        return self._cursor(_within(keyed, spans, rules), reverse, limit, columns)
 
     def aggregate(self, table: Table, spans: Any, pushdown: Any) -> None:
         return None
@@ -127,17 +135,11 @@ class DictStore:
         limit: int | None = None,
         columns: frozenset[int] | None = None,
     ) -> ListCursor:
-        entries = [
-            (key, _readable(row, columns))
-            for key, row in self._entries(access, index_id, self._rows(access.table))
-        ]
-        return self._cursor(
-            entries,
-            index_rules(access.table, find_index(access.table, index_id)),
-            spans,
-            reverse,
-            limit,
+        rules = index_rules(access.table, find_index(access.table, index_id))
+        keyed = self._in_order(
+            access.table, index_id, rules, lambda rows: self._entries(access, index_id, rows)
         )
+        return self._cursor(_within(keyed, spans, rules), reverse, limit, columns)
 
     def _entries(
         self, access: TableAccess, index_id: int, rows: dict[Row, Row]
@@ -149,16 +151,21 @@ class DictStore:
                 found.append((key, row))
         return found
 
+    def _in_order(self, table: Table, index_id: int, rules: Any, entries_of: Any) -> Keyed:
+        """Return an index's entries; they are sorted again only when table or rows are others."""
+        rows = self._rows(table)
+        basis = [table, *rows.values()]
+        known, keyed = self._orders.get((table.id, index_id), ((), []))
+        if len(known) != len(basis) or not all(map(is_, known, basis)):
+            keyed = [(index_order(key, rules), row) for key, row in entries_of(rows)]
+            keyed.sort(key=itemgetter(0))
+            self._orders[table.id, index_id] = basis, keyed
+        return keyed
+
     def _cursor(
-        self, entries: Any, rules: Any, spans: Any, reverse: bool, limit: int | None
+        self, rows: list[Row], reverse: bool, limit: int | None, columns: frozenset[int] | None
     ) -> ListCursor:
-        keyed = sorted(
-            ((index_order(key, rules), key, row) for key, row in entries),
-            key=lambda entry: entry[0],
-        )
-        if spans is not None:
-            keyed = [e for e in keyed if any(in_span(e[0], span, rules) for span in spans)]
-        rows = [row for _, _, row in keyed]
+        rows = [_readable(row, columns) for row in rows]
         self.scanned_rows += len(rows)
         return ListCursor(rows[::-1] if reverse else rows, limit)
 
@@ -382,12 +389,21 @@ def index_order(key: Row, rules: Any) -> tuple[Any, ...]:
     return tuple(parts)
 
 
-def in_span(ordered: tuple[Any, ...], span: KeySpan, rules: Any) -> bool:
-    start, end = index_order(span.start, rules), index_order(span.end, rules)
-    head, tail = ordered[: len(start)], ordered[: len(end)]
-    if start and (head < start or (head == start and not span.start_inclusive)):
-        return False
-    return not (end and (end < tail or (tail == end and not span.end_inclusive)))
+def _within(keyed: Keyed, spans: Sequence[KeySpan] | None, rules: Any) -> list[Row]:
+    """Return the rows that lie in any of the spans, each once."""
+    if spans is None:
+        return [row for _, row in keyed]
+
+    def place(edge: Row, *, is_behind: bool) -> int:
+        find = bisect_right if is_behind else bisect_left
+        return find(keyed, index_order(edge, rules), key=lambda entry: entry[0][: len(edge)])
+
+    found: set[int] = set()
+    for span in spans:
+        start = place(span.start, is_behind=not span.start_inclusive) if span.start else 0
+        end = place(span.end, is_behind=span.end_inclusive) if span.end else len(keyed)
+        found.update(range(start, end))
+    return [keyed[at][1] for at in sorted(found)]
 
 
 def unique_violation(access: TableAccess, index_id: int, row: Row) -> UniqueViolation:
