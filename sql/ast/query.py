@@ -33,7 +33,7 @@ class TypeName(Node, frozen=True):
     database: str = ""
 
 
-class IntegerLiteral(Node, frozen=True):
+class IntegerLiteral(Node, frozen=True, gc=False):
     """An integer that fits int8; the binder types it int4 or int8.
 
     Bigger ones are NumericLiteral.
@@ -43,7 +43,7 @@ class IntegerLiteral(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-class NumericLiteral(Node, frozen=True):
+class NumericLiteral(Node, frozen=True, gc=False):
     """A number with a point, an exponent, or beyond int8, as written.
 
     ``text`` is Decimal's input.
@@ -53,7 +53,7 @@ class NumericLiteral(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-class StringLiteral(Node, frozen=True):
+class StringLiteral(Node, frozen=True, gc=False):
     """A string constant after unescaping; its type is ``unknown`` until the context decides."""
 
     value: str
@@ -80,14 +80,14 @@ class NullLiteral(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-class Parameter(Node, frozen=True):
+class Parameter(Node, frozen=True, gc=False):
     """``$number``, counted from 1."""
 
     number: int
     span: Span = NO_SPAN
 
 
-class ColumnRef(Node, frozen=True):
+class ColumnRef(Node, frozen=True, gc=False):
     """``[[catalog.]schema.][table.]column``; the last part may also turn out to be a whole row."""
 
     parts: tuple[str, ...]
@@ -126,7 +126,7 @@ class Subscript(Node, frozen=True):
     begins_anew: bool = False
 
 
-class OperatorName(Node, frozen=True):
+class OperatorName(Node, frozen=True, gc=False):
     """An operator as written; ``schema`` comes from ``OPERATOR(schema.op)``."""
 
     name: str

@@ -11,15 +11,11 @@ from sql.ast.ddl import DropBehavior
 from sql.ast.keywords import COL_NAME, KEYWORDS, TYPE_FUNC_NAME, UNRESERVED
 from sql.ast.query import QualifiedName
 from sql.ast.utility import Statement
-from sql.errors import FeatureNotSupported, SqlError, SqlSyntaxError, StatementTooComplex
+from sql.errors import FeatureNotSupported, SqlError, SqlSyntaxError
 from sql.parser.lexer import Tokens, syntax_error, tokenize
+from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
 from sql.parser.rules import STANDARD, Rules
 from sql.span import Span
-
-NESTING_DEPTH_MAX: Final = 5000
-"""Levels an expression, query or operator chain may nest (54001 beyond); about as many as in
-PostgreSQL. This and later stages recurse over the tree with up to five frames a level: a process
-has to allow that many (``sys.setrecursionlimit``), or the answer is 54001 earlier."""
 
 COL_ID: Final = UNRESERVED | COL_NAME | {"IDENT"}
 TYPE_FUNCTION_NAME: Final = UNRESERVED | TYPE_FUNC_NAME | {"IDENT"}
@@ -35,7 +31,7 @@ the index of the first."""
 class TokenCursor:
     """The current token is ``kinds[pos]``; ``depth`` counts open nestings."""
 
-    __slots__ = ("depth", "ends", "kinds", "pos", "starts", "text", "tokens", "values")
+    __slots__ = ("depth", "ends", "kinds", "openers", "pos", "starts", "text", "tokens", "values")
 
     def __init__(self, text: str, rules: Rules = STANDARD) -> None:
         tokens = tokenize(text, rules)
@@ -47,6 +43,8 @@ class TokenCursor:
         self.ends = tokens.ends
         self.pos = 0
         self.depth = 0
+        self.openers = range(0)
+        """The last row of opening parentheses that was looked through; each of them asks."""
 
     # --- errors ---
 
@@ -300,12 +298,4 @@ def qualified(parts: list[str], span: Span) -> QualifiedName:
         return QualifiedName(parts[2], parts[1], parts[0], span=span)
     raise SqlSyntaxError(
         f"improper qualified name (too many dotted names): {'.'.join(parts)}", span=span
-    )
-
-
-def too_deep() -> StatementTooComplex:
-    """Return the 54001 of a statement that nests deeper than ``NESTING_DEPTH_MAX``."""
-    return StatementTooComplex(
-        "stack depth limit exceeded",
-        hint=f"Expressions and queries may nest {NESTING_DEPTH_MAX} levels deep.",
     )

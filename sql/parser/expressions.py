@@ -53,9 +53,10 @@ from sql.ast.query import (
     UnaryOp,
     WhenClause,
 )
-from sql.parser.cursor import COL_ID, NESTING_DEPTH_MAX, too_deep
+from sql.parser.cursor import COL_ID
 from sql.parser.functions import SPECIAL_FUNCTIONS, SYSTEM, VALUE_FUNCTIONS, FunctionParser
 from sql.parser.lexer import LOOKAHEAD
+from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
 from sql.parser.type_names import SPECIAL_TYPES
 from sql.span import Span
 
@@ -645,10 +646,12 @@ class ExpressionParser(FunctionParser):
         kinds, pos = self.kinds, self.pos + 1
         if kinds[pos] != "(":
             return kinds[pos] in _QUERY_WORDS and (kinds[pos] != "values" or kinds[pos + 1] == "(")
-        opened = 1
-        while kinds[pos] == "(":
-            pos += 1
-            opened += 1
+        if pos not in self.openers:
+            while kinds[pos] == "(":
+                pos += 1
+            self.openers = range(self.pos, pos)
+        pos = self.openers.stop
+        opened = pos - self.pos
         if kinds[pos] not in _QUERY_WORDS or (kinds[pos] == "values" and kinds[pos + 1] != "("):
             return False
         if opened + self.depth > NESTING_DEPTH_MAX:

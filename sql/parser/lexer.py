@@ -24,6 +24,7 @@ from typing import Final
 from sql.ast.keywords import KEYWORDS
 from sql.errors import FeatureNotSupported, SqlError, SqlSyntaxError
 from sql.parser.escapes import check_quotes, decode_escapes, decode_unicode, near
+from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
 from sql.parser.rules import STANDARD, Rules, escape_warning
 
 IDENTIFIER_BYTES_MAX: Final = 63
@@ -76,6 +77,7 @@ _LOOKBACK: Final = {
     "time": "with",
     "ordinality": "with",
 }
+_NESTING: Final = {"(": 1, "[": 1, ")": -1, "]": -1, ",": 0, ";": 0}
 _ALONE: Final = frozenset("+-*/%^<>=")
 _PAIRS: Final = {"<=": "<=", ">=": ">=", "<>": "<>", "!=": "<>", "=>": "=>"}
 _MAY_END_IN_SIGN: Final = frozenset("~!@#^&|`?%")
@@ -104,7 +106,9 @@ def tokenize(text: str, rules: Rules = STANDARD) -> Tokens:
     except SqlError as error:
         tokens.kinds.append("ERROR")
         tokens.values.append(error)
-        tokens.starts.append(max(error.position - 1, 0))
+        tokens.starts.append(
+            error.position - 1 if error.position else max(tokens.ends[-1:], default=0)
+        )
         tokens.ends.append(len(text))
     for _ in range(LOOKAHEAD):
         tokens.kinds.append("EOF")
@@ -142,7 +146,7 @@ def _scan(text: str, tokens: Tokens) -> None:
     lookback = _LOOKBACK
     slow = _SLOW if tokens.rules.conforming else _SLOW_WITH_ESCAPES
     kinds, values, starts, ends = tokens.kinds, tokens.values, tokens.starts, tokens.ends
-    position = 0
+    position = depth = 0
     while True:
         match = match_token(text, position)
         assert match is not None, "every alternative is optional"
@@ -171,8 +175,13 @@ def _scan(text: str, tokens: Tokens) -> None:
                 kinds[-1] += "_la"
         elif group == 2:
             kind = value = match[2]
+            depth += _NESTING[kind]
+            if depth > NESTING_DEPTH_MAX:
+                raise too_deep()  # The parser gets no further, however much follows.
         elif group == 3:
-            kind, value, position = _number(text, start, position)
+            kind, value = "ICONST", match[3]
+            if len(value) > 9 or not value.isdigit() or text[position : position + 1] not in ", )":
+                kind, value, position = _number(text, start, position)
         else:
             position = slow[group](text, match.start(group), position, tokens)
             continue

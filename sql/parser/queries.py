@@ -42,9 +42,10 @@ from sql.ast.query import (
 )
 from sql.ast.utility import INTERNAL_SCHEMA, SHOW_SOURCES
 from sql.errors import FeatureNotSupported, SqlSyntaxError, WrongObjectType
-from sql.parser.cursor import COL_ID, COL_LABEL, NESTING_DEPTH_MAX, too_deep
+from sql.parser.cursor import COL_ID, COL_LABEL
 from sql.parser.expressions import EXPRESSION_STARTS, NO_OPERATORS
 from sql.parser.function_tables import FunctionTableParser
+from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
 from sql.span import Span
 
 _BARE_LABEL: Final = BARE_LABELS | {"IDENT"}

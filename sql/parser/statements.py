@@ -11,7 +11,8 @@ from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
 from sql.parser import collections, definitions, enums, routines, schedules, triggers
-from sql.parser.cursor import Productions, too_deep
+from sql.parser.cursor import Productions
+from sql.parser.nesting import too_deep
 from sql.parser.null_tests import with_null_tests
 from sql.parser.objects import ObjectParser
 from sql.parser.rules import STANDARD, Rules

@@ -2,8 +2,9 @@
 
 import pytest
 
-from sql.errors import SqlError
+from sql.errors import SqlError, StatementTooComplex
 from sql.parser.lexer import tokenize, truncate_identifier
+from sql.parser.nesting import NESTING_DEPTH_MAX
 
 
 def _tokens(text: str) -> list[tuple[str, object]]:
@@ -122,3 +123,11 @@ def test_lexical_errors(text: str, sqlstate: str, message: str) -> None:
     error = tokens.values[tokens.kinds.index("ERROR")]
     assert isinstance(error, SqlError)
     assert (error.sqlstate, error.message) == (sqlstate, message)
+
+
+def test_reading_ends_where_parentheses_nest_too_deeply() -> None:
+    tokens = tokenize("SELECT " + "(" * 100_000 + "1" + ")" * 100_000)
+    at = tokens.kinds.index("ERROR")
+    assert at == 1 + NESTING_DEPTH_MAX
+    assert isinstance(tokens.values[at], StatementTooComplex)
+    assert "ERROR" not in tokenize("SELECT " + "(a[1])," * 2 * NESTING_DEPTH_MAX).kinds
