@@ -1,8 +1,7 @@
 """json and jsonb operators and functions.
 
 Reading works on slices of the text: a member of a json value keeps its spelling, and a member of
-canonical jsonb
-text is canonical itself. Changing jsonb goes through the tree.
+canonical jsonb text is canonical itself. Changing jsonb takes apart only the containers on the way.
 
 Source: PostgreSQL docs, "JSON Functions and Operators".
 """
@@ -45,6 +44,7 @@ from sql.types.json import (
     check_escapes,
     jsonb_canonical,
     jsonb_in,
+    jsonb_level,
     jsonb_tree,
     parse_json,
     quote_json,
@@ -341,8 +341,13 @@ def jsonb_contains(outer: str, inner: str) -> bool:
 register("jsonb_contained(jsonb,jsonb)", lambda inner, outer: jsonb_contains(outer, inner))
 
 
+def _keys_or_tree(text: str) -> JsonTree:
+    """Read what keys are looked for in: of an object its keys, of an array its elements."""
+    return jsonb_level(text) if text[0] == "{" else jsonb_tree(text)
+
+
 def _existing(text: str) -> frozenset[str]:
-    tree = jsonb_tree(text)
+    tree = _keys_or_tree(text)
     if isinstance(tree, dict):
         return frozenset(tree)
     if isinstance(tree, list):
@@ -365,7 +370,7 @@ def _exists_all(text: str, keys: ArrayValue) -> bool:
 
 @implements("jsonb_concat(jsonb,jsonb)")
 def _concat(a: str, b: str) -> str:
-    left, right = jsonb_tree(a), jsonb_tree(b)
+    left, right = jsonb_level(a), jsonb_level(b)
     if isinstance(left, dict) and isinstance(right, dict):
         return jsonb_canonical({**left, **right})
     left_items = left if isinstance(left, list) else [left]
@@ -374,7 +379,7 @@ def _concat(a: str, b: str) -> str:
 
 
 def _container(text: str) -> JsonTree:
-    tree = jsonb_tree(text)
+    tree = _keys_or_tree(text)
     if not isinstance(tree, list | dict):
         raise InvalidParameterValue("cannot delete from scalar")
     return tree
@@ -425,6 +430,8 @@ class _PathEdit:
         step = self._path[level]
         if step is None:
             raise NullValueNotAllowed(f"path element at position {level + 1} is null")
+        if isinstance(tree, msgspec.Raw):
+            tree = jsonb_level(tree)
         if not isinstance(tree, list | dict):
             return tree
         last = level == len(self._path) - 1
@@ -480,12 +487,12 @@ class _PathEdit:
 
 
 def _edit(text: str, path: ArrayValue, mode: str, value: str | None, verb: str) -> str:
-    tree = jsonb_tree(text)
+    tree = jsonb_level(text)
     if not isinstance(tree, list | dict):
         raise InvalidParameterValue(f"cannot {verb} path in scalar")
     if not path.elements or (not tree and mode in ("delete", "replace")):
         return text
-    new = None if value is None else jsonb_tree(value)
+    new = None if value is None else msgspec.Raw(value.encode())
     return jsonb_canonical(_PathEdit(path, mode, new).apply(tree))
 
 

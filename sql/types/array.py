@@ -74,6 +74,8 @@ class AnyArrayValue(ArrayValue):
 EMPTY_ARRAY: Final = ArrayValue(())
 
 _BOUNDS: Final = re.compile(r"[ \t\n\r\f\v]*\[([+-]?\d{1,10})(?::([+-]?\d{1,10}))?\]", re.ASCII)
+_NUMBERS: Final = re.compile(r"\{(?:[-0-9a-f.]++,)*+[-0-9a-f.]++\}")
+"""A list of keys as drivers write it: numbers or UUIDs, and nothing else to look out for."""
 _NEEDS_QUOTES: Final = re.compile(r'[{}",\\ \t\n\r\f\v]')
 
 
@@ -119,6 +121,8 @@ def array_in(
 
     Without ``has_nulls`` the word NULL is text like any other (``array_nulls``).
     """
+    if delimiter == "," and _NUMBERS.fullmatch(text):
+        return ArrayValue(tuple([element_in(item) for item in text[1:-1].split(",")]))
     bounds, at = _read_bounds(text)
     items, dims = _Reader(text[at:], delimiter, has_nulls=has_nulls).read()
     if bounds:

@@ -3,6 +3,7 @@
 Trees: objects are ``JsonObject`` (pairs in order, duplicates kept) from ``parse_json`` and ``dict``
 (last one wins, keys by length in bytes, then bytes) from ``jsonb_parse``; arrays are ``list``;
 numbers are ``int`` or ``Decimal`` with their scale; ``true``, ``false`` and ``null`` are Python's.
+What is only passed on may stay canonical text, as ``msgspec.Raw`` (``jsonb_level``).
 
 Source: PostgreSQL docs, "JSON Types"; RFC 8259.
 """
@@ -20,6 +21,10 @@ from sql.types.numeric import numeric_in, numeric_out
 
 JsonTree = Any
 NESTING_MAX: Final = 900
+LONG_CHARACTERS: Final = 256 * 1024
+"""Nothing suspends a decoder written in C: longer documents are given to it member by member."""
+_LEVELS_APART_MAX: Final = 4
+"""Each level that is taken apart is read once more."""
 
 
 class JsonObject(tuple[tuple[str, JsonTree], ...]):
@@ -52,9 +57,28 @@ def _key_order(key: str) -> tuple[int, bytes]:
     return len(encoded), encoded
 
 
+def _encoded_object(pairs: list[tuple[str, JsonTree]]) -> msgspec.Raw:
+    """Write an object as soon as it is read: a tree of all would take ten times the memory."""
+    members = dict(pairs)
+    if len(members) > 1:
+        keys = sorted(members)  # By code points, which is by bytes too.
+        keys.sort(key=len if "".join(keys).isascii() else _byte_count)
+        members = {key: members[key] for key in keys}
+    return msgspec.Raw(_encode(members))
+
+
+def _byte_count(key: str) -> int:
+    return len(key.encode())
+
+
+def _encoded_fraction(text: str) -> msgspec.Raw:
+    is_canonical = _PLAIN_FRACTION(text) is not None
+    return msgspec.Raw((text if is_canonical else numeric_out(numeric_in(text))).encode())
+
+
 def _decoder(
     make_object: Callable[[list[tuple[str, JsonTree]]], JsonTree],
-    make_float: Callable[[str], Decimal],
+    make_float: Callable[[str], JsonTree],
 ) -> Callable[[str], JsonTree]:
     return _json.JSONDecoder(
         object_pairs_hook=make_object,
@@ -67,6 +91,12 @@ def _decoder(
 _decode_pairs: Final = _decoder(JsonObject, Decimal)
 _decode_dict: Final = _decoder(_sorted_dict, numeric_in)
 _read_datum: Final = msgspec.json.Decoder(float_hook=numeric_in).decode
+_decode_encoded: Final = _decoder(_encoded_object, _encoded_fraction)
+_encode: Final = msgspec.json.Encoder(decimal_format="number").encode
+_read_level: Final = msgspec.json.Decoder(dict[str, msgspec.Raw] | list[msgspec.Raw]).decode
+_PLAIN_FRACTION: Final = re.compile(r"(?:-?[1-9][0-9]{0,99}|0)\.[0-9]{1,99}").fullmatch
+_ODD_ESCAPE: Final = re.compile(r"\\u(?:0000|[dD][89a-fA-F])")
+"""What Python reads otherwise than PostgreSQL, or may: zero and halves of surrogate pairs."""
 _CONTROL_ESCAPES: Final = {
     **{code: f"\\u{code:04x}" for code in range(32)},
     8: "\\b",
@@ -80,6 +110,10 @@ _CONTROL_ESCAPES: Final = {
 _NEEDS_ESCAPE: Final = re.compile(r'[\x00-\x1f"\\]')
 
 
+def _has_odd_escape(text: str) -> bool:
+    return "\\u" in text and _ODD_ESCAPE.search(text) is not None
+
+
 def validate_json(text: str) -> None:
     """Check ``json`` input. Raises 22P02 with the offending token in the detail, 54001."""
     parse_json(text)
@@ -87,7 +121,7 @@ def validate_json(text: str) -> None:
 
 def parse_json(text: str) -> JsonTree:
     """Read JSON, keeping order and duplicate keys. Escapes that ``jsonb`` refuses pass."""
-    if "\\u" in text:
+    if _has_odd_escape(text):
         return _Scanner(text, strict=False).read(JsonObject)
     try:
         return _decode_pairs(text)
@@ -97,13 +131,13 @@ def parse_json(text: str) -> JsonTree:
 
 def check_escapes(text: str) -> None:
     """Raise what de-escaping valid JSON would: 22P02 for half a surrogate pair, 22P05."""
-    if "\\u" in text:
+    if _has_odd_escape(text):
         _Scanner(text, strict=True).read(JsonObject)
 
 
 def jsonb_parse(text: str) -> JsonTree:
     r"""Read JSON as ``jsonb`` does. Raises 22P02, 22P05 for ``\u0000``, 22003, 54001."""
-    if "\\u" in text:
+    if _has_odd_escape(text):
         return _Scanner(text, strict=True).read(_sorted_dict)
     try:
         return _decode_dict(text)
@@ -114,13 +148,38 @@ def jsonb_parse(text: str) -> JsonTree:
 def jsonb_tree(text: str) -> JsonTree:
     """Read a ``jsonb`` datum: valid JSON whose keys are sorted already."""
     try:
-        return _read_datum(text)
+        return _read_datum(text) if len(text) <= LONG_CHARACTERS else _read_apart(text)
     except (msgspec.DecodeError, RecursionError):
         return jsonb_parse(text)
 
 
+def _read_apart(text: str | msgspec.Raw, levels: int = _LEVELS_APART_MAX) -> JsonTree:
+    if len(text) <= LONG_CHARACTERS or not levels:
+        return _read_datum(text)
+    try:
+        level = _read_level(text)
+    except msgspec.ValidationError:  # A long scalar.
+        return _read_datum(text)
+    if isinstance(level, list):
+        return [_read_apart(item, levels - 1) for item in level]
+    return {key: _read_apart(value, levels - 1) for key, value in level.items()}
+
+
+def jsonb_level(value: str | msgspec.Raw) -> JsonTree:
+    """Read a ``jsonb`` datum, or a part of one; the members of a container may stay text."""
+    try:
+        return _read_level(value)
+    except (msgspec.DecodeError, RecursionError):
+        return jsonb_tree(value if isinstance(value, str) else str(value, "utf-8"))
+
+
 def jsonb_in(text: str) -> str:
     """Return the canonical text of ``jsonb`` input."""
+    if not _has_odd_escape(text):
+        try:
+            return msgspec.json.format(_encode(_decode_encoded(text)), indent=0).decode()
+        except (ValueError, _NotJson, RecursionError):
+            pass  # Read again, for the exact error.
     return jsonb_canonical(jsonb_parse(text))
 
 
@@ -152,6 +211,8 @@ def jsonb_canonical(tree: JsonTree) -> str:
             return _object_text(_sorted_dict(list(tree.items())))
         case list() | tuple():
             return "[" + ", ".join([jsonb_canonical(item) for item in tree]) + "]"
+        case msgspec.Raw():
+            return str(tree, "utf-8")
         case _:
             raise AssertionError(f"not a JSON tree: {tree!r}")
 
