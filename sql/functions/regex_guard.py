@@ -12,6 +12,8 @@ Not done here: where there is a match, finding it may still take long.
 from __future__ import annotations
 
 import re
+from functools import reduce
+from operator import getitem
 from re import _compiler, _constants, _parser  # type: ignore[attr-defined]
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,6 +26,8 @@ NESTED: Final = 100
 """What quantifiers inside each other count for: each character doubles the ways."""
 _NODES_MAX: Final = 2_000
 _MOVES_MAX: Final = 20_000
+_STRIDE: Final = 128
+"""Characters that the automaton takes in one call."""
 _MANY: Final = 16
 """From so many repetitions on a quantifier counts as unbounded."""
 _REPEATS: Final = (_constants.MAX_REPEAT, _constants.MIN_REPEAT)
@@ -65,6 +69,8 @@ class GuardedRegex:
 
     def search(self, text: str, start: int = 0) -> re.Match[str] | None:
         """Return the first match at or after ``start``."""
+        if len(text) <= self._length_max and self._before_last is None:
+            return self._pattern.search(text, start)
         match = self._pattern.search(text, start) if self._may_match(text, start) else None
         return None if match is None or self._is_overlooked(match, start) else match
 
@@ -113,9 +119,19 @@ def guarded(pattern: re.Pattern[str], before_last: re.Pattern[str] | None = None
     """Return the pattern, with an automaton if it could take long to fail."""
     parsed = _parser.parse(pattern.pattern, pattern.flags)
     degree = _degree(parsed, inside=False)
+    if degree == 1 and _fails_anew_everywhere(parsed, pattern.flags):
+        degree = 2
     if degree < 2 and before_last is None:
         return pattern
     return GuardedRegex(pattern, parsed, degree, before_last)
+
+
+def _fails_anew_everywhere(items: Any, flags: int) -> bool:
+    """Tell whether a search may go through a repetition, and then fail, from each place on."""
+    is_anchored = items[0] == (_constants.AT, _constants.AT_BEGINNING_STRING) or (
+        items[0] == (_constants.AT, _constants.AT_BEGINNING) and not flags & re.MULTILINE
+    )
+    return not is_anchored and not (items[-1][0] in _REPEATS and _degree(items[-1:], inside=False))
 
 
 def _degree(items: Any, *, inside: bool) -> int:
@@ -138,37 +154,59 @@ def _degree(items: Any, *, inside: bool) -> int:
     return result
 
 
+class _State(dict[str, "_State"]):
+    """The following state by character; a move is found when it is first asked for."""
+
+    __slots__ = ("_automaton", "place")
+
+    def __init__(self, automaton: _Automaton, place: Any) -> None:
+        self._automaton = automaton
+        self.place = place
+
+    def __missing__(self, char: str) -> _State:
+        following = self[char] = self._automaton.after(self.place, char)
+        return following
+
+
 class _Automaton:
     """All ways through a pattern; a move is kept once it has been found.
 
-    ``_nodes`` are (test of a character or None, following nodes). A state is the set of nodes
-    before which the text may stand, and whether that is at a line's beginning.
+    ``_nodes`` are (test of a character or None, following nodes). A state's place is the set of
+    nodes before which the text may stand, and whether that is at a line's beginning; or True, from
+    the end of a match on.
     """
 
     def __init__(self, parsed: Any, flags: int) -> None:
         self._flags = flags
         self._nodes: list[tuple[Any, tuple[int, ...]]] = [(None, ())]
         self._first = self._sequence(parsed, 0)
-        self._moves: dict[Any, Any] = {}
+        self._states: dict[Any, _State] = {}
+        self._move_count = 0
 
     def finds(self, text: str, start: int) -> bool:
         """Tell whether a match may begin at or after ``start``."""
-        before = text[start - 1] if start else ""
-        state = (frozenset((self._first,)), "" if not start else before == "\n")
-        moves = self._moves
-        for char in text[start:]:
-            following = moves.get((state, char))
-            if following is None:
-                if len(moves) > _MOVES_MAX:
-                    moves.clear()
-                following = moves[state, char] = self._move(state, char)
-            if following is True:
+        line_start = text[start - 1] == "\n" if start else ""
+        state = self._state((frozenset((self._first,)), line_start))
+        for at in range(start, len(text), _STRIDE):
+            state = reduce(getitem, text[at : at + _STRIDE], state)
+            if state.place is True:
                 return True
-            state = following
-        return self._move(state, "") is True
+        return state[""].place is True
+
+    def after(self, place: Any, char: str) -> _State:
+        """Return the state that a character leads to; "" is the text's end."""
+        self._move_count += 1
+        if self._move_count > _MOVES_MAX:
+            states, self._states, self._move_count = list(self._states.values()), {}, 0
+            for state in states:
+                state.clear()
+        return self._state(place is True or self._move(place, char))
+
+    def _state(self, place: Any) -> _State:
+        return self._states.setdefault(place, _State(self, place))
 
     def _move(self, state: Any, char: str) -> Any:
-        """Return the state after a character, True at the end of a match."""
+        """Return the place after a character, True at the end of a match."""
         waiting, line_start = list(state[0]), state[1]
         seen = set(waiting)
         following = {self._first}

@@ -58,6 +58,7 @@ def test_the_automaton_never_denies_a_match(seed: int) -> None:
         (r"^(\w+\s?)*$", "word " * 500 + "!"),
         ("(.*),(.*),(.*),(.*)x", "a," * 2000),
         ("(x+x+)+y", "x" * 3000),
+        pytest.param("[0-9]+x", "7" * 2_000_000, id="from each place"),
     ],
 )
 def test_hopeless_searches_end(pattern: str, text: str) -> None:
@@ -66,6 +67,7 @@ def test_hopeless_searches_end(pattern: str, text: str) -> None:
 
 def test_plain_patterns_stay_as_they_are() -> None:
     assert isinstance(compile_regex("^ab+c"), re.Pattern)
+    assert isinstance(compile_regex("ab+"), re.Pattern)
 
 
 def _like(value: str, pattern: str) -> bool:
