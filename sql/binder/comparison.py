@@ -198,14 +198,14 @@ def _in_list(state: BindState, node: InList, scope: Scope) -> BoundExpr:
 
 
 def _has_columns(expression: BoundExpr) -> bool:
-    return any(type(n) is ColumnVar for n in walk(expression))
+    return type(expression) is not Const and any(type(n) is ColumnVar for n in walk(expression))
 
 
 def _list_array(state: BindState, left: BoundExpr, items: list[BoundExpr]) -> BoundExpr | None:
     common = state.resolver.common_type([left.type, *(i.type for i in items)])
     if common is None or common is RECORD or common.array is None:
         return None
-    if not all(state.resolver.can_coerce(i.type, common, "implicit") for i in items):
+    if not all(state.resolver.can_coerce(t, common, "implicit") for t in {i.type for i in items}):
         return None
     elements = tuple(coerce_to_common(state, i, common, "IN") for i in items)
     return ArrayExpr(elements, common.array, span=location(items[0]))

@@ -68,19 +68,24 @@ _KEYED: Final = {
 Rewrite = Callable[[Any], Any]
 
 
-def children(node: Any) -> Iterator[Any]:
-    """Yield the nodes directly below ``node``, in field order."""
+def children(node: Any) -> list[Any]:
+    """Return the nodes directly below ``node``, in field order."""
+    found: list[Any] = []
     for get in _WALKED[type(node)]:
-        yield from _nodes_in(get(node))
+        value = get(node)
+        if type(value) in NODE_CLASSES:
+            found.append(value)
+        elif type(value) is tuple:
+            _add_nodes(value, found)
+    return found
 
 
-def _nodes_in(value: Any) -> Iterator[Any]:
-    kind = type(value)
-    if kind in NODE_CLASSES:
-        yield value
-    elif kind is tuple:
-        for item in value:
-            yield from _nodes_in(item)
+def _add_nodes(values: tuple[Any, ...], found: list[Any]) -> None:
+    for value in values:
+        if type(value) in NODE_CLASSES:
+            found.append(value)
+        elif type(value) is tuple:
+            _add_nodes(value, found)
 
 
 def walk(node: Any) -> Iterator[Any]:
@@ -89,7 +94,8 @@ def walk(node: Any) -> Iterator[Any]:
     while stack:
         current = stack.pop()
         yield current
-        stack.extend(children(current))
+        if type(current) is not Const and type(current) is not ColumnVar:
+            stack += children(current)
 
 
 def called_function(node: Any) -> Function | None:

@@ -3,14 +3,21 @@
 ``SortSpec`` holds per key: the type's sort-key function (None: natural order), descending,
 NULLs first. Consecutive keys of one direction are compared as one tuple; each change of
 direction costs one more stable pass.
+
+Nothing can suspend ``list.sort``, so it is never given many more rows than ``RUN_ROWS``.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from types import NoneType
-from typing import Any
+from typing import Any, Final
+
+RUN_ROWS: Final = 16_384
+_SAMPLES_PER_RUN: Final = 64
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,9 +42,45 @@ def sorted_positions(keys: Sequence[tuple[Any, ...]], specs: Sequence[SortSpec])
             groups.append([number])
     for group in reversed(groups):
         columns = [_comparable(keys, number, specs[number]) for number in group]
-        column = columns[0] if len(columns) == 1 else list(zip(*columns, strict=True))
-        order.sort(key=column.__getitem__, reverse=specs[group[0]].descending)
+        column = columns[0] if len(columns) == 1 else _zipped(columns)
+        is_descending = specs[group[0]].descending
+        if len(order) <= RUN_ROWS:
+            order.sort(key=column.__getitem__, reverse=is_descending)
+        elif is_descending:
+            order = _sorted_in_runs(order[::-1], column.__getitem__)[::-1]
+        else:
+            order = _sorted_in_runs(order, column.__getitem__)
     return order
+
+
+def _zipped(columns: list[list[Any]]) -> list[tuple[Any, ...]]:
+    rows, result = zip(*columns, strict=True), list[tuple[Any, ...]]()
+    while len(result) < len(columns[0]):
+        result += islice(rows, RUN_ROWS)
+    return result
+
+
+def _sorted_in_runs(order: list[int], key: Callable[[int], Any]) -> list[int]:
+    """Sort runs by themselves, then merge what they have between two sampled keys; stable."""
+    runs = [sorted(order[at : at + RUN_ROWS], key=key) for at in range(0, len(order), RUN_ROWS)]
+    step = max(RUN_ROWS // _SAMPLES_PER_RUN, 1)
+    samples = sorted(key(position) for run in runs for position in run[::step])
+    starts = [0] * len(runs)
+    result: list[int] = []
+    for bound in samples[_SAMPLES_PER_RUN // 2 :: _SAMPLES_PER_RUN // 2]:
+        below: list[int] = []
+        equal: list[int] = []  # They may be any number, and are in order as they come.
+        for number, run in enumerate(runs):
+            low = bisect_left(run, bound, starts[number], key=key)
+            high = bisect_right(run, bound, low, key=key)
+            below += run[starts[number] : low]
+            equal += run[low:high]
+            starts[number] = high
+        result += sorted(below, key=key)
+        result += equal
+    rest = [position for run, start in zip(runs, starts, strict=True) for position in run[start:]]
+    result += sorted(rest, key=key)
+    return result
 
 
 def _comparable(keys: Sequence[tuple[Any, ...]], number: int, spec: SortSpec) -> list[Any]:

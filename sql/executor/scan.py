@@ -26,6 +26,7 @@ from sql.executor.node import (
     chunks,
     row_bytes,
 )
+from sql.executor.store import OrderedSpans
 from sql.types.array import ArrayValue
 from sql.types.catalog import TEXT, VARCHAR
 
@@ -37,6 +38,8 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row, SqlType
 
+SPANS_MAX: Final = 4096
+"""Of one scan of the store."""
 FIRST_ROWS: Final = "first rows"
 """With a scan, the key in ``context.cache`` of how many rows the sort above it wants."""
 WIDE_BATCH_BYTES: Final = 1 << 20
@@ -157,6 +160,32 @@ class ValuesNode(StagedNode):
             await context.checkpoint()
 
 
+class _SpanPortions:
+    """A cursor over very many spans: the store encodes and looks up all it is given in one go."""
+
+    def __init__(
+        self,
+        begin: Callable[[Sequence[KeySpan]], Cursor],
+        spans: OrderedSpans,
+        context: ExecutionContext,
+        *,
+        reverse: bool,
+    ) -> None:
+        starts = range(0, len(spans), SPANS_MAX)[:: -1 if reverse else 1]
+        self._cursors = (begin(spans[at : at + SPANS_MAX]) for at in starts)
+        self._cursor = next(self._cursors, None)
+        self._context = context
+
+    async def next_batch(self) -> list[Row]:
+        """Return the next rows, [] at the end."""
+        while self._cursor is not None:
+            if batch := await self._cursor.next_batch():
+                return batch
+            await self._context.checkpoint()
+            self._cursor = next(self._cursors, None)
+        return []
+
+
 class TableScanNode(StagedNode):
     """A scan of the clustered rows, of all keys or of spans of the clustering key."""
 
@@ -240,7 +269,11 @@ class TableScanNode(StagedNode):
         if not spans and spans is not None:
             return
         limit = None if self.limit_hint is None else await self.limit_hint(context)
-        cursor = self.cursor(context, spans, limit)
+        if spans is not None and len(spans) > SPANS_MAX and type(spans) is OrderedSpans:
+            begin = partial(self.cursor, context, limit=limit)
+            cursor: Cursor = _SpanPortions(begin, spans, context, reverse=self.reverse)
+        else:
+            cursor = self.cursor(context, spans, limit)
         stage = self.stage
         plain = (
             stage is not None and not self.stage_is_async and INSTRUMENTATION not in context.cache

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InvalidRowCountInLimitClause, InvalidRowCountInResultOffsetClause
 from sql.executor.external_sort import SortedRuns
-from sql.executor.node import Batches, PlanNode, RowMeter, chunks
+from sql.executor.node import BATCH_ROWS, Batches, PlanNode, RowMeter
 from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.scan import FIRST_ROWS
 
@@ -94,8 +94,8 @@ class SortNode(PlanNode):
             del keys
             if bound is not None:
                 del order[bound:]
-            for batch in chunks([rows[at] for at in order]):
-                yield batch
+            for start in range(0, len(order), BATCH_ROWS):
+                yield [rows[at] for at in order[start : start + BATCH_ROWS]]
                 await context.checkpoint()
         finally:
             operator.close()

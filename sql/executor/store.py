@@ -57,6 +57,12 @@ class KeySpan(NamedTuple):
     end_inclusive: bool = True
 
 
+class OrderedSpans(list[KeySpan]):
+    """Spans in the index's order that have no key in common: they may be read some at a time."""
+
+    __slots__ = ()
+
+
 class Cursor(Protocol):
     """A scan in progress."""
 

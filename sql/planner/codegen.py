@@ -29,6 +29,7 @@ from sql.functions.prepared import PREPARED
 from sql.planner import runtime
 from sql.planner.draws import drawn_sequences
 from sql.planner.parameter_lists import ParameterList, parameter_list
+from sql.planner.parts import LIST_ITEMS_MAX, AllTrue, Apart, TupleOf, groups, regrouped
 from sql.planner.subplan import SubPlan
 from sql.planner.walk import (
     called_functions,
@@ -218,20 +219,20 @@ class Writer:
         if self.is_fixed(expression):
             return self._emit_once(expression)
         if self.indent > INDENT_MAX and type(expression) not in _LEAVES:
-            return self._emit_apart(expression)
+            return self.emit_apart(expression)
         return _HANDLERS[type(expression)](self, expression)
 
-    def _emit_apart(self, expression: Any) -> Value:
+    def emit_apart(self, expression: Any) -> Value:
         """Compute an expression in a function of its own, whose arguments are the names it uses."""
         outer = self.lines, self.indent, self._loaded, self.is_async, self._loops
         self.lines, self.indent, self._loaded, self.is_async = [], 1, dict(self._loaded), False
         self._loops = 0
-        value = self.emit(expression)
+        value = _HANDLERS[type(expression)](self, expression)
         self.line(f"return {value.code}")
         lines, is_async = self.lines, self.is_async
         self.lines, self.indent, self._loaded, self.is_async, self._loops = outer
-        known = _globals(self)
         names = _unbound_names(_function_source("part()", lines, is_async=is_async))
+        known = _globals({name: self.namespace[name] for name in names if name in self.namespace})
         call = f"({', '.join(sorted(names - known.keys() - _SAFE_BUILTINS.keys()))})"
         source = _function_source(f"part{call}", lines, is_async=is_async)
         name = self.constant(_define(source, "part", known))
@@ -265,8 +266,14 @@ class Writer:
         return Value(name, value.nullable)
 
     def emit_tuple(self, expressions: Iterable[Any]) -> str:
-        """Return a tuple display of the emitted expressions."""
-        codes = [self.emit(expression).code for expression in expressions]
+        """Return the code of a tuple of the emitted expressions."""
+        items = list(expressions)
+        if len(items) <= LIST_ITEMS_MAX:
+            codes = [self.emit(item).code for item in items]
+        elif all(type(item) is b.Const for item in items):
+            return self.constant(tuple([item.value for item in items]))
+        else:
+            codes = [f"*{self.emit_apart(TupleOf(each)).code}" for each in groups(items)]
         return "()" if not codes else f"({', '.join(codes)},)"
 
     def column(self, column: b.ColumnVar) -> Value:
@@ -281,11 +288,17 @@ class Writer:
             self._loaded[column.id] = value
         return value
 
+    def guard_all(self, conditions: Sequence[Any], otherwise: str) -> None:
+        """Write ``otherwise`` for when one of the conditions is not true."""
+        while len(conditions) > LIST_ITEMS_MAX:
+            conditions = [Apart(AllTrue(each)) for each in groups(conditions)]
+        for condition in conditions:
+            self.guard(condition, otherwise)
+
     def guard(self, condition: Any, otherwise: str) -> None:
         """Write ``otherwise`` (continue, return False...) for when the condition is not true."""
         if isinstance(condition, b.BoolExpr) and condition.kind == "and":
-            for operand in condition.operands:
-                self.guard(operand, otherwise)
+            self.guard_all(condition.operands, otherwise)
             return
         if isinstance(condition, b.CallExpr) and _is_plain(condition.function) and condition.args:
             args = [self.emit(arg) for arg in condition.args]
@@ -508,6 +521,7 @@ def _bool(writer: Writer, expression: b.BoolExpr) -> Value:
     is_and = expression.kind == "and"
     if is_decided(expression):
         return FALSE if is_and else TRUE
+    expression = regrouped(expression)
     first = writer.emit(expression.operands[0])
     result = writer.temp()
     writer.line(f"{result} = {first.code}")
@@ -531,6 +545,11 @@ def _bool(writer: Writer, expression: b.BoolExpr) -> Value:
                 )
         nullable = nullable or value.nullable
     return Value(result, nullable)
+
+
+def _all_true(writer: Writer, expression: AllTrue) -> Value:
+    writer.guard_all(expression.conditions, "return False")
+    return TRUE
 
 
 def _null_test(writer: Writer, expression: b.NullTestExpr) -> Value:
@@ -569,6 +588,7 @@ def _distinct(writer: Writer, expression: b.DistinctExpr) -> Value:
 
 
 def _case(writer: Writer, expression: b.CaseExpr) -> Value:
+    expression = regrouped(expression)
     if expression.operand is not None:
         writer.case_operands.append(writer.emit(expression.operand))
     result, done = writer.temp(), writer.temp()
@@ -596,6 +616,7 @@ def _case_operand(writer: Writer, _expression: b.CaseOperand) -> Value:
 
 
 def _coalesce(writer: Writer, expression: b.CoalesceExpr) -> Value:
+    expression = regrouped(expression)
     first = writer.emit(expression.args[0])
     if not first.nullable or len(expression.args) == 1:
         return first
@@ -911,6 +932,11 @@ _HANDLERS: Final[dict[type, Callable[[Writer, Any], Value]]] = {
     b.ParameterRef: _parameter,
     b.ColumnVar: _column,
     LocalExpr: _local,
+    Apart: lambda writer, part: writer.emit_apart(part.expression),
+    TupleOf: lambda writer, items: writer.assign(
+        writer.emit_tuple(items.expressions), nullable=False
+    ),
+    AllTrue: _all_true,
     b.CallExpr: _call,
     b.CastExpr: _cast,
     b.CollateExpr: lambda writer, expression: writer.emit(expression.operand),
@@ -969,7 +995,7 @@ def seal(writer: Writer, header: str) -> Compiled:
     source = _function_source(
         header, [*prelude, *writer.starts, *writer.lines], is_async=writer.is_async
     )
-    function = _define(source, header.partition("(")[0], _globals(writer))
+    function = _define(source, header.partition("(")[0], _globals(writer.namespace))
     return Compiled(function, writer.is_async, source, tuple(writer.sub_plans))
 
 
@@ -977,8 +1003,8 @@ def _function_source(header: str, lines: list[str], *, is_async: bool) -> str:
     return "\n".join([f"{'async def' if is_async else 'def'} {header}:", *lines, ""])
 
 
-def _globals(writer: Writer) -> dict[str, Any]:
-    return {**writer.namespace, "__builtins__": _SAFE_BUILTINS, "missing": runtime.MISSING}
+def _globals(namespace: dict[str, Any]) -> dict[str, Any]:
+    return {**namespace, "__builtins__": _SAFE_BUILTINS, "missing": runtime.MISSING}
 
 
 def _code(source: str) -> CodeType:
@@ -1080,8 +1106,7 @@ def batch_function(
             f"with context.session.drawing({writer.constant(drawn)}, len(rows)):"
         )
     with drawing, writer.block("for r in rows:"):
-        for condition in conditions:
-            writer.guard(condition, "continue")
+        writer.guard_all(conditions, "continue")
         writer.line(f"append({'r' if expressions is None else writer.emit_tuple(expressions)})")
     writer.line("return out")
     return seal(writer, "process(rows, context)")

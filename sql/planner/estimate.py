@@ -274,28 +274,31 @@ def selectivity(condition: Any, origins: ColumnOrigins) -> float:
     return OTHER_DEFAULT if kind is not b.SubqueryExpr else 0.5
 
 
-def combined(conditions: Sequence[Any], origins: ColumnOrigins) -> float:
+def combined(
+    conditions: Sequence[Any], origins: ColumnOrigins, known: dict[Any, float] | None = None
+) -> float:
     """Estimate the share of rows for which all conditions are true.
 
     Bounds of one column are a range: the shares of both sides are no independent facts.
+    ``known`` keeps the shares of equalities between columns, for who tries many sets of them.
     """
     share = 1.0
     if origins.groups and len(conditions) > 1:
         share, conditions = _together(conditions, origins)
     ranges: dict[int, tuple[b.ColumnVar, list[tuple[str, Any]]]] = {}
     joined = []
+    known = {} if known is None else known
     for condition in conditions:
-        bound = _bound(condition)
-        if _is_between_columns(condition):
+        if condition in known or _is_between_columns(condition):
             joined.append(condition)
-        elif bound is None:
+        elif (bound := _bound(condition)) is None:
             share *= selectivity(condition, origins)
         else:
             column, comparison, value = bound
             ranges.setdefault(column.id, (column, []))[1].append((comparison, value))
     for column, bounds in ranges.values():
         share *= _range_share(column, bounds, origins)
-    return share * _joined_share(joined, origins)
+    return share * _joined_share(joined, origins, known)
 
 
 def _is_among(expression: Any, others: Sequence[Any]) -> bool:
@@ -384,12 +387,15 @@ def _is_between_columns(condition: Any) -> bool:
     )
 
 
-def _joined_share(conditions: list[Any], origins: ColumnOrigins) -> float:
+def _joined_share(conditions: list[Any], origins: ColumnOrigins, known: dict[Any, float]) -> float:
     """Estimate the share of pairs of rows whose columns are equal.
 
     A whole unique key finds one row, however few values its columns have each.
     """
-    share = prod(selectivity(condition, origins) for condition in conditions)
+    for condition in conditions:
+        if condition not in known:
+            known[condition] = selectivity(condition, origins)
+    share = prod([known[condition] for condition in conditions])
     if len(conditions) < 2:
         return share
     compared: dict[int, set[int]] = {}

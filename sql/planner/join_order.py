@@ -205,6 +205,7 @@ class _Search:
         ]
         self._looks_up = [may_look_up(each.logical, each.node) for each in relations]
         self._keys: dict[tuple[int, int], JoinKey | None] = {}
+        self._shares: dict[Any, float] = {}
         self._known: dict[tuple[int, ...], tuple[list[JoinKey], float, Any]] = {}
 
     def best(self) -> _State:
@@ -259,16 +260,18 @@ class _Search:
         if found is None:
             relation = self._relations[number]
             others = self._everything - relation.columns
-            keys = [
-                key
-                for condition in conditions
-                if (key := equality_sides(condition, others, relation.columns)) is not None
-            ]
+            keys = []
+            for condition in conditions:
+                asked = number, id(condition)
+                if asked not in self._keys:
+                    self._keys[asked] = equality_sides(condition, others, relation.columns)
+                if (key := self._keys[asked]) is not None:
+                    keys.append(key)
             lookup: Lookup | VirtualLookup | None = None
             if keys and self._looks_up[number]:
                 lookup = find_lookup(relation.logical, keys, self._origins)
             elif keys:
                 lookup = find_virtual_lookup(relation.logical, relation.node, keys, self._origins)
-            share = est.combined(conditions, self._origins)
+            share = est.combined(conditions, self._origins, self._shares)
             found = self._known[known] = (keys, share, lookup)
         return found

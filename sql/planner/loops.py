@@ -390,8 +390,7 @@ def accumulate_function(
         if not steps:
             return seal(writer, "accumulate(rows, context, groups, create)")
     with writer.block("for r in rows:"):
-        for condition in conditions:
-            writer.guard(condition, "continue")
+        writer.guard_all(conditions, "continue")
         if present:
             values = [writer.emit(g) for g in present]
             codes = key_codes_of(writer, values, [g.type for g in present])

@@ -431,8 +431,7 @@ def _filter_function(conditions: Sequence[Any], layout: Sequence[int]) -> Compil
     writer = Writer(None, columns=positions(layout))
     writer.line("out = []")
     with writer.block("for thing, r in zip(things, rows):"):
-        for condition in conditions:
-            writer.guard(condition, "continue")
+        writer.guard_all(conditions, "continue")
         writer.line("out.append(thing)")
     writer.line("return out")
     return seal(writer, "filter_rows(things, rows, context)")

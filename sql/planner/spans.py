@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import product
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sql.executor.store import KeySpan
+from sql.executor.store import KeySpan, OrderedSpans
 from sql.planner.prefixes import text_after
 from sql.types.array import ArrayValue
 from sql.types.compare import sort_key
@@ -60,14 +60,16 @@ def span_maker(path: AccessPath) -> tuple[list[Any], MakeSpans]:
     def make(values: tuple[Datum, ...]) -> list[KeySpan]:
         choices = [_fixed_values(kind, values, at, key) for kind, at, key in fixed_parts]
         if not range_parts:
-            return [KeySpan(prefix, prefix) for prefix in product(*choices)]
+            return OrderedSpans([KeySpan(prefix, prefix) for prefix in product(*choices)])
         try:
             edges = [_edges(part, values[at:], keys) for part, at, keys in range_parts]
         except _NoRow:
             return []
         low = next((low for low, _ in edges if low is not None), None)
         high = next((high for _, high in edges if high is not None), None)
-        return [_range_span(prefix, range_keys[0], low, high) for prefix in product(*choices)]
+        return OrderedSpans(
+            [_range_span(prefix, range_keys[0], low, high) for prefix in product(*choices)]
+        )
 
     return expressions, make
 
