@@ -149,7 +149,7 @@ class FiberRunner(Runner):
     it.
     """
 
-    __slots__ = ("_fiber", "client", "index_caller", "on_pause")
+    __slots__ = ("_fiber", "client", "index_caller", "on_pause", "tick_count")
 
     def __init__(
         self,
@@ -161,9 +161,12 @@ class FiberRunner(Runner):
         self.on_pause: Callable[[], Coroutine[Any, None, None]] | None = None
         self.client: WaitingClient | None = None
         self.index_caller: Callable[[Table], RoutineCaller] | None = None
+        self.tick_count = 0
+        """Ticks of ``nodedb.preemption`` since it last waited."""
 
     def step(self) -> None:
         """Run until the coroutine, or a function that it has called, waits or ends."""
+        self.tick_count = 0
         fiber, self._fiber = self._fiber, None
         if fiber is None:
             fiber = _idle.pop() if _idle else Fiber()

@@ -7,6 +7,8 @@ running, the innermost first:
 
 * Only ``sql`` computing a value, called by a session that may wait: its statement is suspended
   there (``nodedb.fibers``) as at a checkpoint, and may also end there, cancelled or out of time.
+* So is anything of ``sql`` inside ``sql.functions.long_calls.self_contained``: parsing, planning,
+  reading parameters. Plain functions of the session may stand between that and its coroutine.
 * The same, called where nothing may happen in between: ``sql.functions.long_calls.TakesLong``
   ends it, and its caller does without, or goes another way.
 * Anything else runs on: it works on what sessions share.
@@ -18,6 +20,7 @@ long numbers, copies of long texts) is not interrupted; it takes at most seconds
 from __future__ import annotations
 
 import atexit
+import gc
 import signal
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from pathlib import Path
@@ -26,14 +29,14 @@ from typing import TYPE_CHECKING, Final
 from greenlet import getcurrent
 
 from nodedb.fibers import Fiber
-from sql.functions.long_calls import GIVING_UP, SUSPENDABLE, TakesLong
+from sql.functions.long_calls import GIVING_UP, SUSPENDABLE, Interrupted, TakesLong, self_contained
 
 if TYPE_CHECKING:
-    from types import FrameType
+    from types import CodeType, FrameType
 
 TICK_SECONDS: Final = 0.01
 _ROOT: Final = Path(__file__).parent.parent
-_OUTSIDE, _SQL, _VALUES, _PROGRAMS, _SESSION, _NODE = range(6)
+_OUTSIDE, _SQL, _VALUES, _CATALOG, _PREPARING, _PROGRAMS, _SESSION, _NODE = range(8)
 _SESSION_FOLDERS: Final = (
     "session",
     "statements",
@@ -47,19 +50,29 @@ _SESSION_FOLDERS: Final = (
     "variables",
 )
 """Their coroutines work for one session, and may wait wherever they call ``sql``."""
-_FOLDERS: Final = (
+_VALUE_FILES: Final = ("executor/ordering.py", "planner/spans.py")
+"""They compute from values alone, as functions do."""
+_PREPARING_FILES: Final = ("gateway/plan_cache.py", "gateway/placement.py", "context/prepared.py")
+"""They stand around self-contained calls and inside them, and keep only finished results."""
+_PATHS: Final = (
+    (str(_ROOT / "sql" / "functions" / "long_calls.py"), _SQL),
     (str(_ROOT / "sql" / "functions") + "/", _VALUES),
     (str(_ROOT / "sql" / "types") + "/", _VALUES),
+    *((str(_ROOT / "sql" / name), _VALUES) for name in _VALUE_FILES),
+    (str(_ROOT / "sql" / "catalog") + "/", _CATALOG),
     (str(_ROOT / "sql") + "/", _SQL),
+    *((str(_ROOT / "nodedb" / name), _PREPARING) for name in _PREPARING_FILES),
     (str(_ROOT / "nodedb" / "programs") + "/", _PROGRAMS),
     *((str(_ROOT / "nodedb" / name) + "/", _SESSION) for name in _SESSION_FOLDERS),
     (str(_ROOT / "nodedb") + "/", _NODE),
     (str(_ROOT / "cluster") + "/", _NODE),
+    ("<frozen importlib", _NODE),  # Others would find half a module.
 )
 _ASYNCHRONOUS: Final = CO_COROUTINE | CO_ASYNC_GENERATOR
+_SELF_CONTAINED: Final = self_contained.__code__
 
 
-class _Watch:
+class Watch:
     """What the handler knows from one tick to the next."""
 
     def __init__(self) -> None:
@@ -67,26 +80,78 @@ class _Watch:
         """By file; compiled expressions have that name (``sql.planner.codegen``)."""
         self._seen = 0
         self._ticks = 0
+        self._is_collecting = False
+
+    def on_collection(self, phase: str, _facts: dict[str, int]) -> None:
+        """Note whether the garbage collector runs.
+
+        It calls finalizers while its lists lie on the stack, which a suspension would take away.
+        """
+        self._is_collecting = phase == "start"
 
     def on_tick(self, _signal: int, frame: FrameType | None) -> None:
-        """Suspend or end what is running if it is only a value's computation."""
-        is_value = False
+        """Suspend or end what is running if it shares nothing with others."""
+        fiber = getcurrent()
+        if isinstance(fiber, Fiber) and fiber.runner is not None:
+            fiber.runner.tick_count += 1
+        if frame is None or self._is_collecting:
+            return
+        call = self._self_contained_call(frame)
+        if call is None:
+            self._interrupt(frame, is_value=False)
+            return
+        if gc.get_count()[1]:
+            # Its trees outlive the youngest generation, and nothing suspends the collection of
+            # the next one: better now than when that holds a million objects.
+            gc.collect(1)
+        try:
+            self._interrupt(self._caller_of(call), is_value=True)
+        except Exception as error:  # noqa: BLE001  raised again where the call ends
+            raise Interrupted(error) from None
+
+    def _self_contained_call(self, innermost: FrameType) -> FrameType | None:
+        """Return the frame of such a call if nothing that runs inside it is shared."""
+        frame: FrameType | None = innermost
+        while frame is not None:
+            code = frame.f_code
+            if code is _SELF_CONTAINED:
+                # By itself it may be outside of what catches ``Interrupted``.
+                return None if frame is innermost else frame
+            kind = self._kind(code)
+            # A catalog makes its indexes when they are first asked for.
+            if kind == _CATALOG or kind >= _PROGRAMS or code in GIVING_UP:
+                return None
+            frame = frame.f_back
+        return None
+
+    def _caller_of(self, call: FrameType) -> FrameType | None:
+        """Return the first frame around a self-contained call that has a say in suspending it."""
+        frame = call.f_back
+        while frame is not None:
+            code = frame.f_code
+            if code.co_flags & _ASYNCHRONOUS or code in GIVING_UP or code in SUSPENDABLE:
+                break
+            if self._kind(code) not in (_SQL, _PREPARING, _SESSION):
+                break
+            frame = frame.f_back
+        return frame
+
+    def _interrupt(self, frame: FrameType | None, *, is_value: bool) -> None:
+        """Suspend or end a value's computation, as the functions that have called it allow."""
         while frame is not None:
             code = frame.f_code
             if code in GIVING_UP:
                 if is_value and self._has_had(frame, GIVING_UP[code]):
                     raise TakesLong
                 return
-            kind = self._kinds.get(code.co_filename)
-            if kind is None:
-                kind = self._kinds[code.co_filename] = _kind_of(code.co_filename)
+            kind = self._kind(code)
             if kind == _VALUES:
                 is_value = True
             elif kind == _PROGRAMS and not code.co_flags & _ASYNCHRONOUS:
                 # Its own work is not interrupted; what it has called may be if its caller may.
                 if not is_value:
                     return
-            elif kind >= _PROGRAMS:
+            elif kind >= _PREPARING:
                 is_suspendable = code in SUSPENDABLE
                 may_wait = kind != _NODE and code.co_flags & _ASYNCHRONOUS
                 if is_value and (may_wait or is_suspendable):
@@ -98,6 +163,14 @@ class _Watch:
                     return
             frame = frame.f_back
 
+    def _kind(self, code: CodeType) -> int:
+        name = code.co_filename
+        kind = self._kinds.get(name)
+        if kind is None:
+            found = (kind for path, kind in _PATHS if name.startswith(path))
+            kind = self._kinds[name] = next(found, _OUTSIDE)
+        return kind
+
     def _has_had(self, frame: FrameType, ticks: int) -> bool:
         """Tell whether a call has been running for so many ticks."""
         if self._seen != id(frame):
@@ -106,13 +179,11 @@ class _Watch:
         return self._ticks >= ticks
 
 
-def _kind_of(filename: str) -> int:
-    return next((kind for folder, kind in _FOLDERS if filename.startswith(folder)), _OUTSIDE)
-
-
 def start() -> None:
     """Begin to look; in the main thread, once per process."""
-    signal.signal(signal.SIGVTALRM, _Watch().on_tick)
+    watch = Watch()
+    gc.callbacks.append(watch.on_collection)
+    signal.signal(signal.SIGVTALRM, watch.on_tick)
     signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  its second argument has no name
     signal.setitimer(signal.ITIMER_VIRTUAL, TICK_SECONDS, TICK_SECONDS)
     # The interpreter's end takes the handler away first, and the signal would end the process.

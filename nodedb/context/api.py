@@ -251,6 +251,9 @@ class FrontEndSession(Protocol):
     async def pause(self) -> None:
         """Let others run amid a value's computation; raises what interrupts the statement."""
 
+    async def give_way(self) -> None:
+        """Let others run between two messages; raises what interrupts a request that has begun."""
+
     def index_caller(self, table: Table, /) -> RoutineCaller:
         """Return what runs the users' functions in a table's indexes."""
 

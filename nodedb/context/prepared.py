@@ -46,6 +46,7 @@ class PreparedStatement:
         "declared_types",
         "fixed_parameters",
         "from_sql",
+        "is_shared",
         "is_unplanned",
         "name",
         "names",
@@ -80,6 +81,8 @@ class PreparedStatement:
         self.fixed_parameters = False
         self.names: ProgramNames | None = None
         self.from_sql = False
+        self.is_shared = False
+        """Other sessions have it too: none may see it while it is being planned."""
         self.is_unplanned = False
         """It came from another node, and has not been used here yet."""
         self.prepared_at = 0

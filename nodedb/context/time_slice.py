@@ -28,6 +28,11 @@ class TimeSlice:
         self.start = 0.0
         """On the monotonic clock; whoever begins a statement sets it."""
 
+    @property
+    def is_over(self) -> bool:
+        """Whether it is time to let others run."""
+        return self._monotonic() - self.start > SLICE_SECONDS
+
     async def checkpoint(self) -> None:
         """Raise a pending cancellation; after a time slice, let other sessions run."""
         interrupts = self._interrupts
@@ -48,10 +53,14 @@ class TimeSlice:
 
     async def give_way(self) -> None:
         """Let all else that is ready run. Raises what has interrupted the statement."""
+        await self._interrupts.wait(self.next_turn())
+        self.start = self._monotonic()
+
+    def next_turn(self) -> Waiter[None]:
+        """Return what is done when all else that is ready has run."""
         waiter: Waiter[None] = Waiter()
         self._schedule.soon(lambda: _wake(waiter))
-        await self._interrupts.wait(waiter)
-        self.start = self._monotonic()
+        return waiter
 
 
 def _wake(waiter: Waiter[None]) -> None:

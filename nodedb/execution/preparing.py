@@ -2,6 +2,10 @@
 
 A plan is good for as long as the key stays that ``plan_key`` gives: catalog, role, search path and
 whatever else changes what a text means.
+
+Others run while a long statement is planned (``nodedb.preemption``), and no lock keeps them from
+changing its tables. So those are looked at again afterwards: a plan is returned in a turn in which
+it fits them, and can be locked.
 """
 
 from __future__ import annotations
@@ -12,7 +16,7 @@ from nodedb.columns.pool import SessionEngine
 from nodedb.context.api import ResultColumn
 from nodedb.context.prepared import PlannedCall, Portal, PreparedStatement
 from nodedb.execution.result_shape import changed_result_type, has_same_shape
-from nodedb.gateway.plan_cache import TEXT_BYTES_MAX, PreparedPlan, as_dml, is_dml
+from nodedb.gateway.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from nodedb.schema_change import index_visibility
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
@@ -25,12 +29,15 @@ from sql.types.catalog import VOID
 if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
     from sql.types.base import SqlType
 
 PARAMETRIZED: Final = (u.CallProcedure, u.DeclareCursor, u.Explain)
 """Utility statements whose query may have parameters."""
+PAUSED_ATTEMPTS_MAX: Final = 3
+"""After its tables were changed so often under it, a statement is planned while others wait."""
 
 
 def plan_key(session: SessionContext) -> tuple[object, ...] | None:
@@ -82,18 +89,7 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     if known is not None and key is not None and key == prepared.plan_key:
         prepared.plan_epoch = settings.search_path_version
         return known
-    assert prepared.statement is not None
-    made = session.node.plans.plan(
-        as_dml(prepared.statement),
-        prepared.text,
-        prepared.declared_types,
-        _readable_catalog(session),
-        plan_key=key,
-        fixed_parameters=prepared.fixed_parameters,
-        rules=settings.rules,
-        avoided=settings.avoided_methods,
-        names=prepared.names,
-    )
+    made, key, snapshot = _plan_anew(session, prepared, key)
     columns = session.result_columns(made)
     if prepared.columns is not None and columns is not None and known is not None:
         if not has_same_shape(prepared.columns, columns):
@@ -104,9 +100,35 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
         prepared.parameter_types = made.bound.parameters
     prepared.plan = made
     prepared.plan_key = key
-    prepared.plan_snapshot = None if key is None else session.catalog().snapshot
+    prepared.plan_snapshot = None if key is None else snapshot
     prepared.plan_epoch = settings.search_path_version
     return made
+
+
+def _plan_anew(
+    session: SessionContext, prepared: PreparedStatement, key: PlanKey | None
+) -> tuple[PreparedPlan, PlanKey | None, CatalogSnapshot]:
+    """Return a plan that fits its tables as they are, and the key and catalog it was made for."""
+    assert prepared.statement is not None
+    attempts_left = 0 if prepared.is_shared else PAUSED_ATTEMPTS_MAX
+    while True:
+        snapshot = session.catalog().snapshot
+        made = session.node.plans.plan(
+            as_dml(prepared.statement),
+            prepared.text,
+            prepared.declared_types,
+            _readable_catalog(session),
+            plan_key=key,
+            fixed_parameters=prepared.fixed_parameters,
+            rules=session.settings.rules,
+            avoided=session.settings.avoided_methods,
+            names=prepared.names,
+            may_pause=attempts_left > 0,
+        )
+        if not attempts_left or made.is_good_in(session.catalog().snapshot, snapshot):
+            return made, key, snapshot
+        attempts_left -= 1
+        key = plan_key(session)
 
 
 def suited_plan(

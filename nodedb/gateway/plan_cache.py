@@ -10,6 +10,7 @@ uncommitted DDL bypass the cache.
 from __future__ import annotations
 
 from collections import OrderedDict
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.catalog.ddl.options import WRITER_NODE
@@ -40,6 +41,7 @@ from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
 from sql.errors import ReadOnlySqlTransaction, SqlSyntaxError
+from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
 from sql.parser.normalize import NumberShapes
 from sql.parser.rules import STANDARD
@@ -54,6 +56,7 @@ if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement
     from sql.binder.names import VariableResolver
     from sql.catalog.catalog import Catalog
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
     from sql.parser.rules import Rules
@@ -89,8 +92,6 @@ class PreparedPlan:
     __slots__ = (
         "_checks_by_routines",
         "_may_be_gateway",
-        "_placement",
-        "_reads_rows_and_catalog",
         "_variants",
         "bound",
         "checked_privileges",
@@ -101,7 +102,9 @@ class PreparedPlan:
         "is_writing",
         "lock_relations",
         "materialized",
+        "placement",
         "plan",
+        "reads_rows_and_catalog",
         "written_name",
     )
 
@@ -116,8 +119,13 @@ class PreparedPlan:
         """What PostgreSQL calls it where writing is refused."""
         self.bound = bound
         self.plan = plan
-        self._placement: Placement | None = None
-        self._reads_rows_and_catalog: bool | None = None
+        # Looked for now, while planning may be suspended: who asks later must not wait.
+        self.placement: Placement = place_bound(bound)
+        """Where it may run."""
+        self.reads_rows_and_catalog = (
+            self.placement is not Placement.HERE and reads_rows_and_catalog(bound)
+        )
+        """Whether it could see one half of a transaction that has changed both."""
         self._may_be_gateway: bool | None = None
         self._checks_by_routines: bool | None = None
         self._variants = Variants(bound, plan) if plan.guesses else None
@@ -149,22 +157,16 @@ class PreparedPlan:
         if self._variants is None or mode == "force_generic_plan":
             return self.plan
         if mode == "force_custom_plan":
-            return plan_for_values(self.bound, catalog, context, self.plan)
+            return self_contained(plan_for_values, self.bound, catalog, context, self.plan)
         return self._variants.choose(context, catalog)
 
-    @property
-    def placement(self) -> Placement:
-        """Where it may run."""
-        if self._placement is None:
-            self._placement = place_bound(self.bound)
-        return self._placement
+    def is_good_in(self, later: CatalogSnapshot, planned_in: CatalogSnapshot) -> bool:
+        """Tell whether the relations that it locks and the routines that it calls are the same.
 
-    @property
-    def reads_rows_and_catalog(self) -> bool:
-        """Tell whether it could see one half of a transaction that has changed both."""
-        if self._reads_rows_and_catalog is None:
-            self._reads_rows_and_catalog = reads_rows_and_catalog(self.bound)
-        return self._reads_rows_and_catalog
+        Then it is as if it had held its locks since it was planned.
+        """
+        needed = (*self.lock_relations, *self.checked_relations, *self.bound.routines)
+        return later is planned_in or all(later.get(n) == planned_in.get(n) for n in needed)
 
     def checks_by_routines(self, catalog: SessionCatalog) -> bool:
         """Tell whether its domains' constraints, which no plan holds, may run programs."""
@@ -378,7 +380,7 @@ class PlanCache:
         found = self._parsed.find(key)
         if found is not None:
             return found
-        statements = parse_statements(text, rules)
+        statements = self_contained(parse_statements, text, rules)
         if not statements:
             return None
         if len(statements) > 1:
@@ -409,11 +411,13 @@ class PlanCache:
         rules: Rules = STANDARD,
         avoided: frozenset[str] = frozenset(),
         names: ProgramNames | None = None,
+        may_pause: bool = False,
     ) -> PreparedPlan:
         """Return a plan, from the cache when ``text`` was planned under the same catalog.
 
         ``plan_key`` begins with the catalog's version. It says which rules are the session's, and
-        which methods it avoids, too.
+        which methods it avoids, too. With ``may_pause`` others may run meanwhile, and ``catalog``
+        may be an old one afterwards.
         """
         is_kept = plan_key is not None and names is None and 0 < len(text) <= TEXT_BYTES_MAX
         key = (text, tuple(parameter_types), plan_key, fixed_parameters)
@@ -432,7 +436,8 @@ class PlanCache:
                 self._plans.store(key, plan)
                 return plan
         asked = AskedCatalog(catalog)
-        plan = self._make(
+        make = partial(
+            self._make,
             statement,
             parameter_types,
             catalog,
@@ -442,6 +447,7 @@ class PlanCache:
             avoided=avoided,
             names=names,
         )
+        plan = self_contained(make) if may_pause else make()
         if is_kept:
             self._plans.store(key, plan)
             answers = asked.answers()

@@ -15,6 +15,7 @@ Source: PostgreSQL docs, "Message Formats".
 import functools
 import struct
 from collections.abc import Callable
+from io import BytesIO
 from typing import Final
 
 from nodedb.pgwire import message as m
@@ -270,7 +271,7 @@ class FrontendDecoder:
     """Reassembles messages from chunks of any size. After a FatalError no boundary is known."""
 
     __slots__ = (
-        "_chunks",
+        "_coming",
         "_data",
         "_decoders",
         "_kept",
@@ -291,9 +292,9 @@ class FrontendDecoder:
         self.use(encoding)
         self._data = b""
         self._offset = 0
-        # Chunks of a message that is not complete yet; joined once when _wanted bytes are there,
-        # so a large message costs one copy however small its pieces are.
-        self._chunks: list[bytes] = []
+        # A message of which _wanted bytes are still missing. Each piece is copied as it comes, and
+        # the whole is had without another copy.
+        self._coming: BytesIO | None = None
         self._wanted = 0
         self.last_tag = 0
         # Where the batch began that is to be had again, in _data; what of it came before _data.
@@ -312,17 +313,14 @@ class FrontendDecoder:
         """Take bytes as they came from the socket."""
         if self._mark >= 0:
             self._keep()
-        if self._chunks:
-            self._chunks.append(data)
+        if self._coming is not None:
             self._wanted -= len(data)
-            if self._refusal is not None:
-                self._chunks.pop()
+            if self._refusal is None:
+                self._coming.write(data)
+            elif self._wanted < 0:
+                self._coming.write(data[self._wanted :])  # What follows the message.
             if self._wanted <= 0:
-                if self._refusal is not None:
-                    # What follows the message, if anything.
-                    self._chunks[:] = [data[len(data) + self._wanted :]]
-                self._data = b"".join(self._chunks)
-                self._chunks.clear()
+                self._data, self._coming = self._coming.getvalue(), None
         elif self._offset == len(self._data):
             self._data = data
             self._offset = 0
@@ -333,16 +331,16 @@ class FrontendDecoder:
     @property
     def buffered_bytes(self) -> int:
         """Bytes fed but not yet returned in a message."""
-        return len(self._data) - self._offset + sum(map(len, self._chunks))
+        return len(self._data) - self._offset + (0 if self._coming is None else self._coming.tell())
 
     @property
     def is_amid_message(self) -> bool:
         """True while the next message is known to be incomplete: only more input helps."""
-        return bool(self._chunks)
+        return self._coming is not None
 
     def is_empty(self) -> bool:
         """Tell whether every byte fed was part of a message returned."""
-        return self._offset == len(self._data) and not self._chunks
+        return self._offset == len(self._data) and self._coming is None
 
     @property
     def is_refusing(self) -> bool:
@@ -351,15 +349,15 @@ class FrontendDecoder:
 
     def refuse(self, error: SqlError) -> None:
         """Forget the message that is coming, and what else of it comes; it ends in the error."""
-        assert self._chunks, "no message is coming"
+        assert self._coming is not None, "no message is coming"
         assert self._refusal is None
         self._refusal = error
-        self.last_tag = self._chunks[0][0]
-        self._chunks[:] = [b""]
+        self.last_tag = self._coming.getbuffer()[0]
+        self._coming = BytesIO()
 
     def take_refusal(self) -> SqlError | None:
         """Return the error of a refused message, once, when all of it has come."""
-        if self._refusal is None or self._chunks:
+        if self._refusal is None or self._coming is not None:
             return None
         error, self._refusal = self._refusal, None
         return error
@@ -385,7 +383,7 @@ class FrontendDecoder:
         # Wherever the next message lies after the feed, it is at the offset 0 then, unless all
         # that was fed before has been taken, which is the same.
         self._mark = 0
-        if self._offset != len(self._data) or self._chunks:
+        if self._offset != len(self._data) or self._coming is not None:
             self._data = self._data[self._offset :]
             self._offset = 0
         if self._kept_bytes > KEPT_BYTES_MAX:
@@ -455,8 +453,9 @@ class FrontendDecoder:
 
     def unread(self, messages: bytes) -> None:
         """Put back messages that were taken, to be taken again."""
-        self._data = b"".join((messages, self._data[self._offset :], *self._chunks))
-        self._chunks.clear()
+        begun = b"" if self._coming is None else self._coming.getvalue()
+        self._data = b"".join((messages, self._data[self._offset :], begun))
+        self._coming = None
         self._offset = 0
         self._mark = -1
 
@@ -484,6 +483,8 @@ class FrontendDecoder:
         if body <= end <= size and tag in self._decoders and length <= self.message_bytes_max:
             self.last_tag = tag
             self._offset = end
+            if length > KEPT_BYTES_MAX and self._mark < 0:
+                self._data, self._offset = data[end:], 0  # Not kept while its statement runs.
             return self._decoders[tag](data, body, end)
         self._check_header(tag, length)
         self._start_collecting(data, start, end)
@@ -538,6 +539,7 @@ class FrontendDecoder:
             self._kept_bytes += start - self._mark
             self._mark = 0
         self._wanted = end - len(data)
-        self._chunks.append(data[start:])
+        self._coming = BytesIO()
+        self._coming.write(data[start:])
         self._data = b""
         self._offset = 0

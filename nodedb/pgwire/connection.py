@@ -24,7 +24,7 @@ Source: PostgreSQL docs, "Message Flow".
 """
 
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.context.api import (
@@ -49,12 +49,12 @@ from nodedb.pgwire.forwarding import Forwarder
 from nodedb.pgwire.gate import Gate
 from nodedb.pgwire.io import ConnectionIo
 from nodedb.pgwire.long_input import LongInput
-from nodedb.pgwire.parameters import check_text_parameters, converted, has_binary_parameters
+from nodedb.pgwire.parameters import check_text_parameters, in_utf8, is_long
 from nodedb.pgwire.phases import phase_after
 from nodedb.pgwire.rows import FORMAT_CODES
 from nodedb.pgwire.runner import FlushingRunner
 from nodedb.pgwire.shapes import Shapes, spread_formats
-from nodedb.pgwire.single_calls import HANDLERS
+from nodedb.pgwire.single_calls import HANDLERS, statements_of
 from nodedb.pgwire.startup import StartupDecoder
 from nodedb.pgwire.templates import (
     DESCRIBE_EXECUTE_SYNC,
@@ -71,10 +71,12 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from nodedb.session.session import Session
-    from sql.types.base import SqlType
     from sql.types.encoding import Encoding
 
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
+_TICKS_MAX: Final = 1
+"""For so long messages are worked off without a break; the first tick may come at any time."""
+_WORK: Final = (m.Parse, m.Bind, m.EncodedBind, m.Execute, m.Query)
 
 
 class Connection(DirectAnswers):
@@ -473,7 +475,7 @@ class Connection(DirectAnswers):
         """Process messages; the four of a prepared execution without a call more than needed."""
         out = self.out
         next_message = self.decoder.next_message
-        gate = self._gate
+        gate, runner = self._gate, self._runner
         while True:
             if gate is not None and not self._is_amid_batch:
                 await gate.admit()
@@ -486,6 +488,12 @@ class Connection(DirectAnswers):
                     self.may_answer_directly = False
                 continue
             self._is_amid_batch = True
+            # After the message is taken, for an interrupt is answered as its error.
+            if runner.tick_count > _TICKS_MAX and type(message) in _WORK:
+                await session.give_way()
+            if type(message) is m.EncodedBind:
+                assert self.encoding is not None
+                message = await in_utf8(message, self.encoding, session)
             if type(message) is m.Bind:
                 if message.parameters:
                     check_text_parameters(message)
@@ -520,8 +528,6 @@ class Connection(DirectAnswers):
                 self._ready(session)
             elif type(message) is m.Query:
                 await self._on_query(session, message)
-            elif type(message) is m.EncodedBind:
-                await self._on_encoded_bind(session, message)
             elif type(message) is m.Flush:
                 await self._on_flush(session)
             else:
@@ -537,7 +543,7 @@ class Connection(DirectAnswers):
         else:
             return False
         formats = bind.result_formats
-        if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES):
+        if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES) or is_long(bind):
             return False
         answer: AnswerAtOnce | None = None
         fast_path = None if self._has_declined else session.fast_path(bind.statement)
@@ -644,7 +650,7 @@ class Connection(DirectAnswers):
                 else:
                     self._ready(session)
                 return
-        statements = session.simple_statements(message.text)
+        statements = statements_of(session, message)
         if not statements:
             self.out += backend.EMPTY_QUERY_RESPONSE
         last = len(statements) - 1
@@ -673,24 +679,6 @@ class Connection(DirectAnswers):
         del is_simple
         self.decoder.last_tag = SYNC_TAG
         await session.sync()
-
-    async def _on_encoded_bind(self, session: FrontEndSession, message: m.EncodedBind) -> None:
-        assert self.encoding is not None
-        types: Sequence[SqlType] = ()
-        if has_binary_parameters(message):
-            types = (await session.describe_statement(message.statement)).parameter_types
-        bind = converted(message, self.encoding, types)
-        check_text_parameters(bind)
-        if not bind.portal and await self._answer_at_once(session, bind):
-            return
-        await session.bind(
-            bind.portal,
-            bind.statement,
-            bind.parameters,
-            bind.parameter_formats,
-            bind.result_formats,
-        )
-        self.out += backend.BIND_COMPLETE
 
     async def _on_flush(self, session: FrontEndSession) -> None:
         self._is_flush_wanted = True

@@ -13,9 +13,12 @@ from sql.types.scalar_text import decode_utf8
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from nodedb.context.api import FrontEndSession
     from sql.types.base import SqlType
     from sql.types.encoding import Encoding
 
+AT_ONCE_BYTES_MAX: Final = 32 * 1024
+"""Of parameters on the fast path: so much of JSON or of an array takes some milliseconds."""
 _TEXT_ONLY: Final = ((), (TEXT_FORMAT,))
 _BINARY_ONLY: Final = (BINARY_FORMAT,)
 
@@ -46,9 +49,17 @@ def _check_parameters_one_by_one(message: m.Bind) -> None:
             raise
 
 
-def has_binary_parameters(message: m.Bind) -> bool:
-    """Tell whether there are parameters whose text is found only if their types are known."""
-    return BINARY_FORMAT in message.parameter_formats
+def is_long(message: m.Bind) -> bool:
+    """Tell whether reading the parameters may take too long for a path that nothing suspends."""
+    return sum(map(len, filter(None, message.parameters))) > AT_ONCE_BYTES_MAX
+
+
+async def in_utf8(message: m.EncodedBind, encoding: Encoding, session: FrontEndSession) -> m.Bind:
+    """Return the message ``converted``: text in binary parameters is found by their types."""
+    types: Sequence[SqlType] = ()
+    if BINARY_FORMAT in message.parameter_formats:
+        types = (await session.describe_statement(message.statement)).parameter_types
+    return converted(message, encoding, types)
 
 
 def converted(message: m.EncodedBind, encoding: Encoding, types: Sequence[SqlType]) -> m.Bind:

@@ -8,11 +8,18 @@ from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, framing_lost
 from sql.errors import FeatureNotSupported
+from sql.functions.long_calls import suspendable
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.context.api import FrontEndSession
+
+
+@suspendable
+def statements_of(session: FrontEndSession, message: m.Query) -> list[Any]:
+    """Parse a simple query; others run meanwhile if it is long."""
+    return session.simple_statements(message.text)
 
 
 async def _parse(session: FrontEndSession, message: m.Parse, out: bytearray) -> None:

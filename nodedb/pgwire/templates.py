@@ -16,6 +16,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire import backend
+from nodedb.pgwire.parameters import AT_ONCE_BYTES_MAX
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -111,7 +112,7 @@ class Template:
     def values_of(self, data: bytes) -> Sequence[bytes | None] | None:
         """Return the parameters of an execution, None when the packet is anything else.
 
-        Text beyond ASCII, which has to be checked, counts as something else too.
+        Text beyond ASCII, which has to be checked, and long parameters count as something else too.
         """
         if data == self._whole:
             return ()
@@ -126,6 +127,8 @@ class Template:
         short = self._match_short(data, offset, end)
         if short is not None and offset <= end:
             return short.groups()
+        if end - offset > AT_ONCE_BYTES_MAX:
+            return None
         values: list[bytes | None] = []
         for _ in range(self._count):
             # The suffix is longer than a length, so there is something to read up to ``end``.

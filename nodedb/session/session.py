@@ -41,6 +41,7 @@ from sql.errors import (
     UniqueViolation,
 )
 from sql.executor.violations import hide_key
+from sql.functions.long_calls import self_contained
 from sql.functions.reg import RegResolver
 
 if TYPE_CHECKING:
@@ -176,6 +177,11 @@ class Session:
         """Return what runs the users' functions in a table's indexes."""
         return self.context.services.programs
 
+    async def give_way(self) -> None:
+        """Let others run between two messages; raises what interrupts a request that has begun."""
+        time_slice = self.context.time_slice
+        await (time_slice.give_way() if self.context.is_running else time_slice.next_turn())
+
     # Simple protocol
 
     def simple_statements(self, text: str) -> list[ParsedSimple]:
@@ -203,6 +209,8 @@ class Session:
         self.request.next_statement(statement.text)
         if multiple:
             self.request.statistics_text = statement.text
+            if session.time_slice.is_over:
+                await session.time_slice.give_way()
         portal = statement.portal
         if portal is None:
             prepared = PreparedStatement("", statement.text, statement.statement, ())
@@ -329,7 +337,9 @@ class Session:
         if prepared.plan is not None:
             while await admission.has_waited_for(session, preparing.plan(session, prepared)):
                 pass
-        values = prepared.decode(parameters, parameter_formats, self._settings.format)
+        values = self_contained(
+            prepared.decode, parameters, parameter_formats, self._settings.format
+        )
         if prepared.plan is None:
             prepared.columns = columns_of(session, prepared)
         made = Portal(portal, prepared, values, _spread(result_formats, prepared.columns))

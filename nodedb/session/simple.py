@@ -9,12 +9,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement
+from nodedb.errors import LeaderChanged
 from nodedb.execution import preparing
 from nodedb.gateway.plan_cache import is_dml
 from nodedb.session import reading
 from nodedb.session.fast_path import FastStatement, fast_path_of
-from sql.errors import SqlError
+from sql.errors import AdminShutdown, QueryCanceled, SqlError
 from sql.functions.domains import has_domains
+from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
 from sql.parser.normalize import normalize_literals
 from sql.parser.rules import STANDARD
@@ -31,6 +33,8 @@ if TYPE_CHECKING:
 CHARACTERS_MAX: Final = 16 * 1024
 LITERALS_MAX: Final = 64
 FAST_PATHS_MAX: Final = 256
+_INTERRUPTS: Final = (AdminShutdown, LeaderChanged, QueryCanceled)
+"""They end planning, and say nothing about the statement."""
 _LITERAL_TYPES: Final[dict[str, SqlType | None]] = {
     "int4": INT4,
     "int8": INT8,
@@ -81,7 +85,7 @@ class SimpleQueries:
         cached = self._session.node.plans.parsed_single(text, rules)
         if cached is not None:
             return [ParsedSimple(cached, text)]
-        parsed = parse_statements(text, rules)
+        parsed = self_contained(parse_statements, text, rules)
         if len(parsed) == 1:
             self._session.node.plans.remember_single(text, parsed[0].statement, rules)
             return [ParsedSimple(parsed[0].statement, text)]
@@ -111,8 +115,13 @@ class SimpleQueries:
                     "", template, statement, tuple([_LITERAL_TYPES[k] for k in kinds])
                 )
                 preparing.plan(self._session, prepared)
-                if prepared.plan_key is not None:
-                    plans.normalized.store((template, kinds, prepared.plan_key), prepared)
+                # Not if the catalog has changed meanwhile.
+                key = prepared.plan_key
+                if key is not None and key == preparing.plan_key(self._session):
+                    prepared.is_shared = True
+                    plans.normalized.store((template, kinds, key), prepared)
+        except _INTERRUPTS:
+            raise
         except SqlError:
             return None
         if _needs_column(prepared) or self._reads_domains(prepared):
@@ -120,7 +129,7 @@ class SimpleQueries:
         values = self._values(literals, prepared)
         if values is None:
             return None
-        if prepared.plan is not None and prepared.plan_key is not None:
+        if prepared.plan is not None and prepared.is_shared:
             self._remember_normalized(template, kinds, prepared)
         assert prepared.statement is not None
         self._request.statistics_text = template

@@ -5,15 +5,20 @@ Who runs statements (``nodedb.preemption``) may still suspend one there, for a v
 shares nothing with others. Where that cannot be, since what was read a moment ago must still hold,
 the computation is given up with ``TakesLong``, and done elsewhere: such functions are marked here.
 The marks cost nothing when the functions run.
+
+Parsing and planning share nothing either: they work on a text and on a catalog that never changes.
+Who can stand a wait amid them calls them through ``self_contained``.
 """
 
 from collections.abc import Callable
 from types import CodeType
-from typing import Any, Final, TypeVar
+from typing import Any, Final, ParamSpec, TypeVar
 
 from sql.errors import StatementTooComplex
 
 FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
+_Arguments = ParamSpec("_Arguments")
+_Result = TypeVar("_Result")
 
 GIVING_UP: Final[dict[CodeType, int]] = {}
 """Functions that handle ``TakesLong``, and after how many ticks they want it."""
@@ -26,6 +31,27 @@ class TakesLong(StatementTooComplex):
 
     def __init__(self) -> None:
         super().__init__("an expression takes too long to be computed here")
+
+
+class Interrupted(BaseException):
+    """Carries what ends a statement out of a self-contained call.
+
+    No handler of errors in there may take it for a verdict on the statement: a plan made after that
+    would be kept for everybody.
+    """
+
+    def __init__(self, error: Exception) -> None:
+        self.error = error
+
+
+def self_contained(
+    function: Callable[_Arguments, _Result], *args: _Arguments.args, **kwargs: _Arguments.kwargs
+) -> _Result:
+    """Call what changes nothing that others see, and may be suspended or ended anywhere."""
+    try:
+        return function(*args, **kwargs)
+    except Interrupted as interrupted:
+        raise interrupted.error from None
 
 
 def gives_up(ticks: int = 2) -> Callable[[FunctionT], FunctionT]:

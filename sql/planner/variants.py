@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.errors import SqlError
+from sql.functions.long_calls import self_contained
 from sql.planner.codegen import value_function
 from sql.planner.estimate import SHARE_MIN, ExecutionValues
 from sql.planner.statement import plan_statement
@@ -56,9 +57,10 @@ class Variants:
         key = _magnitudes(shares)
         plan = self._plans.get(key)
         if plan is None:
-            if len(self._plans) >= VARIANTS_MAX:
+            plan = self_contained(plan_for_values, self._bound, catalog, context, self._generic)
+            self._plans[key] = plan
+            if len(self._plans) > VARIANTS_MAX:
                 self._plans.pop(next(iter(self._plans)))
-            plan = self._plans[key] = plan_for_values(self._bound, catalog, context, self._generic)
         return plan
 
 

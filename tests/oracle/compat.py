@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 from typing import Any, Final
 
+from limits_table import LIMITS
 from statements import HERE, RECORDED, corpus_files, read_statements
 from without_effect_table import OPTIONS
 
@@ -115,7 +116,7 @@ def render_page() -> str:
         defects=defects,
     )
     differences = "".join(sections) if sections else "\nThere are none.\n"
-    return head + differences + _settings_section() + OPTIONS
+    return head + differences + LIMITS + _settings_section() + OPTIONS
 
 
 def main() -> None:

@@ -185,6 +185,9 @@ class FakeSession:
     async def pause(self) -> None:
         pass
 
+    async def give_way(self) -> None:
+        pass
+
     def take_parameter_changes(self) -> list[tuple[str, str]]:
         taken, self.changes = self.changes, []
         return taken

@@ -791,3 +791,44 @@ def test_a_lost_client_keeps_no_rows_alive() -> None:
     finally:
         gc.enable()
     assert harness.ended == 1
+
+
+def _ticking(harness: Harness) -> list[Waiter[None]]:
+    """Have each Parse take a tick of processor time; returns the turns that are waited for."""
+    session, turns = harness.session, list[Waiter[None]]()
+    parse_it = session.parse
+
+    async def parse_slowly(*arguments: Any) -> None:
+        harness.connection._runner.tick_count += 1
+        await parse_it(*arguments)
+
+    async def give_way() -> None:
+        turns.append(Waiter())
+        await turns[-1]
+
+    session.parse, session.give_way = parse_slowly, give_way  # type: ignore[method-assign]
+    return turns
+
+
+def test_a_long_pipeline_lets_others_run() -> None:
+    harness = Harness().login()
+    turns = _ticking(harness)
+    assert harness.send(parse("select 1") * 5 + SYNC) == []
+    turns[0].set_result(None)
+    turns[1].set_result(None)
+    assert len(turns) == 2
+    assert describe(harness.io.take()) == ["ParseComplete"] * 5 + ["ReadyForQuery I"]
+
+
+def test_an_interrupt_amid_a_pipeline_is_the_error_of_its_next_message() -> None:
+    harness = Harness().login()
+    turns = _ticking(harness)
+    assert harness.send((parse("select 1") * 2 + SYNC) * 2) == [
+        *["ParseComplete"] * 2,
+        "ReadyForQuery I",
+    ]
+    turns[0].set_error(SerializationFailure("lost"))
+    assert describe(harness.io.take()) == [
+        "ErrorResponse S='ERROR' C='40001' M='lost'",
+        "ReadyForQuery I",
+    ]
