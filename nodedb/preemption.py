@@ -92,22 +92,23 @@ class Watch:
     def on_tick(self, _signal: int, frame: FrameType | None) -> None:
         """Suspend or end what is running if it shares nothing with others."""
         fiber = getcurrent()
-        if isinstance(fiber, Fiber) and fiber.runner is not None:
-            fiber.runner.tick_count += 1
+        runner = fiber.runner if isinstance(fiber, Fiber) else None
+        if runner is not None:
+            runner.tick_count += 1
         if frame is None or self._is_collecting:
             return
         call = self._self_contained_call(frame)
         if call is None:
             self._interrupt(frame, is_value=False)
             return
-        if gc.get_count()[1]:
-            # Its trees outlive the youngest generation, and nothing suspends the collection of
-            # the next one: better now than when that holds a million objects.
-            gc.collect(1)
         try:
             self._interrupt(self._caller_of(call), is_value=True)
         except Exception as error:  # noqa: BLE001  raised again where the call ends
             raise Interrupted(error) from None
+        if runner is not None and runner.tick_count <= 1 and gc.get_count()[1]:
+            # Its trees outlive the youngest generation, and nothing suspends the collection of
+            # the next one: better early in a step than when that holds a million objects.
+            gc.collect(1)
 
     def _self_contained_call(self, innermost: FrameType) -> FrameType | None:
         """Return the frame of such a call if nothing that runs inside it is shared."""

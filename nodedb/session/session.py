@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.context import roles
 from nodedb.context.api import Notice, Notification, Result, ResultColumn, StatementDescription
+from nodedb.context.leftovers import LONG_TEXT_CHARACTERS, free_gradually
 from nodedb.context.portals import close_execution, rewind
 from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_type
 from nodedb.ddl.temporary import drop_temporary, try_to_drop_temporary
@@ -187,7 +188,7 @@ class Session:
     def simple_statements(self, text: str) -> list[ParsedSimple]:
         """Parse a simple query."""
         self.request.begin(text)
-        self.context.prepared.pop("", None)
+        self._forget_statement("")
         if "" in self._portals:
             self._portals.close("")
         parsed = self._simple.parse(text)
@@ -216,6 +217,9 @@ class Session:
             prepared = PreparedStatement("", statement.text, statement.statement, ())
             prepared.fixed_parameters = True
             portal = Portal("", prepared, (), ())
+            if len(statement.text) > LONG_TEXT_CHARACTERS:
+                free = partial(free_gradually, session.node.schedule, portal)
+                session.on_request_end.append(free)
             if is_last and not multiple and isinstance(statement.statement, _FAST_PATH_STATEMENTS):
                 self._simple.remember(prepared)
             if is_dml(statement.statement) and block.state != "failed":
@@ -298,7 +302,7 @@ class Session:
         self.request.begin(text)
         if name and name in session.prepared:
             raise DuplicatePreparedStatement(f'prepared statement "{name}" already exists')
-        session.prepared.pop(name, None)
+        self._forget_statement(name)
         statement = reading.parse_one(session, text)
         declared = tuple(declared_type(oid) for oid in parameter_oids)
         prepared = PreparedStatement(name, text, statement, declared)
@@ -398,7 +402,12 @@ class Session:
 
     async def close_statement(self, name: str) -> None:
         """Forget a prepared statement."""
-        self.context.prepared.pop(name, None)
+        self._forget_statement(name)
+
+    def _forget_statement(self, name: str) -> None:
+        prepared = self.context.prepared.pop(name, None)
+        if prepared is not None and len(prepared.text) > LONG_TEXT_CHARACTERS:
+            free_gradually(self.context.node.schedule, prepared)
 
     async def close_portal(self, name: str) -> None:
         """Forget a portal."""

@@ -76,7 +76,12 @@ def _choose(
         return catalog.snapshot.operator(name.operator_id)
     sees_builtins = name.schema in ("", "pg_catalog")
     builtin = resolver.operator(name.name, left, right) if sees_builtins else None
-    if (state.is_stored and builtin) or not (named := catalog.operators_named(name.name)):
+    if state.is_stored and builtin:
+        return builtin
+    named = state.operators.get(name.name)
+    if named is None:
+        named = state.operators[name.name] = catalog.operators_named(name.name)
+    if not named:
         return builtin
     placed = [
         (place, Candidate(each, _operand_types(each)))

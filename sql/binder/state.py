@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from sql.binder.scope import Scope
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import View
+    from sql.catalog.routines import UserOperator
     from sql.errors import SqlError
     from sql.functions.registry import Function
 
@@ -121,6 +122,7 @@ class BindState:
         "next_id",
         "open_rules",
         "open_views",
+        "operators",
         "origins",
         "parameters",
         "pending",
@@ -161,6 +163,8 @@ class BindState:
         self.late_error: SqlError | None = None
         """What is wrong with a target so taken, which all other errors come before."""
         self.next_id = 0
+        self.operators: dict[str, Sequence[UserOperator]] = {}
+        """Users' operators by name, as far as the catalog was asked."""
         self.origins: dict[int, tuple[int, int]] = {}
         self.relations: dict[int, None] = {}
         self.privileges: dict[tuple[int, str], None] = {}
