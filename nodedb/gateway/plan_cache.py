@@ -68,6 +68,8 @@ LASTING_MAX: Final = 256
 """Plans of system tables that are kept when the catalog changes."""
 TEXT_BYTES_MAX: Final = 64 * 1024
 """Longer texts are not worth their memory: they are bulk loads, seldom repeated."""
+SHORT_TEXT_BYTES_MAX: Final = 4096
+"""Going through the tree of such a text keeps nobody waiting."""
 CACHED_TEXT_BYTES_MAX: Final = 512 * 1024
 """Of all texts of one cache: what is kept for a text takes up to two hundred times as much."""
 
@@ -92,6 +94,8 @@ class PreparedPlan:
     __slots__ = (
         "_checks_by_routines",
         "_may_be_gateway",
+        "_placement",
+        "_reads_rows_and_catalog",
         "_variants",
         "bound",
         "checked_privileges",
@@ -102,9 +106,7 @@ class PreparedPlan:
         "is_writing",
         "lock_relations",
         "materialized",
-        "placement",
         "plan",
-        "reads_rows_and_catalog",
         "written_name",
     )
 
@@ -119,13 +121,8 @@ class PreparedPlan:
         """What PostgreSQL calls it where writing is refused."""
         self.bound = bound
         self.plan = plan
-        # Looked for now, while planning may be suspended: who asks later must not wait.
-        self.placement: Placement = place_bound(bound)
-        """Where it may run."""
-        self.reads_rows_and_catalog = (
-            self.placement is not Placement.HERE and reads_rows_and_catalog(bound)
-        )
-        """Whether it could see one half of a transaction that has changed both."""
+        self._placement: Placement | None = None
+        self._reads_rows_and_catalog: bool | None = None
         self._may_be_gateway: bool | None = None
         self._checks_by_routines: bool | None = None
         self._variants = Variants(bound, plan) if plan.guesses else None
@@ -159,6 +156,25 @@ class PreparedPlan:
         if mode == "force_custom_plan":
             return self_contained(plan_for_values, self.bound, catalog, context, self.plan)
         return self._variants.choose(context, catalog)
+
+    @property
+    def placement(self) -> Placement:
+        """Where it may run."""
+        if self._placement is None:
+            self._placement = place_bound(self.bound)
+        return self._placement
+
+    @property
+    def reads_rows_and_catalog(self) -> bool:
+        """Tell whether it could see one half of a transaction that has changed both."""
+        if self._reads_rows_and_catalog is None:
+            self._reads_rows_and_catalog = reads_rows_and_catalog(self.bound)
+        return self._reads_rows_and_catalog
+
+    def look_ahead(self) -> None:
+        """Find out now what admission asks where it must not be suspended."""
+        is_here = self.placement is Placement.HERE
+        self._reads_rows_and_catalog = not is_here and reads_rows_and_catalog(self.bound)
 
     def is_good_in(self, later: CatalogSnapshot, planned_in: CatalogSnapshot) -> bool:
         """Tell whether the relations that it locks and the routines that it calls are the same.
@@ -446,6 +462,7 @@ class PlanCache:
             rules=rules,
             avoided=avoided,
             names=names,
+            may_be_long=not 0 < len(text) <= SHORT_TEXT_BYTES_MAX,
         )
         plan = self_contained(make) if may_pause else make()
         if is_kept:
@@ -475,6 +492,7 @@ class PlanCache:
         rules: Rules,
         avoided: frozenset[str],
         names: ProgramNames | None,
+        may_be_long: bool,
     ) -> PreparedPlan:
         """Bind and plan; with ``fixed_parameters`` a further $n is UndefinedParameter.
 
@@ -492,7 +510,10 @@ class PlanCache:
             bound = follow_rules(bound, rules)
         locking = statement.locking if isinstance(statement, (Select, SetOperation)) else ()
         name = f"SELECT FOR {locking[0].strength.upper()}" if locking else ""
-        return PreparedPlan(bound, plan_statement(bound, catalog, None, avoided), catalog, name)
+        plan = PreparedPlan(bound, plan_statement(bound, catalog, None, avoided), catalog, name)
+        if may_be_long:
+            plan.look_ahead()
+        return plan
 
 
 def is_dml(statement: Statement) -> bool:
