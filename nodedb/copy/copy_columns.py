@@ -7,7 +7,7 @@ included, sends the whole column the ordinary way, field by field.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
@@ -27,6 +27,23 @@ _REMEMBERED_MAX: Final = 10_000
 
 FieldInput = Callable[[Any], Datum]
 ColumnInput = Callable[[Sequence[Any]], Sequence[Datum]]
+
+
+class ColumnRows:
+    """Rows of fields, held column by column."""
+
+    __slots__ = ("columns",)
+
+    def __init__(self, columns: list[list[str | None]]) -> None:
+        self.columns = columns
+
+    def __len__(self) -> int:
+        """Return the number of rows."""
+        return len(self.columns[0])
+
+    def __iter__(self) -> Iterator[list[str | None]]:
+        """Yield the rows."""
+        return map(list, zip(*self.columns, strict=True))
 
 
 def column_input(column: Column | None, field: FieldInput) -> ColumnInput:

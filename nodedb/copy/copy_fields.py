@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from nodedb.copy.copy_columns import FieldInput, column_input
+from nodedb.copy.copy_columns import ColumnRows, FieldInput, column_input
 from nodedb.copy.copy_format import RowFault, shortened
 from sql.errors import SqlError
 from sql.functions.domains import check_value, has_domains
@@ -53,14 +53,14 @@ class FieldReader:
         }
 
     def read(
-        self, rows: Sequence[Sequence[Any]], numbers: Sequence[int]
+        self, rows: Sequence[Sequence[Any]] | ColumnRows, numbers: Sequence[int]
     ) -> tuple[Sequence[Row], RowFault | None]:
         """Return the rows up to the first with a field at fault, and what is wrong with it."""
         if not rows or not self._inputs:
             return [()] * len(rows), None
         if not self._checks:  # A check may call a routine, which must not run twice.
             with suppress(SqlError):
-                columns = zip(*rows, strict=True)
+                columns = rows.columns if isinstance(rows, ColumnRows) else zip(*rows, strict=True)
                 made = [read(fields) for read, fields in zip(self._inputs, columns, strict=True)]
                 return list(zip(*made, strict=True)), None
         good: list[Row] = []

@@ -2,13 +2,13 @@ r"""COPY data in its text and CSV formats, without I/O: chunks to rows of ``str 
 
 A decoder is fed chunks cut anywhere; ``feed`` returns the rows completed, ``finish`` the last row
 if it lacked its newline. ``\.`` alone on a line ends the data; what follows is dropped. The first
-line end seen (LF, CR LF or CR) is the only one allowed. Rows are fresh lists, one field per column.
+line end seen (LF, CR LF or CR) is the only one allowed. A row is a list, one field per column.
 
 What is wrong with the data is not raised, since rows before it may be at fault in other ways: the
 rows returned are those before it, and ``fault`` is the error.
 
-Speed: a chunk without backslash (text) or quote (CSV) is split as a whole; only others are looked
-at line by line.
+Speed: a chunk without quote (CSV), or without backslash but in NULLs (text), is split as a whole,
+mostly into columns (``ColumnRows``); only others are looked at line by line.
 
 Invariants: ``line_number`` counts as PostgreSQL's error context does (records in text, lines in
 CSV). After a fault a decoder must not be fed again. Not done here: conversion to column types; the
@@ -21,8 +21,10 @@ import abc
 import dataclasses
 import re
 from collections.abc import Sequence
+from itertools import repeat
 from typing import Final, NamedTuple
 
+from nodedb.copy.copy_columns import ColumnRows
 from sql.errors import BadCopyFileFormat, CharacterNotInRepertoire, ProgramLimitExceeded, SqlError
 from sql.types.encoding import Encoding
 from sql.types.scalar_text import decode_utf8
@@ -92,11 +94,14 @@ class LineDecoder(abc.ABC):
     _stray_hint: str
     # The character whose absence makes a chunk plain.
     _special: str
+    # How often it stands in the null string, where it means nothing.
+    _null_specials = 0
 
     def __init__(self, options: CopyOptions) -> None:
         self.options = options
         self._to_text = decode_utf8 if options.encoding is None else options.encoding.decode
         self.line_number = 0
+        self._record_number = 0
         self.row_lines: Sequence[int] = ()
         """The line numbers of the rows that the last call returned."""
         self.row_texts: Sequence[str] = ()
@@ -112,7 +117,7 @@ class LineDecoder(abc.ABC):
         self._is_line_end_missing = False
         self._is_header_due = options.header or options.header_match
 
-    def feed(self, chunk: bytes) -> list[TextRow]:
+    def feed(self, chunk: bytes) -> list[TextRow] | ColumnRows:
         """Return the rows completed by the chunk, up to the first fault.
 
         Faults: 22P04, 22021, 22P05, and 54000 for a line over ``line_bytes_max``.
@@ -129,7 +134,7 @@ class LineDecoder(abc.ABC):
         self._pending.clear()
         self._pending_bytes = 0
         text, fault = self._decode_bytes(data)
-        rows = self._decode(text)
+        rows = self._decode_columns(text) or self._decode(text)
         self._note_bytes(fault)
         if self.fault is None:
             self._keep(chunk[last:])
@@ -218,6 +223,28 @@ class LineDecoder(abc.ABC):
     @abc.abstractmethod
     def _without_literals(self, data: bytes) -> bytes:
         """Return the data without line ends that are meant literally."""
+
+    def _decode_columns(self, text: str) -> ColumnRows | None:
+        """Split whole lines without a list for each; None, and nothing is done, unless all is plain."""
+        options, count = self.options, len(self.options.column_names)
+        if self._is_header_due or self._is_amid_record or options.force_not_null:
+            return None
+        if self._line_end != "\n" or "\r" in text or END_MARKER in text:
+            return None
+        lines = text.split("\n")[:-1]
+        if set(map(str.count, lines, repeat(options.delimiter))) != {count - 1}:
+            return None
+        fields: TextRow = options.delimiter.join(lines).split(options.delimiter)  # type: ignore[assignment]
+        null_count = fields.count(options.null) if options.null in text else 0
+        if self._special in text and text.count(self._special) != null_count * self._null_specials:
+            return None
+        if null_count:
+            fields = [None if field == options.null else field for field in fields]
+        self.row_lines = range(self.line_number + 1, self.line_number + len(lines) + 1)
+        self.row_texts = lines
+        self.line_number += len(lines)
+        self._record_number += len(lines)
+        return ColumnRows([fields[at::count] for at in range(count)])
 
     def _decode(self, text: str) -> list[TextRow]:
         """Decode whole lines."""
@@ -414,6 +441,7 @@ class TextCopyDecoder(LineDecoder):
     def __init__(self, options: CopyOptions) -> None:
         super().__init__(options)
         self._record = ""
+        self._null_specials = int(options.null == "\\N")
 
     @property
     def _is_amid_record(self) -> bool:
@@ -495,7 +523,6 @@ class CsvCopyDecoder(LineDecoder):
         super().__init__(options)
         self._special = options.quote
         self._record: list[str] = []
-        self._record_number = 0
         self._is_quoted = False
         quote, escape = re.escape(options.quote), re.escape(options.escape)
         self._token = re.compile(f"{escape}.|{quote}" if quote != escape else quote, re.DOTALL)

@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from nodedb.context.context import SessionContext
+    from nodedb.copy.copy_columns import ColumnRows
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
 
@@ -257,7 +258,7 @@ class _CopyIn(CopyIn):
             self._head += chunk[:HEAD_BYTES]
         await self._take(self._decoder.feed(chunk))
 
-    async def _take(self, rows: Sequence[Sequence[Any]]) -> None:
+    async def _take(self, rows: Sequence[Sequence[Any]] | ColumnRows) -> None:
         """Take the rows that the decoder has made, and the fault that it has found behind them."""
         decoder = self._decoder
         fault = decoder.fault

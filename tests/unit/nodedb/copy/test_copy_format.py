@@ -139,6 +139,23 @@ def test_bad_utf8(data: bytes) -> None:
     assert caught.value.where.startswith("COPY t, line 2")
 
 
+@pytest.mark.parametrize(
+    ("data", "rows", "is_by_columns"),
+    [
+        (b"a\t\\N\n\\N\t\n", [["a", None], [None, ""]], True),
+        (b"a\t\\N\nb\\N\tc\n", [["a", None], ["bN", "c"]], False),
+        (b"a\t\\\\N\n", [["a", "\\N"]], False),
+        (b"a\\\t\\N\tb\n", [["a\tN", "b"]], False),
+        (b"a\tb\nc\nd\te\tf\n", [["a", "b"]], False),
+    ],
+)
+def test_chunks_that_are_split_into_columns(
+    data: bytes, rows: object, *, is_by_columns: bool
+) -> None:
+    found = TextCopyDecoder(TEXT).feed(data)
+    assert (list(found), isinstance(found, list)) == (rows, not is_by_columns)
+
+
 def test_null_strings() -> None:
     assert text(b"\tx\n", change(TEXT, null="")) == [[None, "x"]]
     assert text(b"NULL\tx\\\n\n", change(TEXT, null="NULL")) == [[None, "x\n"]]
