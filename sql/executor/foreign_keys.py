@@ -20,19 +20,19 @@ import weakref
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from functools import partial
-from itertools import groupby
+from itertools import chain, groupby, islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
 from sql.errors import ForeignKeyViolation
 from sql.executor.after_queue import AFTER
-from sql.executor.node import datum_bytes
+from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
 from sql.executor.store import KeySpan, TableAccess
 from sql.executor.violations import describe_key
 from sql.functions.trigger_functions import are_identical
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.triggers import Trigger
@@ -198,7 +198,7 @@ def _merged(events: list[DeferredEvent]) -> Iterator[DeferredEvent]:
             assert isinstance(event, _DeferredKeys)
             alike.setdefault((event.constraint.id, event.of_children), []).append(event)
         for parts in alike.values():
-            yield replace(parts[0], keys=tuple({key for part in parts for key in part.keys}))
+            yield replace(parts[0], keys=tuple(dict.fromkeys(chain(*(p.keys for p in parts)))))
 
 
 def _as_of_now(noted: Constraint, context: ExecutionContext) -> Constraint | None:
@@ -218,7 +218,7 @@ class StatementChanges:
     """What one statement did to keys that take part in foreign keys."""
 
     work: ForeignKeyWork
-    new_keys: dict[int, set[Key]] = field(default_factory=dict)
+    new_keys: dict[int, dict[Key, None]] = field(default_factory=dict)
     old_keys: dict[int, dict[Key, Key | None]] = field(default_factory=dict)
     """By number of the incoming constraint: old key -> new key (None: deleted)."""
 
@@ -264,12 +264,12 @@ class StatementChanges:
             await self.work.finish(self, context)
 
     def _note_new(self, number: int, key: ForeignKey, rows: Sequence[Row]) -> None:
-        wanted = self.new_keys.setdefault(number, set())
+        wanted = self.new_keys.setdefault(number, {})
         columns = key.columns
         for row in rows:
             value = _pick(row, columns)
             if None not in value or (key.match_full and any(v is not None for v in value)):
-                wanted.add(value)
+                wanted[value] = None
 
 
 def _pick(row: Row, columns: tuple[int, ...]) -> Key:
@@ -330,7 +330,7 @@ class ForeignKeyWork:
 
     async def finish(self, changes: StatementChanges, context: ExecutionContext) -> None:
         """Run actions, then checks; ForeignKeyViolation (23503)."""
-        held = sum(datum_bytes(k) for keys in changes.new_keys.values() for k in list(keys)[:4])
+        held = sum(datum_bytes(k) for keys in changes.new_keys.values() for k in islice(keys, 4))
         context.memory.charge(held)
         try:
             await self._act(changes, context)
@@ -341,12 +341,14 @@ class ForeignKeyWork:
     async def _act(self, changes: StatementChanges, context: ExecutionContext) -> None:
         for number, gone in changes.old_keys.items():
             constraint = self.incoming[number]
-            deleted = {key for key, new in gone.items() if new is None}
-            moved = {key: new for key, new in gone.items() if new is not None}
+            deleted: dict[Key, Key | None] = {}
+            moved: dict[Key, Key | None] = {}
+            for count, (key, new) in enumerate(gone.items(), 1):
+                (deleted if new is None else moved)[key] = new
+                if not count % BATCH_ROWS:
+                    await context.checkpoint()
             if deleted:
-                await self._act_on(
-                    constraint, constraint.key.on_delete, dict.fromkeys(deleted), context
-                )
+                await self._act_on(constraint, constraint.key.on_delete, deleted, context)
             if moved:
                 await self._act_on(constraint, constraint.key.on_update, moved, context)
 
@@ -378,20 +380,28 @@ class ForeignKeyWork:
         context: ExecutionContext,
     ) -> tuple[list[Row], list[Row]]:
         """Lock the children of keys; returns them, and what an action makes of ``columns``."""
-        rows = await referencing_rows(constraint, keys, context)
-        if rows:
-            locked = await _lock(context, constraint.child, rows, "update")
-            rows = [row for row in locked if _pick(row, constraint.key.columns) in keys]
+        rows: list[Row] = []
+        for batch in chunks(await referencing_rows(constraint, keys, context)):
+            locked = await _lock(context, constraint.child, batch, "update")
+            rows += [row for row in locked if _pick(row, constraint.key.columns) in keys]
+            await context.checkpoint()
         if not rows or not columns:
             return rows, []
-        if action == "cascade":
-            return rows, [_replaced(row, columns, keys[_pick(row, columns)]) for row in rows]
         values: Key = (None,) * len(columns)
         if action == "set default":
             defaults = self._targets.defaults(constraint.child, columns)
             found = defaults.call(context)
             values = await found if defaults.is_async else found
-        return rows, [_replaced(row, columns, values) for row in rows]
+        news: list[Row] = []
+        for batch in chunks(rows):
+            news += [
+                _replaced(
+                    row, columns, keys[_pick(row, columns)] if action == "cascade" else values
+                )
+                for row in batch
+            ]
+            await context.checkpoint()
+        return rows, news
 
     async def _check(self, changes: StatementChanges, context: ExecutionContext) -> None:
         queue: DeferredChecks | None = context.cache.get(DEFERRED)
@@ -420,9 +430,16 @@ async def _lock(
     return [newest for newest, _ in locked if newest is not None]
 
 
+def _in_batches(keys: Iterable[Key]) -> Iterator[list[Key]]:
+    """Cut keys into batches, each sorted for determinism: the same locks, the same error."""
+    source = iter(keys)
+    while batch := sorted(islice(source, BATCH_ROWS), key=repr):
+        yield batch
+
+
 async def check_parents(
     constraint: Constraint,
-    keys: Iterable[Key],
+    keys: Collection[Key],
     context: ExecutionContext,
     *,
     only_present: bool = False,
@@ -431,10 +448,7 @@ async def check_parents(
 
     ``only_present``: keys that no child row has any more need no parent (deferred checks).
     """
-    wanted = sorted(
-        keys, key=repr
-    )  # For determinism: locks in one order, the same key in the error.
-    mixed = [key for key in wanted if None in key] if constraint.key.match_full else []
+    mixed = [key for key in keys if None in key] if constraint.key.match_full else []
     if mixed and (not only_present or await _present(constraint, mixed, context)):
         raise _violation(
             constraint,
@@ -443,7 +457,12 @@ async def check_parents(
             f'constraint "{constraint.key.name}"',
             "MATCH FULL does not allow mixing of null and nonnull key values.",
         )
-    missing = await _lock_parents(constraint, wanted, context)
+    missing: list[Key] = []
+    for batch in _in_batches(keys):
+        missing += await _lock_parents(constraint, batch, context)
+        if missing and not only_present:
+            break
+        await context.checkpoint()
     if missing and only_present:
         missing = await _present(constraint, missing, context)
     if missing:
@@ -501,10 +520,11 @@ async def check_children(
 
     Unless ``restrict``, a key that the parent has again is no violation.
     """
-    wanted = set(keys)
-    if not restrict:
-        back = await parent_rows(constraint, sorted(wanted, key=repr), context)
-        wanted -= back.keys()
+    wanted: dict[Key, None] = {}
+    for batch in _in_batches(keys):
+        back = {} if restrict else await parent_rows(constraint, batch, context)
+        wanted.update((key, None) for key in batch if key not in back)
+        await context.checkpoint()
     if not wanted:
         return
     rows = await referencing_rows(constraint, wanted, context)
@@ -587,7 +607,7 @@ async def referencing_rows(
     """
     child = constraint.child
     columns = constraint.key.columns
-    wanted = set(keys)
+    wanted = keys if isinstance(keys, dict) else dict.fromkeys(keys)
     await context.store.catch_up()
     store = context.store.current()
     rows: list[Row] = []
@@ -599,18 +619,19 @@ async def referencing_rows(
             await context.checkpoint()
         return rows
     index_id, order = found
-    prefixes = [
-        tuple([_converted(child, columns[at], key[at]) for at in order])
-        for key in sorted(wanted, key=repr)
-    ]
-    if index_id == PRIMARY_INDEX_ID:
-        for prefix in prefixes:
-            cursor = store.scan(child, [KeySpan(prefix, prefix)])
-            while batch := await cursor.next_batch():
-                rows += batch
-        return rows
-    for group in await store.get_by_index(TableAccess(child), index_id, prefixes):
-        rows += group
+    for some in _in_batches(wanted):
+        prefixes = [
+            tuple([_converted(child, columns[at], key[at]) for at in order]) for key in some
+        ]
+        if index_id == PRIMARY_INDEX_ID:
+            for prefix in prefixes:
+                cursor = store.scan(child, [KeySpan(prefix, prefix)])
+                while batch := await cursor.next_batch():
+                    rows += batch
+                    await context.checkpoint()
+        else:
+            rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
+        await context.checkpoint()
     return rows
 
 

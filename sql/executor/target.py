@@ -16,6 +16,7 @@ from sql.errors import SqlError
 from sql.executor.after_queue import after_queue
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.join import LoopCode
+from sql.executor.node import chunks
 from sql.executor.store import TableAccess
 from sql.executor.table_events import TableEvents
 from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_changed
@@ -199,11 +200,15 @@ class TargetCode:
         elif codes:
             await self.delete_each(codes, olds, context, changes)
         elif news:
-            await self._update(olds, news, changed, context, changes)
-        elif olds:
-            await context.store.delete(self.access, olds)
-            if changes is not None:
-                changes.deleted(olds)
+            for before, after in zip(chunks(olds), chunks(news), strict=True):
+                await self._update(before, after, changed, context, changes)
+                await context.checkpoint()
+        else:
+            for batch in chunks(olds):
+                await context.store.delete(self.access, batch)
+                if changes is not None:
+                    changes.deleted(batch)
+                await context.checkpoint()
         if changes is not None:
             after_queue(context)  # Level by level, as in PostgreSQL, and so to any depth.
             await changes.end(context)
