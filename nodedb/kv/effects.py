@@ -281,7 +281,7 @@ class Completing(NamedTuple):
     """``Completed`` as its proposer holds it."""
 
     completion: CompletionRecord
-    effects: RowWrites | LongWrites | ClearStorage
+    effects: RowWrites | LongWrites | FinishPrepared | ClearStorage
 
 
 def encode_completed(completion: CompletionRecord, effects: bytes) -> bytes:

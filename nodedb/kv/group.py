@@ -5,7 +5,8 @@ Multi-version rows over two spaces, changed only by applying log entries.
 The newest version of a key is a plain entry of ``rows``; a version that was replaced moves to
 ``history``, where versions of one key stand newest first (layout in nodedb.kv.keys). A deleted key
 keeps a tombstone in ``rows`` until the collection watermark has passed it, so a scan of ``rows``
-meets every key that any readable timestamp can see.
+meets every key that any readable timestamp can see; it passes over runs of tombstones
+(``nodedb.kv.dead_ranges``).
 
 Guarantees: applying is deterministic and never fails for a reason that lies in the entry; commit
 timestamps grow from entry to entry; a read at ``timestamp`` sees exactly the entries whose commit
@@ -32,6 +33,7 @@ import msgspec
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.change_log import ChangeLogs
 from nodedb.kv.completions import CompletionRecord, CompletionTable
+from nodedb.kv.dead_ranges import TOMBSTONES_MIN, DeadRanges
 from nodedb.kv.effects import (
     ClearStorage,
     CollectGarbage,
@@ -64,9 +66,10 @@ from nodedb.kv.keys import (
     HEADER_BYTES,
     PREFIX,
     TIMESTAMP_MAX,
-    history_key,
+    VSHARD_HEADERS,
     prefix_range,
 )
+from nodedb.kv.new_versions import VersionSpaces, put_each, put_fresh, put_run
 from nodedb.kv.old_versions import collect_replaced, replaced_version
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
@@ -79,10 +82,10 @@ if TYPE_CHECKING:
 _STATE_KEY: Final = b"group-state"
 _PREPARED: Final = b"prepared/"
 _TIMESTAMP: Final = struct.Struct(">Q")
-_VSHARDS: Final = tuple(vshard.to_bytes(2, "big") for vshard in range(VSHARD_COUNT))
 _VSHARD_BYTES: Final = slice(8, 10)
 """Of a stored value's header."""
 _write_key: Final = itemgetter(1)
+_write_payload: Final = itemgetter(2)
 TIMESTAMP_MIN: Final = 1
 """Below every commit timestamp; a snapshot of it is an empty group, one of 0 is none yet."""
 APPLY_SLICE_ROWS: Final = 2048
@@ -132,9 +135,12 @@ class _State(msgspec.Struct, array_like=True):
 
 def _are_visible(values: list[bytes], timestamp: int) -> bool:
     """Tell whether all values are those of ``timestamp``: none is newer, and none a tombstone."""
+    return _is_none_newer(values, timestamp) and min(map(len, values)) > HEADER_BYTES
+
+
+def _is_none_newer(values: list[bytes], timestamp: int) -> bool:
     # Versions compare as their timestamps do: the header stands in front.
-    newest = max(values)[: _TIMESTAMP.size]
-    return newest <= _TIMESTAMP.pack(timestamp) and min(map(len, values)) > HEADER_BYTES
+    return max(values)[: _TIMESTAMP.size] <= _TIMESTAMP.pack(timestamp)
 
 
 class DataGroup:
@@ -172,12 +178,14 @@ class DataGroup:
         self.vshard_bytes = array("q", bytes(8 * VSHARD_COUNT))
         self.kept = KeptRows()
         self.changes = ChangeLogs()
+        self.dead = DeadRanges(self.rows)
         self.notes: CopyNotes | None = None
         """Of vshards that are being copied; in the memory of who led when that began."""
         self._load()
 
     def _load(self) -> None:
         self._load_state()
+        self._spaces = VersionSpaces(self.rows, self.history, self.vshard_keys, self.vshard_bytes)
         self.completions.reset(self.last_timestamp)
         self.records.load(self.last_timestamp)
 
@@ -202,6 +210,7 @@ class DataGroup:
         """
         self.kept.clear()
         self.changes.end()
+        self.dead = DeadRanges(self.rows)
         self.notes = None
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
@@ -409,27 +418,21 @@ class DataGroup:
 
         Where nothing stands between the first and the last key there is nothing to replace.
         """
-        if self.has_keys(writes[0][1], writes[-1][1]):
-            return self._apply_writes(timestamp, writes)
+        first, last = writes[0][1], writes[-1][1]
+        is_fresh = not self.has_keys(first, last)
         if self.kept.ranges:
-            self.kept.forget_written((writes[0][1],))
+            self.kept.forget_written(map(_write_key, writes))
         if self.changes.logs:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
-        stamp = _TIMESTAMP.pack(timestamp)
-        items = []
-        keys, sizes = self.vshard_keys, self.vshard_bytes
-        total = 0
-        for vshard, key, payload in writes:
-            if payload:
-                items.append((key, stamp + _VSHARDS[vshard] + payload))
-                size = len(key) + len(payload)
-                keys[vshard] += 1
-                sizes[vshard] += size
-                total += size
-        self.rows.put_many(items)
-        return total
+        has_rows = any(map(_write_payload, writes))
+        if has_rows:
+            self.dead.cut(first, last)
+        byte_count = (put_fresh if is_fresh else put_run)(self._spaces, timestamp, writes)
+        if not has_rows and len(writes) >= TOMBSTONES_MIN:
+            self.dead.note_deleted(first)
+        return byte_count
 
     def _apply_writes(self, timestamp: int, writes: list[Write]) -> int:
         if self.kept.ranges:
@@ -438,36 +441,11 @@ class DataGroup:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
-        rows, history = self.rows, self.history
-        get, put = rows.get, rows.put
-        keys, sizes = self.vshard_keys, self.vshard_bytes
-        stamp = _TIMESTAMP.pack(timestamp)
-        total = 0
-        for vshard, key, payload in writes:
-            size = len(key) + len(payload)
-            total += size
-            old = get(key)
-            if old is not None:
-                if old >= stamp:
-                    continue  # Applied before a crash, with its part of the counts.
-                history.put(history_key(key, HEADER.unpack_from(old)[0]), old)
-                total += len(old)
-                if payload and len(old) > HEADER_BYTES:
-                    sizes[vshard] += len(payload) + HEADER_BYTES - len(old)
-                    put(key, stamp + _VSHARDS[vshard] + payload)
-                    continue
-                if len(old) > HEADER_BYTES:
-                    keys[vshard] -= 1
-                    sizes[vshard] -= len(key) + len(old) - HEADER_BYTES
-            elif not payload:
-                continue
-            if payload:
-                keys[vshard] += 1
-                sizes[vshard] += size
-            else:
-                rows.delete(key)  # Only this has the engine join pages that get sparse.
-            put(key, stamp + _VSHARDS[vshard] + payload)
-        return total
+        if self.dead.ranges:
+            for _, key, payload in writes:
+                if payload:
+                    self.dead.cut(key, key)
+        return put_each(self._spaces, timestamp, writes)
 
     # Reading
 
@@ -555,8 +533,13 @@ class DataGroup:
         self._check_present(start)
         items = self.rows.scan(start, end, limit, reverse)
         found: Iterable[Item] = items
-        if items and not _are_visible([value for _, value in items], timestamp):
+        values = [value for _, value in items]
+        if values and not _is_none_newer(values, timestamp):
             found = self._visible(items, timestamp)
+        elif values and min(map(len, values)) == HEADER_BYTES:
+            found = [item for item in items if len(item[1]) > HEADER_BYTES]
+            if not found and len(items) == limit:
+                return [], self._pass_over(start, end, items[-1][0], timestamp, reverse=reverse)
         if self._hidden.has_any and (hidden := self._hidden_at(start, timestamp)):
             found = [item for item in found if item[1][_VSHARD_BYTES] not in hidden]
         visible = [(key, value[HEADER_BYTES:]) for key, value in found]
@@ -565,11 +548,20 @@ class DataGroup:
         last = items[-1][0]
         return visible, last if reverse else last + b"\0"
 
+    def _pass_over(
+        self, start: bytes, end: bytes, last: bytes, timestamp: int, *, reverse: bool = False
+    ) -> bytes | None:
+        """Return the bound of a scan whose batch was nothing but tombstones, up to ``last``."""
+        bound = self.dead.pass_over(start, end, timestamp, reverse=reverse)
+        if bound is None:
+            return None
+        return min(bound, last) if reverse else max(bound, last + b"\0")
+
     def _hidden_at(self, start: bytes, timestamp: int) -> set[bytes]:
         """Return the vshards, as headers have them, whose rows in a range are another group's."""
         if start < FIRST_TABLE_STORAGE_ID:
             return set()
-        return {_VSHARDS[vshard] for vshard in self._hidden.at(timestamp)}
+        return {VSHARD_HEADERS[vshard] for vshard in self._hidden.at(timestamp)}
 
     def scan_vshards(
         self,
@@ -604,9 +596,14 @@ class DataGroup:
         values, bound = self.rows.scan_values(start, end, limit, bytes_max)
         if not values or _are_visible(values, timestamp):
             return values, bound
-        # Old versions are found by their keys.
-        items = self.rows.scan(start, end, len(values))
-        return [value for _, value in self._visible(items, timestamp)], bound
+        if not _is_none_newer(values, timestamp):
+            # Old versions are found by their keys.
+            items = self.rows.scan(start, end, len(values))
+            return [value for _, value in self._visible(items, timestamp)], bound
+        values = [value for value in values if len(value) > HEADER_BYTES]
+        if values or bound is None:
+            return values, bound
+        return [], self._pass_over(start, end, bound[:-1], timestamp)
 
     def check_range(self, start: bytes, timestamp: int) -> None:
         """Refuse to read a range as its scan would, for who has its rows already."""
@@ -673,7 +670,12 @@ class DataGroup:
         for prefix in self.clearing:
             if newest < 0 or self._dropped_in.get(prefix, 0) < newest:
                 return position, self._clear_some(prefix, limit)
-        return collect_replaced(self.rows, self.history, self.watermark, position, limit)
+        following, count = collect_replaced(
+            self.rows, self.history, self.watermark, position, limit
+        )
+        if following is None:
+            self.dead.forget_up_to(self.watermark)
+        return following, count
 
     def _clear_some(self, prefix: bytes, limit: int) -> int:
         """Remove some keys of a prefix of ``clearing``, whose ids never come again."""

@@ -9,6 +9,7 @@ tombstone. The vshard stands in the value so that moving one is a scan with a fi
 """
 
 import struct
+from collections.abc import Iterable
 from functools import cache
 from typing import Final
 from zlib import crc32
@@ -20,6 +21,8 @@ HEADER: Final = struct.Struct(">QH")
 HEADER_BYTES: Final = HEADER.size
 VSHARDS: Final = tuple(range(VSHARD_COUNT))
 """The numbers themselves: a million writes need not have one each."""
+VSHARD_HEADERS: Final = tuple(vshard.to_bytes(2, "big") for vshard in VSHARDS)
+"""As they stand in a value's header."""
 TIMESTAMP_MAX: Final = (1 << 64) - 1
 _INVERTED: Final = struct.Struct(">Q")
 
@@ -57,6 +60,11 @@ def prefix_range(prefix: bytes) -> tuple[bytes, bytes]:
 def vshard_of(distribution_key: bytes) -> int:
     """Return the hash bucket of an encoded distribution key (without storage and index ids)."""
     return VSHARDS[crc32(distribution_key) % VSHARD_COUNT]
+
+
+def vshards_of_keys(keys: Iterable[bytes]) -> list[int]:
+    """Return the vshards of keys whose distribution key is all that stands behind their prefix."""
+    return [VSHARDS[crc32(key[6:]) % VSHARD_COUNT] for key in keys]
 
 
 @cache

@@ -52,6 +52,25 @@ class LockNames(Protocol):
         """Tell whether a key is that of a row that is there."""
 
 
+class NoNames:
+    """Stands in where nobody has said what the keys mean."""
+
+    def database_id(self, owner: LockOwner) -> int:
+        """Know of no session."""
+        del owner
+        return 0
+
+    def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
+        """Know of no table."""
+        del key, is_row
+        return 0, ""
+
+    def is_row(self, key: bytes) -> bool:
+        """Take every key for a row's."""
+        del key
+        return True
+
+
 class LockRequest:
     """One owner's place in a queue.
 

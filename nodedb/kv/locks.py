@@ -8,7 +8,8 @@ locks (``tuple``) and what DDL changes (``CatalogResource``). Modes are in
 
 Fair queues: a request waits behind earlier waiters it conflicts with, unless its session already
 holds a lock on the resource (an upgrade goes first, or it would wait for those who wait for
-itself). An uncontended row lock is one dictionary entry, because bulk writes take millions.
+itself). An uncontended row lock is one dictionary entry, because bulk writes take millions, and
+these are released a batch at a time (``nodedb.kv.sole_locks``).
 Deadlocks are looked for when somebody starts to wait: the waits-for graph is local, so the search
 is exact and immediate; the youngest of the cycle is the victim. Where every process coordinates, a
 table has only a part of the graph, and ``nodedb.txn.deadlocks`` does that.
@@ -20,12 +21,12 @@ what one holds the other may wait behind.
 Losing this table costs aborts, never correctness: commit validates (ARCHITECTURE section 7).
 """
 
-from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import repeat
 from sys import getsizeof
 from typing import Final
 
+from nodedb.kv.lock_cycles import find_cycle
 from nodedb.kv.lock_modes import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -45,8 +46,16 @@ from nodedb.kv.lock_modes import (
     SHARE_ROW_EXCLUSIVE,
     SHARE_UPDATE_EXCLUSIVE,
 )
-from nodedb.kv.lock_queue import CatalogResource, LockNames, LockOwner, LockRequest, QueuedLock
+from nodedb.kv.lock_queue import (
+    CatalogResource,
+    LockNames,
+    LockOwner,
+    LockRequest,
+    NoNames,
+    QueuedLock,
+)
 from nodedb.kv.lock_waits import deadlock_error
+from nodedb.kv.sole_locks import NO_ROW, OrderedBatches, RowBatch, SoleRowLock, alone, is_stale
 from nodedb.waiter import Waiter
 from sql.errors import QueryCanceled
 
@@ -79,40 +88,9 @@ __all__ = [
 ]
 
 _BULK_KEYS: Final = 1024
+"""An owner that holds so many takes further rows in batches."""
 _SPARSE_BYTES: Final = 400
 """A dictionary of so many bytes for each key is mostly empty."""
-
-
-class _NoNames:
-    """Stands in where nobody has said what the keys mean."""
-
-    def database_id(self, owner: LockOwner) -> int:
-        del owner
-        return 0
-
-    def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
-        del key, is_row
-        return 0, ""
-
-    def is_row(self, key: bytes) -> bool:
-        del key
-        return True
-
-
-class SoleRowLock:
-    """What stands for each row that one owner alone has locked in one mode below ROW_UPDATE.
-
-    One for all of them; under ROW_UPDATE the owner itself stands there.
-    """
-
-    __slots__ = ("mode", "owner")
-
-    def __init__(self, owner: LockOwner | None, mode: int) -> None:
-        self.owner = owner
-        self.mode = mode
-
-
-_NO_ROW: Final = SoleRowLock(None, 0)
 
 
 class _Strengthened:
@@ -139,22 +117,30 @@ class LockTable:
 
     def __init__(self) -> None:
         self._locks: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = {}
-        self._row_lock = _NO_ROW
+        self._ordered = OrderedBatches()
+        """Looked at for a row that has no entry."""
+        self._row_lock = NO_ROW
         """The newest one."""
         self._queued: dict[Hashable, QueuedLock] = {}
         self._waiting: dict[str, LockRequest] = {}
         self._next_ticket = 1
-        self.names: LockNames = _NoNames()
+        self.names: LockNames = NoNames()
         self.deadlocks: dict[int, int] = {}
         """How many there were so far, by the victim's database."""
         self.on_wait: Callable[[], None] | None = None
         """Told that somebody has begun to wait, in place of a search for cycles in this table."""
+        self.run_later: Callable[[Iterator[None]], object] = list
+        """Is given the steps in which the entries of released batches go."""
+        self._stale_count = 0
+        """So many entries stand for batches that were released."""
 
     def try_acquire(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Take the lock if nobody stands in the way; the hot path of every write."""
         locks = self._locks
         current = locks.get(resource)
-        if current is None:
+        if current is None and (
+            not self._ordered.batches or (current := self._ordered.find(resource)) is None
+        ):
             if mode == ROW_UPDATE:
                 locks[resource] = owner
             elif mode < ROW_UPDATE:
@@ -171,8 +157,12 @@ class LockTable:
             return True
         if isinstance(current, QueuedLock):
             lock = current
-        elif isinstance(current, SoleRowLock) and current.owner is owner and current.mode == mode:
+        elif isinstance(current, SoleRowLock) and current.includes(owner, mode):
             return True
+        elif isinstance(current, RowBatch) and current.owner is None:
+            del locks[resource]
+            self._stale_count -= 1
+            return self.try_acquire(owner, resource, mode)
         else:
             lock = self._inflate(resource, current)
         held = lock.holders.get(owner, 0)
@@ -196,7 +186,7 @@ class LockTable:
         """
         current = self._locks.get(resource)
         if current is None:
-            return True
+            return not self._ordered.batches or self._ordered.find(resource) is None
         if isinstance(current, SoleRowLock):
             return not current.mode & CONFLICTS[mode]
         return (
@@ -211,25 +201,39 @@ class LockTable:
         The shortest way for keys nobody has locked.
         """
         locks = self._locks
-        if key not in locks:
+        if key not in locks and not self._ordered.batches:
             locks[key] = owner
             owner.held.append(key)
             return True
-        return locks[key] is owner or self.try_acquire(owner, key, ROW_UPDATE)
+        return locks.get(key) is owner or self.try_acquire(owner, key, ROW_UPDATE)
 
-    def claim_all(self, owner: LockOwner, keys: Sequence[bytes]) -> bool:
-        """Take exclusive row locks on keys that nobody has locked, the owner included.
+    def claim_all(self, owner: LockOwner, keys: Sequence[bytes], mode: int = ROW_UPDATE) -> bool:
+        """Take row locks on keys that nobody has locked, the owner included.
 
         False, and none is taken, when one is locked or comes twice.
         """
         locks = self._locks
-        before = len(locks)
-        deque(map(locks.setdefault, keys, repeat(owner)), maxlen=0)
-        if len(locks) - before < len(keys):
-            while len(locks) > before:
-                locks.popitem()  # The newest first.
+        entry: LockOwner | SoleRowLock = owner
+        if self._ordered.has_any(keys):
             return False
-        owner.held += keys
+        if len(owner.held) >= _BULK_KEYS:
+            entry = RowBatch(owner, mode, keys)
+            if locks.keys().isdisjoint(keys) and self._ordered.add(entry):
+                owner.held.append(entry)
+                return True
+        elif mode != ROW_UPDATE:
+            entry = SoleRowLock(owner, mode)
+        before = len(locks)
+        found = list(map(locks.setdefault, keys, repeat(entry)))
+        if len(locks) - before < len(keys):
+            stale_count = sum(map(is_stale, found)) if self._stale_count else 0
+            if len(locks) - before + stale_count < len(keys) or len(set(keys)) < len(keys):
+                while len(locks) > before:
+                    locks.popitem()  # The newest first.
+                return False
+            self._stale_count -= stale_count
+            locks.update(zip(keys, repeat(entry)))
+        owner.held += (entry,) if isinstance(entry, RowBatch) else keys
         return True
 
     def holds(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
@@ -237,9 +241,25 @@ class LockTable:
         current = self._locks.get(resource)
         return isinstance(current, QueuedLock) and bool(current.holders.get(owner, 0) & mode)
 
+    def holds_all(self, owner: LockOwner, keys: Sequence[bytes], mode: int) -> bool:
+        """Tell whether the owner has rows alone, in this mode or the strongest."""
+        batch = self._ordered.find(keys[0])
+        is_batch = batch is not None and batch.keys == tuple(keys)
+        return all(
+            entry is owner or (isinstance(entry, SoleRowLock) and entry.includes(owner, mode))
+            for entry in ((batch,) if is_batch else set(map(self._entry, keys)))
+        )
+
+    def _entry(self, resource: Hashable) -> LockOwner | SoleRowLock | QueuedLock | None:
+        """Return what stands for a resource, None if nobody has it."""
+        current = self._locks.get(resource)
+        if current is None:
+            return self._ordered.find(resource) if self._ordered.batches else None
+        return None if self._stale_count and is_stale(current) else current
+
     def modes_of(self, owner: LockOwner, resource: Hashable) -> int:
         """Return the modes (bits) in which the owner holds a resource."""
-        current = self._locks.get(resource)
+        current = self._entry(resource)
         if isinstance(current, QueuedLock):
             return current.holders.get(owner, 0)
         if isinstance(current, SoleRowLock):
@@ -248,23 +268,24 @@ class LockTable:
 
     def holders(self, resource: Hashable, mode: int) -> list[LockOwner]:
         """Return who holds a resource in a mode that conflicts with this one."""
-        current = self._locks.get(resource)
+        current = self._entry(resource)
         if current is None:
             return []
         if not isinstance(current, QueuedLock):
-            holder, held = _alone(current)
+            holder, held = alone(current)
             return [holder] if held & CONFLICTS[mode] else []
         return [holder for holder, held in current.holders.items() if held & CONFLICTS[mode]]
 
     def is_taken(self, keys: Iterable[bytes], mode: int, owner: LockOwner | None) -> bool:
         """Tell whether anybody but ``owner`` has a row locked in a mode that conflicts."""
-        find, conflicting = self._locks.get, CONFLICTS[mode]
+        find = self._entry if self._stale_count or self._ordered.batches else self._locks.get
+        conflicting = CONFLICTS[mode]
         for key in keys:
             current = find(key)
             if current is None or current is owner:
                 continue
             if not isinstance(current, QueuedLock):
-                holder, held = _alone(current)
+                holder, held = alone(current)
                 if holder is not owner and held & conflicting:
                     return True
                 continue
@@ -311,7 +332,8 @@ class LockTable:
             self._leave(earlier)
             earlier.waiter.set_error(QueryCanceled("canceling statement due to lost connection"))
             self._grant_waiters(earlier.lock)
-        current = self._locks[resource]
+        current = self._entry(resource)
+        assert current is not None, resource
         lock = current if isinstance(current, QueuedLock) else self._inflate(resource, current)
         is_upgrade = lock.is_held_by(owner.deadlock_name)
         request = LockRequest(owner, lock, mode, self._next_ticket, is_upgrade=is_upgrade)
@@ -402,6 +424,7 @@ class LockTable:
         is_bulk = len(held) > _BULK_KEYS
         if is_bulk:
             held = self._release_plain(owner, held)
+        batches: list[RowBatch] = []
         contended: list[QueuedLock] = []
         for resource in held:
             current = locks.get(resource)
@@ -410,7 +433,7 @@ class LockTable:
             elif current.__class__ is SoleRowLock:
                 if current.owner is owner:
                     del locks[resource]
-                    self._row_lock = _NO_ROW  # It would keep its owner alive.
+                    self._row_lock = NO_ROW  # It would keep its owner alive.
             elif (
                 current is not None
                 and isinstance(current, QueuedLock)
@@ -420,10 +443,37 @@ class LockTable:
                     contended.append(current)
                 elif not current.holders:
                     del locks[resource]
-        if is_bulk and getsizeof(locks) > _SPARSE_BYTES * (len(locks) + _BULK_KEYS):
-            self._locks = dict(locks)  # An emptied dictionary stays as large as it was.
+            elif resource.__class__ is RowBatch:
+                batches.append(resource)
+                if resource.is_ordered:
+                    self._ordered.remove(resource)
+                else:
+                    self._stale_count += len(resource.keys) - len(resource.singled)
+                held += resource.release()
+        if batches:
+            self.run_later(self._sweep(batches))
+        elif is_bulk:
+            self._shrink()
         for lock in contended:
             self._grant_waiters(lock)
+
+    def _sweep(self, batches: list[RowBatch]) -> Iterator[None]:
+        """Remove the entries of released batches, but for those that others have taken since."""
+        while batches:
+            batch, locks = batches.pop(), self._locks
+            keys, batch.keys = () if batch.is_ordered else batch.keys, ()
+            found = list(map(locks.pop, keys, repeat(None)))
+            count = found.count(batch)
+            self._stale_count -= count
+            if count < len(keys):
+                pairs = zip(keys, found, strict=True)
+                locks.update((k, v) for k, v in pairs if v is not None and v is not batch)
+            yield
+        self._shrink()
+
+    def _shrink(self) -> None:
+        if getsizeof(self._locks) > _SPARSE_BYTES * (len(self._locks) + _BULK_KEYS):
+            self._locks = dict(self._locks)  # An emptied dictionary stays as large as it was.
 
     def _release_plain(self, owner: LockOwner, held: list[Hashable]) -> list[Hashable]:
         """Release stretches of uncontended row locks without a step per lock; return the rest."""
@@ -435,7 +485,7 @@ class LockTable:
             first = found[0]
             is_ours = first is owner or (isinstance(first, SoleRowLock) and first.owner is owner)
             if is_ours and found.count(first) == len(part):
-                self._row_lock = _NO_ROW
+                self._row_lock = NO_ROW
             else:
                 locks.update((k, v) for k, v in zip(part, found, strict=True) if v is not None)
                 rest += part
@@ -509,12 +559,15 @@ class LockTable:
         """Yield (resource, owner, mode bits, granted) of all that is held or waited for."""
         for resource, current in self._locks.items():
             if not isinstance(current, QueuedLock):
-                yield resource, *_alone(current), True
+                if not is_stale(current):
+                    yield resource, *alone(current), True
                 continue
             for holder, mode in current.holders.items():
                 yield resource, holder, mode, True
             for request in current.queue:
                 yield resource, request.owner, request.mode, False
+        for batch in self._ordered.batches:
+            yield from ((key, *alone(batch), True) for key in batch.keys if key not in self._locks)
 
     def waiting(self) -> list[LockRequest]:
         """Return the requests that are queued, in the order in which they began to wait."""
@@ -530,14 +583,16 @@ class LockTable:
 
     def __len__(self) -> int:
         """Return the number of resources that somebody holds or waits for."""
-        return len(self._locks)
+        return len(self._locks) - self._stale_count + self._ordered.count()
 
     def _inflate(self, resource: Hashable, compact: LockOwner | SoleRowLock) -> QueuedLock:
         """Turn the compact form of a row lock that somebody has alone into a Lock."""
         lock = QueuedLock(resource)
-        holder, mode = _alone(compact)
+        holder, mode = alone(compact)
         lock.holders[holder] = lock.modes = mode
         self._locks[resource] = lock
+        if isinstance(compact, RowBatch):
+            compact.singled.append(resource)
         return lock
 
     def _grant(self, lock: QueuedLock, owner: LockOwner, mode: int) -> None:
@@ -599,7 +654,7 @@ class LockTable:
 
         Again until there is none.
         """
-        while owner.waiting is not None and (cycle := self._find_cycle(owner.waiting)) is not None:
+        while owner.waiting is not None and (cycle := find_cycle(self._waiting, owner.waiting)):
             request = max(cycle, key=_age)
             database_id = self.names.database_id(request.owner)
             error = deadlock_error(cycle, request, self.names)
@@ -611,48 +666,6 @@ class LockTable:
             self._leave(request)
             request.waiter.set_error(error)
             self._grant_waiters(request.lock)
-
-    def _find_cycle(self, start: LockRequest) -> list[LockRequest] | None:
-        """Depth-first search of the waits-for graph from ``start``, without recursion.
-
-        Of the requests of one mode in one queue an earlier one waits for no more than a later one
-        does, so once the later has been looked at the earlier needs no look.
-        """
-        name = start.owner.deadlock_name
-        path = [start]
-        stack = [start.lock.blockers(start.owner, start.mode, start)]
-        visited = {name}
-        tickets: dict[tuple[int, int], int] = {}
-        if not start.is_upgrade:
-            tickets[id(start.lock), start.mode] = start.ticket
-        while stack:
-            for blocker in stack[-1]:
-                if blocker.deadlock_name == name:
-                    return path
-                request = self._waiting.get(blocker.deadlock_name)
-                if request is None or blocker.deadlock_name in visited:
-                    continue
-                visited.add(blocker.deadlock_name)
-                if not request.is_upgrade:
-                    place = (id(request.lock), request.mode)
-                    if request.ticket <= tickets.get(place, 0):
-                        continue
-                    tickets[place] = request.ticket
-                path.append(request)
-                stack.append(request.lock.blockers(request.owner, request.mode, request))
-                break
-            else:
-                stack.pop()
-                path.pop()
-        return None
-
-
-def _alone(compact: LockOwner | SoleRowLock) -> tuple[LockOwner, int]:
-    """Return who has locked a row alone, and how."""
-    if isinstance(compact, SoleRowLock):
-        assert compact.owner is not None
-        return compact.owner, compact.mode
-    return compact, ROW_UPDATE
 
 
 def _ticket(request: LockRequest) -> int:

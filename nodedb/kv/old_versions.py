@@ -1,7 +1,16 @@
 """The versions that newer ones have replaced, in the two spaces of ``nodedb.kv.group``."""
 
+from collections import deque
+from itertools import compress
+from typing import Final
+
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key, history_timestamp
-from nodedb.storage.engine import Space
+from nodedb.storage.engine import KeyValue, Space
+
+_END: Final = b"\xff" * 16
+STEP_ROWS: Final = 128
+COLLECTED_BYTES_MAX: Final = 4 << 20
+"""A call ends when it has read so much, of wide rows before its limit."""
 
 
 def replaced_version(history: Space, key: bytes, timestamp: int) -> bytes | None:
@@ -20,21 +29,50 @@ def collect_replaced(
     rows: Space, history: Space, watermark: int, position: bytes, limit: int
 ) -> tuple[bytes | None, int]:
     """Remove what nobody can read of some entries; returns where to go on, and how many went."""
-    items = history.scan(position, b"\xff" * 16, limit)
-    removed = 0
-    newer_key, newer_timestamp = b"", 0
-    for stored_key, _ in items:
-        key = stored_key[:-8]
+    removed = byte_count = 0
+    while limit > 0 and byte_count < COLLECTED_BYTES_MAX:
+        step = min(limit, STEP_ROWS)
+        items = history.scan(position, _END, step)
+        if items:
+            removed += _collect(rows, history, watermark, items)
+        if len(items) < step:
+            return None, removed
+        position = items[-1][0] + b"\0"
+        limit -= step
+        byte_count += sum([len(value) for _, value in items])
+    return position, removed
+
+
+def _collect(rows: Space, history: Space, watermark: int, items: list[KeyValue]) -> int:
+    """Remove those of neighbouring entries that were replaced at or below the watermark."""
+    # Versions compare as their timestamps do: the header stands in front.
+    bound = HEADER.pack(watermark, 0xFFFF)
+    stored_keys = [stored_key for stored_key, _ in items]
+    first, last = stored_keys[0][:-8], stored_keys[-1][:-8]
+    above = _version_above(rows, history, first, history_timestamp(stored_keys[0]))
+    newer_key, newer = first, HEADER.pack(above, 0)
+    may_go: list[bool] = []
+    deleted: list[bytes] = []
+    for stored_key, value in items:
+        key, header = stored_key[:-8], value[:HEADER_BYTES]
         if key != newer_key:
-            newer_key = key
-            newer_timestamp = _version_above(rows, history, key, history_timestamp(stored_key))
-        if newer_timestamp <= watermark:
-            history.delete(stored_key)
-            removed += 1
-        newer_timestamp = history_timestamp(stored_key)
-    for key in {stored_key[:-8] for stored_key, _ in items}:
+            newer_key, newer = key, header
+            if header <= bound:  # Else what has replaced it is above the watermark too.
+                newest = rows.get(key)
+                assert newest is not None, "history without a newest version"
+                newer = newest[:HEADER_BYTES]
+                if len(newest) == HEADER_BYTES and newest <= bound and key != last:
+                    deleted.append(key)
+        may_go.append(newer <= bound)
+        newer = header
+    if all(may_go):
+        history.delete_range(stored_keys[0], _END, len(items))
+    else:
+        deque(map(history.delete, compress(stored_keys, may_go)), maxlen=0)
+    deque(map(rows.delete, deleted), maxlen=0)
+    for key in {first, last}:  # These may have versions besides.
         _drop_tombstone(rows, history, watermark, key)
-    return (items[-1][0] + b"\0" if len(items) == limit else None), removed
+    return sum(may_go)
 
 
 def _version_above(rows: Space, history: Space, key: bytes, timestamp: int) -> int:

@@ -18,13 +18,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from nodedb.kv.keys import PREFIX, vshard_of
+from nodedb.kv.keys import HEADER_BYTES, PREFIX, vshard_of
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.txn.row_batches import enter_all
 from nodedb.txn.table_codec import codec_of, index_values
 from nodedb.txn.violations import entry_violation
 from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
+    from nodedb.kv.group import Item
+    from nodedb.txn.manager import TransactionManager
     from nodedb.txn.store import StatementStore
     from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
     from nodedb.txn.transaction import Transaction
@@ -60,12 +63,50 @@ async def fill_batch(
     Raises UniqueViolation (23505) when two rows have the same key, and whatever the index's
     expressions raise.
     """
+    start, end = codec_of(access.table).rows.whole()
+    scan = store.scan_keys([(max(start, position), end)], limit=limit)
+    items = await scan.next_batch()
+    batch = await _fill_items(store, transaction, access, index_id, items)
+    if batch.contended is not None or scan.is_done:
+        return batch
+    return batch._replace(position=items[-1][0] + b"\0")
+
+
+async def fill_rows(
+    manager: TransactionManager,
+    transaction: Transaction,
+    access: TableAccess,
+    index_id: int,
+    keys: list[bytes],
+) -> BackfillBatch:
+    """Do the same for the rows with these keys, which are in the first data group.
+
+    The position is one of the keys, or None.
+    """
+    codec, group, mark = codec_of(access.table), manager.group, len(transaction.held)
+    index = codec.index_by_id[index_id]
+    values = group.read_values(keys, group.last_timestamp)
+    if values is not None and manager.locks.claim_all(transaction, keys, ROW_SHARE_LOCK):
+        rows = codec.batch_decoder(frozenset(index.positions))(values, HEADER_BYTES)
+        if enter_all(manager, transaction, codec, index, rows):
+            return BackfillBatch(len(keys), None)
+        manager.locks.release_since(transaction, mark)
+    items = [(key, payload) for key in keys if (payload := group.newest(key)) is not None]
+    store = manager.statement_store(transaction)
+    return await _fill_items(store, transaction, access, index_id, items)
+
+
+async def _fill_items(
+    store: StatementStore,
+    transaction: Transaction,
+    access: TableAccess,
+    index_id: int,
+    items: list[Item],
+) -> BackfillBatch:
+    """Go row by row, up to the first that somebody stands in the way of: that is the position."""
     codec = codec_of(access.table)
     index = codec.index_by_id[index_id]
     makers = dict(access.makers)
-    start, end = codec.rows.whole()
-    scan = store.scan_keys([(max(start, position), end)], limit=limit)
-    items = await scan.next_batch()
     rows = [codec.decode(payload) for _, payload in items]
     places = [
         (key, codec.vshard(key, codec.clustering_of(row)))
@@ -91,7 +132,7 @@ async def fill_batch(
         _put_entry(codec, index, store, transaction, entry)
     if count < len(items):
         return BackfillBatch(count, items[count][0], Contended(items[count][0], ROW_SHARE_LOCK))
-    return BackfillBatch(count, None if scan.is_done else items[-1][0] + b"\0")
+    return BackfillBatch(count, None)
 
 
 class _Entry(NamedTuple):

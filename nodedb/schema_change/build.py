@@ -9,8 +9,10 @@ A build runs for a client's statement, which ``follow``s it and interrupts it wh
 patience, or for nobody after a restart. What fails it is undone by the build itself: nobody needs
 to be there for that. Only once that failed too (a full disk) is it left to a later attempt.
 
-Not done here, and what that costs: entries are written in the order of the table's rows, not of the
-index; a batch makes its entries on one node, one after the other, wherever its rows are.
+An index on columns of a large table in one data group is filled in its own order, a stretch of the
+table at a time (``nodedb.schema_change.index_order``); the position then moves when a stretch is
+done. Others are filled in the order of the rows. A batch makes its entries on one node, one after
+the other, wherever its rows are.
 """
 
 from __future__ import annotations
@@ -24,7 +26,8 @@ from nodedb.catalog.claims import object_resource
 from nodedb.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.kv.locks import SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change import progress as phases
-from nodedb.schema_change.backfill import BackfillBatch, fill_batch, is_duplicated
+from nodedb.schema_change.backfill import BackfillBatch, fill_batch, fill_rows, is_duplicated
+from nodedb.schema_change.index_order import OrderedStretch
 from nodedb.schema_change.lockers import pause_for, wait_for_lockers
 from nodedb.schema_change.progress import BuildCounters
 from nodedb.schema_change.records import (
@@ -37,6 +40,7 @@ from nodedb.schema_change.records import (
     write_record,
 )
 from nodedb.schema_change.steps import BuildStep, Observed, next_step
+from nodedb.txn.table_codec import codec_of
 from nodedb.txn.table_locks import Taken
 from nodedb.txn.transaction import Transaction
 from nodedb.waiter import Interrupts, Waiter
@@ -56,6 +60,8 @@ if TYPE_CHECKING:
 
 BATCH_ROWS: Final = 512
 """Rows of one batch: a few milliseconds, in which they stay locked against change."""
+UNORDERED_ROWS: Final = 4096
+"""The first so many rows are taken as they come: their entries are on a few pages."""
 AGAIN_SECONDS: Final = 0.1
 """After a build has lost a leader."""
 _LEADER_LOST: Final = SurelyNotCommitted, StatementCompletionUnknown
@@ -340,6 +346,9 @@ class IndexBuild:
         assert record is not None, self.index_oid
         holding: Transaction | None = None
         while not record.is_filled and self._state() == "write_only":
+            if holding is None and (stretch := self._stretch(record)) is not None:
+                record = await self._fill_stretch(stretch, record)
+                continue
             transaction = holding or self._begin()
             try:
                 batch = await self._fill(transaction, record.position)
@@ -363,21 +372,86 @@ class IndexBuild:
         if holding is not None:
             self._manager.rollback(holding)
 
-    async def _fill(self, transaction: Transaction, position: bytes) -> BackfillBatch:
-        await self._manager.catch_up(self.interrupts)
-        self._check_life()
+    def _stretch(self, record: BuildRecord) -> OrderedStretch | None:
+        """Return the next rows to take in the index's order; None: they go in their own."""
+        if record.row_count < UNORDERED_ROWS or self._manager.router is not None:
+            return None
+        access, index_id = self._target()
+        codec = codec_of(access.table)
+        index = codec.index_by_id[index_id]
+        if index.columns is None:
+            return None  # An expression would be computed twice, and of rows that are gone.
+        return OrderedStretch(codec, index, record.position, self._manager.memory)
+
+    async def _fill_stretch(self, stretch: OrderedStretch, record: BuildRecord) -> BuildRecord:
+        """Make the entries of a stretch, then record that; returns the record."""
+        has_more = True
+        while has_more:
+            transaction = self._begin()
+            try:
+                store = self._manager.statement_store(transaction)
+                has_more = await stretch.read_some(store, 2 * BATCH_ROWS)
+            except BaseException:
+                self._manager.rollback(transaction)
+                raise
+            await self._manager.commit(transaction)
+            await self._give_way()
+        for keys in stretch.batches(2 * BATCH_ROWS):
+            await (self._fill_keys(keys) if keys else self._give_way())
+        record = _following(record, BackfillBatch(stretch.row_count, stretch.position))
+        transaction = self._begin()
+        write_record(transaction, build_key(self.index_oid), record)
+        await self._manager.commit(transaction)
+        self.progress.row_count = record.row_count
+        return record
+
+    async def _fill_keys(self, keys: list[bytes]) -> None:
+        """Make the entries of some rows: in one batch, and one more after each wait."""
+        contended = None
+        while True:
+            transaction = self._begin()
+            try:
+                if contended is not None:
+                    await self._lock(transaction, *contended)
+                batch = await self._fill(transaction, keys)
+                await self._manager.commit(transaction)
+            except BaseException:
+                self._manager.rollback(transaction)
+                raise
+            self.progress.row_count += batch.row_count
+            self.interrupts.check()
+            if batch.position is None:
+                return
+            keys, contended = keys[keys.index(batch.position) :], batch.contended
+
+    async def _give_way(self) -> None:
+        await self._manager.give_way()
+        self.interrupts.check()
+
+    def _target(self) -> tuple[TableAccess, int]:
+        """Return the table as it is now, and the index's id in it."""
         found = self._find()
         assert found is not None, "the table is locked"
         table, index = found
         if self._access is None or self._access.table is not table:
             self._access = self._services.access_of(table)
-        asked = transaction, self._access, index.index_id, position, BATCH_ROWS
+        return self._access, index.index_id
+
+    async def _fill(self, transaction: Transaction, rows: bytes | list[bytes]) -> BackfillBatch:
+        """Buffer the entries of the next rows from a key on, or of those with some keys."""
+        manager = self._manager
+        await manager.catch_up(self.interrupts)
+        self._check_life()
+        access, index_id = self._target()
         try:
-            return await fill_batch(self._manager.statement_store(transaction), *asked)
+            if isinstance(rows, list):
+                return await fill_rows(manager, transaction, access, index_id, rows)
+            store = manager.statement_store(transaction)
+            return await fill_batch(store, transaction, access, index_id, rows, BATCH_ROWS)
         except UniqueViolation as error:
-            schema = self._services.metadata.catalog.get(table.schema_id)
+            schema = self._services.metadata.catalog.get(access.table.schema_id)
             assert isinstance(schema, Schema)
-            raise is_duplicated(error, table, schema.name) from error
+            raise is_duplicated(error, access.table, schema.name) from error
 
 
 def _following(record: BuildRecord, batch: BackfillBatch) -> BuildRecord:

@@ -34,7 +34,7 @@ from nodedb.storage.key_parts import (
 )
 from sql.errors import UndefinedFunction
 from sql.types import catalog
-from sql.types.base import Datum, SqlType
+from sql.types.base import Datum, Row, SqlType
 from sql.types.network import INET_BYTES_MAX, inet_bytes
 from sql.types.record import RecordValue
 from sql.types.stored import stored_type
@@ -170,6 +170,22 @@ def key_encoder(columns: Sequence[KeyColumn], prefix: bytes = b"") -> KeyEncoder
     exec(source, names)  # noqa: S102  built from the tables above only
     # Taken out: a function that stands in its own globals is garbage only the collector finds.
     encoder: KeyEncoder = names.pop("encode")
+    return encoder
+
+
+def keys_encoder(
+    columns: Sequence[KeyColumn], positions: Sequence[int], prefix: bytes
+) -> Callable[[Sequence[Row]], list[bytes]]:
+    """Return the function from many rows to their keys, of the datums at these positions."""
+    names: dict[str, Any] = {"prefix": prefix, "INVERTED": INVERTED, "float_bits": float_bits}
+    parts = [f"({_expression(number, column, names)})" for number, column in enumerate(columns)]
+    key = " + ".join(["prefix", *parts])
+    if (fused := _fused_expression(columns, names, prefix)) is not None:
+        tests = [f"v{n} is not None" for n, column in enumerate(columns) if column.nullable]
+        key = f"{fused} if {' and '.join(tests)} else {key}" if tests else fused
+    values = "".join(f" for v{n} in (row[{position:d}],)" for n, position in enumerate(positions))
+    source = f"lambda rows: [{key} for row in rows{values}]"
+    encoder: Callable[[Sequence[Row]], list[bytes]] = eval(source, names)  # noqa: S307  as above
     return encoder
 
 

@@ -125,6 +125,8 @@ class LmdbSpace:
     def put_many(self, items: Iterable[KeyValue]) -> None:
         """Set or replace many; fastest in ascending order."""
         items = list(items)
+        if not items:
+            return
         bytes_max = self._value_bytes_max
         long = [1 for key, value in items if len(key) > KEY_BYTES_MAX or len(value) > bytes_max]
         if long or self.pieces is not None:

@@ -23,6 +23,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from enum import Enum
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from nodedb.errors import LeaderChanged
@@ -39,6 +40,7 @@ from nodedb.txn.leader_requests import (
 )
 from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
 from nodedb.txn.short_commit import ShortCommit
+from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
 from nodedb.waiter import Runner, Waiter
 from sql.errors import (
     CannotConnectNow,
@@ -386,11 +388,8 @@ class DistributedTransaction:
         """Send a long transaction's writes ahead; returns the spans of each group that has some."""
         coordinator = self._coordinator
         spans: dict[int, dict[bytes, Range]] = {group_id: {} for group_id in self._writes}
-        places = list(self.places.items())
-        for start in range(0, len(places), coordinator.piece_keys):
-            locked = keys_by_group(
-                (g, k) for k, g in places[start : start + coordinator.piece_keys]
-            )
+        places = zip(list(self.places.values()), list(self.places), strict=True)
+        while locked := keys_by_group(islice(places, coordinator.piece_keys)):
             for group_id, keys in locked.items():
                 widen_spans(spans.setdefault(group_id, {}), keys)
             await coordinator.pause(0.0)
@@ -403,7 +402,7 @@ class DistributedTransaction:
 
     async def _stage(self, group_id: int, spans: dict[bytes, Range]) -> None:
         self._asked.add(group_id)
-        writes = self._writes.get(group_id, {}).values()
+        writes = await self._in_order(self._writes.get(group_id, {}))
         for number, piece in enumerate(_in_pieces(writes, self._coordinator.piece_keys)):
             request = r.Stage(self.id, self.lock_leases.get(group_id, 0), number, piece)
             (answer,) = await self._all([(group_id, request)])
@@ -412,6 +411,24 @@ class DistributedTransaction:
             self._commit_seconds += PIECE_SECONDS
             if piece:
                 widen_spans(spans, [key for _, key, _ in piece])
+
+    async def _in_order(self, writes: dict[bytes, Write]) -> Iterable[Write]:
+        """Return very many writes by their keys: so each page of an engine is written once."""
+        if len(writes) <= RUN_KEYS:
+            return writes.values()
+        pieces = []
+        for keys in in_sorted_pieces(writes):
+            pieces.append(tuple(keys))
+            await self._coordinator.pause(0.0)
+        return map(writes.__getitem__, chain(*pieces))
+
+    def give_up_tables(self) -> list[dict[bytes, Any]]:
+        """Return what it knows of each key, for the caller to free: the transaction is over."""
+        tables: list[dict[bytes, Any]] = [self.known, self.modes, self.places]
+        tables += self._writes.values()
+        self.known, self.modes, self.places = {}, {}, {}
+        self._writes = {group_id: {} for group_id in self._writes}
+        return tables
 
     async def _prepare_all(self, groups: list[int], primary: int) -> int:
         """Prepare in all groups; returns a commit timestamp, taken when all have (rule 19).

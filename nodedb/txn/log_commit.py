@@ -11,7 +11,6 @@ Every release can take over a group with these entries (PROTOCOL rule 83).
 
 from __future__ import annotations
 
-from functools import partial
 from itertools import accumulate
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
@@ -25,7 +24,9 @@ from nodedb.kv.effects import (
     ClearStorage,
     Completed,
     Completing,
+    FinishPrepared,
     LongWrites,
+    PreparedRows,
     RowWrites,
     encode_completed,
     encode_effects,
@@ -33,21 +34,31 @@ from nodedb.kv.effects import (
     long_writes,
 )
 from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.keys import widen_spans
-from nodedb.kv.served_group import wake
+from nodedb.kv.keys import PREFIX, widen_spans
 from nodedb.txn.catalog_commit import commit_with_catalog
-from nodedb.txn.prepared_rows import LONG_BYTES, PIECE_BYTES, commit_in_pieces, is_long
+from nodedb.txn.prepared_rows import (
+    LONG_BYTES,
+    PIECE_BYTES,
+    commit_in_pieces,
+    drop,
+    is_long,
+    send_pieces,
+)
+from nodedb.txn.sliced_sort import in_sorted_pieces
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.txn.transaction import PAYLOAD, VSHARD, Transaction
-from nodedb.waiter import Waiter
+from sql.errors import DiskFull
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.txn.running import RunningTransactions
+    from nodedb.waiter import Waiter
 
 LONG_ROWS: Final = 4 * APPLY_SLICE_ROWS
 """A transaction of more writes is encoded and applied in slices."""
+PIECES_FACTOR: Final = 6
+"""What a transaction in pieces takes of the disk, in its lengths: log, pieces, versions."""
 
 
 def commit_rows(running: RunningTransactions, transaction: Transaction) -> Waiter[int]:
@@ -73,11 +84,46 @@ async def commit(
         if is_long(transaction):
             await commit_in_pieces(running, transaction)
             return 0
+    elif is_long(transaction) and _has_room_for_pieces(running, transaction):
+        return await _commit_pieces(running, transaction, catalog_change)
     change = None if catalog_change is None else catalog_change()
     if not has_rows and change is None:
         return 0
+    return await _decide(running, transaction, change)
+
+
+def _has_room_for_pieces(running: RunningTransactions, transaction: Transaction) -> bool:
+    """Tell whether the disk has plenty; else one entry takes less, and is refused as a whole."""
+    try:
+        running.replicator.ensure_room(PIECES_FACTOR * sum(map(len, transaction.encoded)))
+    except DiskFull:
+        return False
+    return True
+
+
+async def _commit_pieces(
+    running: RunningTransactions,
+    transaction: Transaction,
+    catalog_change: Callable[[], bytes | None] | None,
+) -> int:
+    """Commit a long transaction of a node by itself: no turn writes more than a piece of it."""
+    running.validate(transaction)
+    name = running.allocate_timestamp()  # No later start gives it again.
+    try:
+        await send_pieces(running, transaction, name)
+        change = None if catalog_change is None else catalog_change()
+        return await _decide(running, transaction, change, name)
+    except BaseException:
+        drop(running, name)  # Behind a decision it changes nothing.
+        raise
+
+
+async def _decide(
+    running: RunningTransactions, transaction: Transaction, change: bytes | None, name: int = 0
+) -> int:
+    """Have the entries that commit a transaction applied; ``name`` is that of its pieces."""
     index = 0
-    for waiter in _propose(running, transaction, change):
+    for waiter in _propose(running, transaction, change, name):
         index = await waiter
     if change is None:
         return 0
@@ -95,31 +141,40 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
     """
     if len(transaction.writes) <= LONG_ROWS and transaction.byte_count <= LONG_BYTES:
         return
+    running.disposal.free(transaction.undo)
     transaction.forget_undo()
-    keys, values = list(reversed(transaction.writes)), list(reversed(transaction.writes.values()))
+    # In the order of the keys each page of the engine is written once.
+    for keys in in_sorted_pieces(transaction.writes):
+        at = 0
+        while at < len(keys):
+            at += _encode_slice(transaction, keys[at : at + APPLY_SLICE_ROWS])
+            if at < len(keys):
+                await running.give_way()
+        await running.give_way()
     transaction.writes = {}
-    while keys:
-        taken = values[: -APPLY_SLICE_ROWS - 1 : -1]
-        payloads = list(map(itemgetter(PAYLOAD), taken))
-        if sum(map(len, payloads)) > PIECE_BYTES:
-            sizes = accumulate(map(len, payloads))
-            end = next(n for n, size in enumerate(sizes, 1) if size > PIECE_BYTES)
-            del taken[end:], payloads[end:]
-        part = keys[: -len(taken) - 1 : -1]
-        writes = list(zip(map(itemgetter(VSHARD), taken), part, payloads, strict=True))
-        del keys[-len(part) :], values[-len(part) :]
-        widen_spans(transaction.encoded_spans, part)
-        transaction.encoded.append(encode_slice(writes))
-        transaction.encoded_counts.append(len(writes))
-        waiter: Waiter[None] = Waiter()
-        running.schedule.soon(partial(wake, waiter))
-        await waiter
     # The entry, and the batch of the log that it is in.
     running.memory.ensure(2 * sum(map(len, transaction.encoded)))
 
 
+def _encode_slice(transaction: Transaction, keys: list[bytes]) -> int:
+    """Move the writes of the first keys from the buffer into a slice; returns how many."""
+    taken = list(map(transaction.writes.pop, keys))
+    payloads = list(map(itemgetter(PAYLOAD), taken))
+    if sum(map(len, payloads)) > PIECE_BYTES:
+        sizes = accumulate(map(len, payloads))
+        end = next(n for n, size in enumerate(sizes, 1) if size > PIECE_BYTES)
+        transaction.writes.update(zip(keys[end:], taken[end:], strict=True))
+        del keys[end:], taken[end:], payloads[end:]
+    writes = list(zip(map(itemgetter(VSHARD), taken), keys, payloads, strict=True))
+    is_one_index = keys[0][: PREFIX.size] == keys[-1][: PREFIX.size]
+    widen_spans(transaction.encoded_spans, [keys[0], keys[-1]] if is_one_index else keys)
+    transaction.encoded.append(encode_slice(writes))
+    transaction.encoded_counts.append(len(writes))
+    return len(writes)
+
+
 def _propose(
-    running: RunningTransactions, transaction: Transaction, catalog_change: bytes | None
+    running: RunningTransactions, transaction: Transaction, catalog_change: bytes | None, name: int
 ) -> list[Waiter[int]]:
     """Propose all of a transaction's entries, or, when one of them is refused, none.
 
@@ -128,7 +183,11 @@ def _propose(
     running.validate(transaction)
     entries: list[tuple[int, bytes, Any]] = []
     group_id = running.group.group_id
-    if transaction.encoded:
+    if name:
+        timestamp = running.timestamp_of_long(transaction)
+        steps = PreparedRows(name, ()), FinishPrepared(name, timestamp)
+        entries += [(group_id, encode_effects(step), step) for step in steps]
+    elif transaction.encoded:
         entries.append((group_id, *_long_entry(running, transaction)))
     elif transaction.writes:
         entries.append((group_id, *_rows_entry(running, transaction)))

@@ -8,7 +8,7 @@ are ordered by their timestamps (``nodedb.txn.routed_commit``).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.closing import is_settled
@@ -17,7 +17,9 @@ from nodedb.kv.recent_writes import ReadSet
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn import log_commit, requests, routed_commit
 from nodedb.txn.deferred import count_holders, defer_keys, waiting_check
+from nodedb.txn.disposal import FREED_AT_ONCE
 from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.prepared_rows import drop_left_over
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.store import StatementStore
@@ -28,18 +30,27 @@ from sql.errors import StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
+    from nodedb.txn.part import Part
     from nodedb.txn.relocation import RelocationStatus
     from nodedb.txn.router import Router
     from nodedb.txn.table_codec import TableCodec, Values
     from nodedb.waiter import Interrupts, Waiter
 
 SETTLE_SECONDS: Final = 0.001
+KEPT_COST: Final = 4
+"""Putting a write into a new buffer takes as long as undoing so many."""
 
 
 class TransactionManager(RunningTransactions):
     """The transactions of one node. Its ``router`` is None while there is one data group."""
 
     router: Router | None = None
+
+    def __init__(self, **parts: Any) -> None:
+        """Take what ``RunningTransactions`` does."""
+        super().__init__(**parts)
+        if not self.is_replicated:
+            drop_left_over(self)
 
     def route_by(self, router: Router) -> None:
         """Reach rows in several groups from now on; between two terms."""
@@ -217,13 +228,20 @@ class TransactionManager(RunningTransactions):
 
     def rollback_to(self, transaction: Transaction, mark: Mark, *, release_locks: bool) -> None:
         """Undo the writes since a mark; for a savepoint, the locks taken since go too."""
-        transaction.undo_to(mark)
+        self._undo(transaction, mark)
         if release_locks:
             released = transaction.held[mark.locks :]
             self.locks.release_since(transaction, mark.locks)
             if self.router is not None:
                 self.router.unlock_rows(transaction, released)
                 self.table_locks.follow(transaction)
+
+    def _undo(self, transaction: Transaction, mark: Mark) -> None:
+        """Restore the write buffer by the shorter way: from what stays, or from what goes."""
+        if len(transaction.undo) - mark.undo > max(FREED_AT_ONCE, KEPT_COST * mark.undo):
+            self.disposal.free(transaction.undo, transaction.writes)
+            transaction.keep_first(mark.undo)
+        transaction.undo_to(mark)
 
     def restart(self, transaction: Transaction) -> None:
         """Take a transaction back to its beginning: it keeps its age and its locks.
@@ -235,7 +253,7 @@ class TransactionManager(RunningTransactions):
             transaction.part.is_overtaken = False
         elif self.router is not None:
             self.router.leave(transaction)
-        transaction.undo_to(Mark(0, 0, 0))
+        self._undo(transaction, Mark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.snapshot = 0
 
@@ -345,10 +363,16 @@ class TransactionManager(RunningTransactions):
 
     def _note_commit(self, transaction: Transaction, *, is_counted: bool) -> None:
         self.commit_count += is_counted
-        transaction.part = None
+        if transaction.part is not None:
+            self._free_part(transaction, transaction.part)
+            transaction.part = None
         if transaction.moves and self.router is None:
             timestamp = max(self.group.newest_version(m.key)[0] for m in transaction.moves)
             self.note_moves(transaction, timestamp)
+
+    def _free_part(self, transaction: Transaction, part: Part) -> None:
+        if len(transaction.writes) + len(part.modes) > FREED_AT_ONCE:
+            self.disposal.free(*part.give_up_tables())
 
     def rollback(self, transaction: Transaction) -> None:
         """Forget the transaction's writes and release its locks. Idempotent."""
@@ -363,10 +387,13 @@ class TransactionManager(RunningTransactions):
         if transaction.reads is not None:
             self._forget_reads(transaction)
         if self.router is not None:
-            if transaction.part is not None:
+            if (part := transaction.part) is not None:
                 self.router.leave(transaction)
+                self._free_part(transaction, part)
             if not self.has_lives:
                 self.router.gateway_transactions.readmit(transaction)
+        if len(transaction.undo) > FREED_AT_ONCE or len(transaction.writes) > FREED_AT_ONCE:
+            self.disposal.free(transaction.undo, transaction.writes)
         transaction.forget_writes()
         self.locks.release_all(transaction)
         if self.has_lives:

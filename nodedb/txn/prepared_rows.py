@@ -7,7 +7,8 @@ makes it visible. Two kinds of transactions need that:
 * Those that have written more than ``LONG_BYTES``: an entry goes to each peer as one message, and
   what is behind it waits. Their rows come in pieces; the last entry is the decision.
 
-A new leader drops what its predecessors left without a decision (``catalog_commit``).
+A new leader drops what its predecessors left without a decision (``catalog_commit``). A node by
+itself has long transactions come in pieces too (``log_commit``), and drops them when it starts.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ async def prepare(
     leader_term = manager.leader_term
     try:
         if is_long(transaction):
-            await _send_pieces(manager, transaction, transaction_id)
+            await send_pieces(manager, transaction, transaction_id)
         await propose(manager, PreparedRows(transaction_id, tuple(_effects(transaction))))
     except StatementCompletionUnknown as error:
         # Whatever becomes of it: without a decision, which nobody asks for, it is dropped.
@@ -71,12 +72,11 @@ async def prepare(
         raise
 
 
-async def _send_pieces(
+async def send_pieces(
     manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
     """Send the encoded rows, one piece after the other; they leave the buffer as they go."""
-    encoded = transaction.encoded
-    transaction.encoded, transaction.encoded_counts = [], []
+    encoded, transaction.encoded = transaction.encoded, []
     encoded.reverse()
     first = 0
     while encoded:
@@ -150,6 +150,15 @@ def drop(manager: RunningTransactions, transaction_id: int) -> None:
                 return
 
     Runner(until_done(), _dropped).step()
+
+
+def drop_left_over(manager: RunningTransactions) -> None:
+    """Forget the pieces of commits that a node by itself did not live to finish."""
+    group = manager.group
+    for transaction_id in sorted(
+        group.pieces.counts.keys() - group.prepared - group.records.intents.keys()
+    ):
+        drop(manager, transaction_id)
 
 
 def _dropped(error: BaseException | None) -> None:

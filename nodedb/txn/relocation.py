@@ -38,7 +38,7 @@ from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.move_requests import PinVshards
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
-from nodedb.txn.part import Part
+from nodedb.txn.part import TAKEN_AT_ONCE, Part
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError
@@ -174,11 +174,12 @@ class Relocation:
         routing, writes, now = self._routing, transaction.writes, self._coordinator.now
         if not routing.is_moving and len(writes) <= PINNED_KEYS:
             return
-        left = {
-            vshard
-            for key, (_, _, vshard, _) in writes.items()
-            if key >= FIRST_TABLE_STORAGE_ID and key not in part.modes
-        }
+        left: set[int] = set()
+        for count, (key, (_, _, vshard, _)) in enumerate(writes.items(), 1):
+            if vshard not in left and key >= FIRST_TABLE_STORAGE_ID and key not in part.modes:
+                left.add(vshard)
+            if count % TAKEN_AT_ONCE == 0:
+                await self._coordinator.pause(0.0)
         if len(writes) <= PINNED_KEYS:
             left &= routing.wanted.keys()
         deadline = now() + REQUEST_SECONDS

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.keys import vshard_of
-from nodedb.txn.scan import BATCH_ROWS, FIRST_BATCH_ROWS, BufferedScan, in_order
+from nodedb.txn.scan import BATCH_ROWS, EMPTY_READS_MAX, FIRST_BATCH_ROWS, BufferedScan, in_order
 from sql.executor.store import Cursor, KeySpan, NotPushedDown, PushdownMessage
 from sql.planner.portable import unpack_groups
 
@@ -125,6 +125,7 @@ class RoutedScan(BufferedScan):
             before_command=keys.before_command,
             reverse=reverse,
             limit=limit,
+            give_way=keys.router.running.give_way,
         )
         self._keys = keys
         self.pushdown: PushdownMessage | None = None
@@ -136,7 +137,10 @@ class RoutedScan(BufferedScan):
 
     async def next_batch(self) -> list[Item]:
         """Return the next rows, at most ``BATCH_ROWS``; [] at the end."""
+        empty_count = 0
         while self._ranges:
+            while self._sort_some():
+                await self._pause()
             start, end = self._ranges.pop()
             if start >= end:
                 continue
@@ -149,6 +153,10 @@ class RoutedScan(BufferedScan):
                 self._ranges.append((start, bound) if self._reverse else (bound, end))
             if items:
                 return items
+            empty_count += bound is not None
+            if empty_count == EMPTY_READS_MAX:
+                empty_count = 0
+                await self._pause()  # Groups that are led here answer at once.
         return []
 
     async def _fetch(self, start: bytes, end: bytes, limit: int) -> tuple[list[Item], bytes | None]:

@@ -19,6 +19,7 @@ from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
 from nodedb.lives.calls import started
 from nodedb.txn.moves import follow, follow_own
+from nodedb.txn.row_batches import BATCH_ROWS_MIN
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, Transaction
 from sql.catalog.keys import key_positions
@@ -253,6 +254,9 @@ class RowLocks:
         """Lock rows by their clustering key and tell which changed since they were read."""
         codec = codec_of(table)
         mode = STRENGTHS[strength]
+        if len(rows) >= BATCH_ROWS_MIN and self._lock_unchanged(codec, rows, mode):
+            # Three times as fast as the class's own constructor.
+            return [tuple.__new__(LockedRow, (row, False)) for row in rows]
         places: Sequence[ShardedKey] = ()
         moves: Sized = self._manager.moves
         if (routed := self._routed) is not None:
@@ -276,6 +280,20 @@ class RowLocks:
         if routed and routed.at_leaders and not self._transaction.is_snapshot:
             await routed.check_followed(places)
         return locked
+
+    def _lock_unchanged(self, codec: TableCodec, rows: Sequence[Row], mode: int) -> bool:
+        """Lock rows without a step for each, if all are free and as this statement has read them.
+
+        False, and none is locked, otherwise.
+        """
+        if self._routed is not None:
+            return False
+        keys, transaction = codec.keys_of(rows), self._transaction
+        return (
+            transaction.writes.keys().isdisjoint(keys)
+            and self._group.read_values(keys, self.timestamp) is not None
+            and self._manager.locks.claim_all(transaction, keys, mode)
+        )
 
     async def _wait_for_row(
         self, table: Table, key: bytes, mode: int, wait: WaitPolicy, purpose: str
@@ -497,7 +515,7 @@ def _not_serializable(what: str) -> SerializationFailure:
 
 def _writes(owner: LockOwner, key: bytes) -> bool:
     """Tell whether the holder of a key's lock is about to change what is there."""
-    return isinstance(owner, Transaction) and (key in owner.writes or bool(owner.encoded))
+    return isinstance(owner, Transaction) and (key in owner.writes or bool(owner.encoded_counts))
 
 
 def _has_same_keys(codec: TableCodec, row: Row, payload: bytes | None) -> bool:

@@ -156,7 +156,8 @@ class RowReads(RowLocks):
         return RoutedAggregate(self._routed, ranges, form, vshards_of(codec, spans))
 
     def _has_written_in(self, ranges: Sequence[tuple[bytes, bytes]]) -> bool:
-        return any(self._transaction.keys_between(start) is not None for start, _ in ranges)
+        keys_between, before = self._transaction.keys_between, self.before_command
+        return any(keys_between(start, before) is not None for start, _ in ranges)
 
     def scan_stored(self, table: Table) -> StoredScan:
         """Scan all clustered rows in key order, in the form in which they are stored."""
@@ -205,7 +206,11 @@ class RowReads(RowLocks):
         for key in keys:
             if None not in key:
                 start = space.partial(key)
-                entries += self._first_items([(start, prefix_end(start))], None)
+                ranges = [(start, prefix_end(start))]
+                found, rest = self._first_items(ranges, None)
+                entries += found
+                while rest is not None and (found := await rest.next_batch()):
+                    entries += found
             ends.append(len(entries))
         rows = self._rows_of(codec, index, entries, columns) if entries else []
         return [rows[start:end] for start, end in pairwise(ends)]
@@ -226,25 +231,33 @@ class RowReads(RowLocks):
         codec = codec_of(table)
         index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
         space = codec.rows if index is None else index.entries
-        found = self._first_items(space.ranges(spans), count, reverse=reverse)
+        found, rest = self._first_items(space.ranges(spans), count, reverse=reverse)
+        if rest is not None:
+            return None
         return self._rows_of(codec, index, found, columns) if found else []
 
     def _first_items(
         self, ranges: list[tuple[bytes, bytes]], count: int | None, *, reverse: bool = False
-    ) -> list[Item]:
-        """Return the first so many keys of some ranges, None: all, with what they hold."""
+    ) -> tuple[list[Item], BufferedScan | None]:
+        """Return the first so many keys of some ranges, None: all, with what they hold.
+
+        Where that takes long, some of them and the scan of the rest.
+        """
         found: list[Item] = []
         if len(ranges) == 1 and not self._transaction.writes and self._reads is None:
             start, end = ranges[0]
             limit = count or FIRST_BATCH_ROWS
             found, bound = self._group.scan(start, end, self.timestamp, limit, reverse=reverse)
             if bound is None or len(found) == count:
-                return found
+                return found, None
             ranges = [(start, bound) if reverse else (bound, end)]
         source = self.scan_keys(ranges, reverse=reverse, limit=count)
-        while (count is None or len(found) < count) and (items := source.next_items()):
+        while (count is None or len(found) < count) and not source.is_done:
+            items = source.some_items()
+            if not items and not source.is_done:
+                return found, source
             found += items
-        return found[:count]
+        return found[:count], None
 
     def _rows_of(
         self,
@@ -283,6 +296,7 @@ class RowReads(RowLocks):
             reverse=reverse,
             limit=limit,
             reads=self._reads,
+            give_way=self._manager.give_way,
         )
 
     async def count_keys(self, start: bytes, end: bytes, enough: int) -> int:

@@ -32,6 +32,7 @@ from nodedb.kv.recent_writes import RecentWrites
 from nodedb.kv.served_group import wake
 from nodedb.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
 from nodedb.txn.checks import ALL_CHECKS, Checks
+from nodedb.txn.disposal import Disposal
 from nodedb.txn.moves import Moves
 from nodedb.txn.table_locks import TableLocks
 from nodedb.txn.timestamps import LocalTimestamps, leader_has_changed
@@ -82,7 +83,7 @@ class RunningTransactions:
     __slots__ = (
         "_active", "_bytes_max", "_clock", "_finished", "_id_step", "_next_id", "_requests",
         "_snapshot_age_seconds_max", "allocate_timestamp", "change_count", "checks", "commit_count",
-        "finishing_count", "group", "has_lives", "is_replicated", "leader_term", "life",
+        "disposal", "finishing_count", "group", "has_lives", "is_replicated", "leader_term", "life",
         "lock_waits", "locks", "memory", "moves", "needed_snapshots", "outcome_of", "recent_writes",
         "replicator", "rollback_count", "schedule", "table_locks", "timestamps", "written",
     )  # fmt: skip
@@ -108,6 +109,8 @@ class RunningTransactions:
         """
         self.group = group
         self.locks = LockTable()
+        self.disposal = Disposal(schedule)
+        self.locks.run_later = self.disposal.add
         self.lock_waits = LockWaits(self.locks, schedule, clock)
         self.table_locks = TableLocks(
             self.locks, self.lock_waits, schedule, clock, lambda: self.has_lives
@@ -122,7 +125,7 @@ class RunningTransactions:
         self.memory = memory
         """Of the node: whoever is about to hold much asks it."""
         if memory is not UNLIMITED:
-            memory.give_up = group.kept.clear
+            memory.give_up = self._give_up_memory
         self._next_id = self._id_step = 1
         self._active: dict[int, Transaction] = {}
         self.recent_writes = RecentWrites()
@@ -149,6 +152,10 @@ class RunningTransactions:
         """Names of requests whose commit was begun in this term, until they are recorded."""
         self.outcome_of = outcome_of or _always_applied
         """Why the metadata group refused the entry at an index, "" if it did not."""
+
+    def _give_up_memory(self) -> None:
+        self.disposal.finish()
+        self.group.kept.clear()
 
     @property
     def is_committing(self) -> bool:
@@ -305,6 +312,12 @@ class RunningTransactions:
         if transaction.reads is not None:
             transaction.reads = None
             self.recent_writes.unwatch(transaction.id)
+
+    async def give_way(self) -> None:
+        """Let all else that is ready run."""
+        waiter: Waiter[None] = Waiter()
+        self.schedule.soon(partial(wake, waiter))
+        await waiter
 
     async def pause(self, seconds: float) -> None:
         """Let time pass."""

@@ -34,6 +34,8 @@ _FEW_BYTES: Final = 1 << 16
 """Ranges are read together up to so much: each batch has its own cost above."""
 _RUN_ROWS_MIN: Final = 32
 """Fewer rows are found one by one."""
+EMPTY_READS_MAX: Final = 4
+"""After so many reads in a row that find no row and are not the last, a scan lets others run."""
 
 
 class BufferedScan:
@@ -44,6 +46,7 @@ class BufferedScan:
 
     __slots__ = (
         "_before_command",
+        "_give_way",
         "_group",
         "_limit",
         "_ranges",
@@ -64,8 +67,13 @@ class BufferedScan:
         reverse: bool,
         limit: int | None,
         reads: ReadSet | None = None,
+        give_way: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        """Start before the first range; ``reads`` takes down what the batches cover."""
+        """Start before the first range; ``reads`` takes down what the batches cover.
+
+        ``give_way`` lets others run while ``next_batch`` finds no row for long.
+        """
+        self._give_way = give_way
         self._reads = reads
         self._group = group
         self._transaction = transaction
@@ -83,14 +91,29 @@ class BufferedScan:
         return not self._ranges
 
     async def next_batch(self) -> list[Item]:
-        """Do as ``next_items``; where groups have to be asked this is the only way."""
-        return self.next_items()
+        """Do as ``next_items``, and let others run; where groups are asked this is the only way."""
+        while not (items := self.some_items()) and self._ranges:
+            await self._pause()
+        return items
+
+    async def _pause(self) -> None:
+        if self._give_way is not None:
+            await self._give_way()
+            self._transaction.interrupts.check()
 
     def next_items(self) -> list[Item]:
         """Return the next batch, at most ``BATCH_ROWS``; [] at the end."""
+        while not (items := self.some_items()) and self._ranges:
+            pass
+        return items
+
+    def some_items(self) -> list[Item]:
+        """Do as ``next_items`` for a few milliseconds at most: [] need not be the end."""
         found: list[Item] = []
-        limit, byte_count = self._limit, 0
-        while self._ranges:
+        limit, byte_count, empty_count = self._limit, 0, 0
+        while self._ranges and empty_count < EMPTY_READS_MAX:
+            if self._transaction.writes and self._sort_some():
+                return found
             start, end = self._ranges.pop()
             if start >= end:
                 continue
@@ -109,23 +132,43 @@ class BufferedScan:
                 found += items
                 if bound is not None or len(found) == limit or byte_count >= _FEW_BYTES:
                     break
+            elif bound is not None:
+                empty_count += 1
         fitting = BATCH_BYTES * len(found) // byte_count if byte_count > BATCH_BYTES else BATCH_ROWS
         self._limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
         return found
 
+    def _sort_some(self) -> bool:
+        """Sort some of very many own writes that the next range needs; False: there are few."""
+        start, transaction = self._ranges[-1][0], self._transaction
+        if not transaction.is_unsorted(start, self._before_command):
+            return False
+        transaction.sort_some(start, self._before_command)
+        return True
+
+    def _may_meet_writes(self, start: bytes) -> bool:
+        transaction, before = self._transaction, self._before_command
+        return (
+            transaction.is_unsorted(start, before)
+            or transaction.keys_between(start, before) is not None
+        )
+
     def next_values(self) -> list[bytes] | None:
         """Return the values of the next batch, headers included; [] at the end.
 
-        None when only ``next_items`` can tell: descending, or over the transaction's own writes.
+        None when only ``next_batch`` or ``next_items`` can tell: descending, over the transaction's
+        own writes, or where no row was found for long.
         """
         if self._reverse:
             return None
         transaction = self._transaction
         found: list[bytes] = []
-        limit, byte_count = self._limit, 0
+        limit, byte_count, empty_count = self._limit, 0, 0
         while self._ranges:
             start, end = self._ranges[-1]
-            if start < end and transaction.writes and transaction.keys_between(start) is not None:
+            if empty_count == EMPTY_READS_MAX or (
+                start < end and transaction.writes and self._may_meet_writes(start)
+            ):
                 return found or None
             self._ranges.pop()
             if start >= end:
@@ -144,6 +187,8 @@ class BufferedScan:
                 byte_count += sum(map(len, values))
                 if byte_count >= _FEW_BYTES:
                     break
+            elif bound is not None:
+                empty_count += 1
         self._limit = min(limit * 4, BATCH_ROWS)
         return found
 
@@ -153,7 +198,7 @@ class BufferedScan:
             return None
         start, end = self._ranges[0]
         transaction = self._transaction
-        if start >= end or (transaction.writes and transaction.keys_between(start) is not None):
+        if start >= end or (transaction.writes and self._may_meet_writes(start)):
             return None
         return start, end
 
@@ -196,7 +241,7 @@ class BufferedScan:
         Returns at most ``limit`` of both together, and the bound that these cover.
         """
         transaction, reverse = self._transaction, self._reverse
-        keys = transaction.keys_between(start)
+        keys = transaction.keys_between(start, self._before_command)
         if keys is None:
             return items, bound
         if bound is not None:

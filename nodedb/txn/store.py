@@ -11,7 +11,6 @@ because the lock on the key (present or absent) makes that state final for us.
 
 from __future__ import annotations
 
-from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
@@ -21,6 +20,7 @@ from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.txn.deferred import count_holders
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.routed_keys import RoutedKeys
+from nodedb.txn.row_batches import BATCH_ROWS_MIN, delete_all, enter_all, insert_all, update_all
 from nodedb.txn.row_locks import STRENGTHS
 from nodedb.txn.row_reads import RowReads
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, index_values
@@ -46,8 +46,6 @@ if TYPE_CHECKING:
 
 _NO_MAKERS: Final[dict[int, Any]] = {}
 _ROWID_TRIES: Final = 16
-_SEEK_ROWS: Final = 8
-"""From so many rows on, one look whether the range of their keys is empty pays off."""
 
 
 class StatementStore(RowReads):
@@ -138,30 +136,38 @@ class StatementStore(RowReads):
             rows = await self._with_rowids(codec, rows)
             if is_fresh and not codec.filled_indexes:
                 # Nobody else can know fresh row ids: there is nothing to lock or to look up.
-                encode_key, clustering_of = codec.rows.key, codec.clustering_of
-                self._put_fresh(codec, [encode_key(clustering_of(row)) for row in rows], rows)
+                self._put_fresh(codec, codec.keys_of(rows), rows)
                 return
         if self._routed is not None:
             if await self._insert_alone(codec, rows):
                 return
             await self._routed.lock_to_write(codec, makers, (), rows)
+        elif self._is_batch(rows) and insert_all(self._manager, self._transaction, codec, rows):
+            return
         at = 0
         while (at := self._insert_from(codec, makers, rows, at)) < len(rows):
             await self.acquire(*self.contended)
             if self._routed is not None and self._manager.has_lives:
                 await self._routed.lock_to_write(codec, makers, (), rows[at : at + 1])
 
+    def _is_batch(self, rows: Sequence[Row]) -> bool:
+        """Tell whether rows are worth a try of ``nodedb.txn.row_batches``."""
+        return len(rows) >= BATCH_ROWS_MIN and self._routed is None
+
     async def _insert_alone(self, codec: TableCodec, rows: Sequence[Row]) -> bool:
         """Insert rows without locks, if the table is this transaction's and has none among them."""
         is_alone = self._manager.locks.holds(self._transaction, codec.table.id, ACCESS_EXCLUSIVE)
-        if not is_alone or len(rows) < _SEEK_ROWS or codec.filled_indexes:
+        if not is_alone or len(rows) < BATCH_ROWS_MIN or codec.filled_indexes:
             return False
         assert self._routed is not None
-        keys = list(map(codec.key_of, rows))
+        keys = codec.keys_of(rows)
         await self.catch_up()
         if await self._routed.has_rows(min(keys), max(keys) + b"\0", self._fresh_timestamp()):
             return False
-        return self._insert_fresh(codec, keys, rows)
+        if len(set(keys)) < len(keys) or not self._transaction.writes.keys().isdisjoint(keys):
+            return False
+        self._put_fresh(codec, keys, rows)
+        return True
 
     def insert_row(self, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
         """Insert one row as ``insert`` does; False when a key is locked by somebody else."""
@@ -252,14 +258,12 @@ class StatementStore(RowReads):
         get: Callable[[bytes], bytes | None] = self._versions.newest
         # With makers others may get a turn before the last row is in, and write there.
         if (
-            len(keys) >= _SEEK_ROWS
+            len(keys) >= BATCH_ROWS_MIN
             and not makers
             and self._routed is None
             and not self._group.has_keys(min(keys), max(keys))
         ):
             get = _absent
-            if not indexes and self._insert_fresh(codec, keys, rows[at:] if at else rows):
-                return len(rows)
         byte_count = 0
         try:
             for key in keys:
@@ -274,6 +278,7 @@ class StatementStore(RowReads):
                     raise self._taken(key, primary_violation(codec, clustering_of(row)))
                 if indexes and not self._enter(codec, makers, row, key):
                     return at
+                writes, undo = transaction.writes, transaction.undo  # A maker may have rolled back.
                 if write is not None:
                     transaction.note_move(len(undo), key, None)
                 payload = encode(row)
@@ -310,42 +315,10 @@ class StatementStore(RowReads):
         reads.add_key(key)
         return violation
 
-    def _insert_fresh(self, codec: TableCodec, keys: Sequence[bytes], rows: Sequence[Row]) -> bool:
-        """Insert rows whose keys no committed row has, without a step per row.
-
-        False, and nothing is done, when a key is locked, was written before or comes twice: the
-        caller then looks at one after the other.
-        """
-        transaction = self._transaction
-        locks = self._manager.locks
-        # Where nobody else may read the table, nobody locks its rows: a table just emptied or
-        # rewritten is filled without a million locks.
-        is_alone = locks.holds(transaction, codec.table.id, ACCESS_EXCLUSIVE)
-        may_be_unlocked = is_alone or codec.rowid_position >= 0
-        if may_be_unlocked and (
-            len(set(keys)) < len(keys) or not transaction.writes.keys().isdisjoint(keys)
-        ):
-            return False
-        if not is_alone and not locks.claim_all(transaction, keys):
-            return False
-        self._put_fresh(codec, keys, rows)
-        return True
-
     def _put_fresh(self, codec: TableCodec, keys: Sequence[bytes], rows: Sequence[Row]) -> None:
         """Buffer rows under keys that are this statement's alone."""
-        transaction = self._transaction
-        writes = transaction.writes
-        payloads = list(map(codec.encode, rows))
-        if codec.vshard_positions:
-            clustering_of, vshard = codec.clustering_of, codec.vshard
-            vshards = [vshard(key, clustering_of(row)) for key, row in zip(keys, rows, strict=True)]
-        else:
-            vshards = [VSHARDS[crc32(key[6:]) % VSHARD_COUNT] for key in keys]
-        command, older = repeat(transaction.command), repeat(None)
-        writes.update(zip(keys, zip(command, payloads, vshards, older, strict=False), strict=True))
-        transaction.undo += keys
-        transaction.byte_count += sum(map(len, keys)) + sum(map(len, payloads))
-        transaction.check_size()
+        payloads, vshards = list(map(codec.encode, rows)), codec.vshards_of(keys, rows)
+        self._transaction.put_all(keys, payloads, vshards, are_new=True)
 
     def _enter(self, codec: TableCodec, makers: dict[int, Any], row: Row, key: bytes) -> bool:
         """Write a new row's index entries.
@@ -409,6 +382,10 @@ class StatementStore(RowReads):
         """
         codec = codec_of(access.table)
         index = codec.index_by_id[index_id]
+        if self._is_batch(rows) and enter_all(
+            self._manager, self._transaction, codec, index, rows, is_alone=True
+        ):
+            return
         makers = dict(access.makers)
         put = self._transaction.put
         for row in rows:
@@ -501,6 +478,10 @@ class StatementStore(RowReads):
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, old_rows, new_rows)
+        elif self._is_batch(old_rows) and update_all(
+            self._manager, self._transaction, codec, old_rows, new_rows
+        ):
+            return
         for old, new in zip(old_rows, new_rows, strict=True):
             while not self.update_row(codec, makers, old, new):
                 await self.acquire(*self.contended)
@@ -616,6 +597,8 @@ class StatementStore(RowReads):
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, rows, ())
+        elif self._is_batch(rows) and delete_all(self._manager, self._transaction, codec, rows):
+            return
         for row in rows:
             while not self.delete_row(codec, makers, row):
                 await self.acquire(*self.contended)

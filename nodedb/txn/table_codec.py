@@ -15,17 +15,19 @@ of a deferrable constraint; the others live with their row (ARCHITECTURE section
 
 from __future__ import annotations
 
+from itertools import chain
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of
+from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of, vshards_of_keys
 from nodedb.storage.key_codec import (
     KeyColumn,
     is_decodable,
     key_decoder,
     key_encoder,
+    keys_encoder,
     prefix_encoder,
     prefix_end,
     prefix_measure,
@@ -67,13 +69,20 @@ class EntryReader(NamedTuple):
 class KeySpace:
     """One index's keys: ``key`` encodes all columns; spans of values become ranges of bytes."""
 
-    __slots__ = ("_columns", "_prefixes", "key", "prefix")
+    __slots__ = ("_columns", "_of_rows", "_prefixes", "key", "prefix")
 
     def __init__(self, prefix: bytes, columns: Sequence[KeyColumn]) -> None:
         self.prefix = prefix
         self._columns = tuple(columns)
         self.key = key_encoder(self._columns, prefix)
         self._prefixes = {len(self._columns): self.key}
+        self._of_rows: Callable[[Sequence[Row]], list[bytes]] | None = None
+
+    def keys_of(self, rows: Sequence[Row], positions: Sequence[int]) -> list[bytes]:
+        """Encode the keys of many rows, whose key columns always stand at these positions."""
+        if self._of_rows is None:
+            self._of_rows = keys_encoder(self._columns, positions, self.prefix)
+        return self._of_rows(rows)
 
     def partial(self, values: Values) -> bytes:
         """Encode the first ``len(values)`` key columns."""
@@ -147,6 +156,7 @@ class IndexCodec:
         "is_unique",
         "nulls_distinct",
         "own_columns",
+        "positions",
     )
 
     def __init__(self, table: Table, index: Index) -> None:
@@ -163,6 +173,8 @@ class IndexCodec:
         self.columns = (
             None if -1 in positions or index.predicate is not None else _getter(positions)
         )
+        self.positions = (*positions, *table.clustering_key)
+        """Of the columns of ``entries`` in a row; -1 for an expression."""
         own = [
             KeyColumn(_key_type(table, key), key.descending, key.nulls_first) for key in index.keys
         ]
@@ -190,6 +202,15 @@ class IndexCodec:
         if self.is_unique and not (self.nulls_distinct and None in values):
             return self._unique_space.key(values), True
         return self.entries.key(values + clustering), False
+
+    def keys_of(self, rows: Sequence[Row]) -> list[bytes] | None:
+        """Return the keys of many rows' entries; None if a unique one conflicts with nothing."""
+        assert self.columns is not None
+        if not self.is_unique:
+            return self.entries.keys_of(rows, self.positions)
+        if self.nulls_distinct and None in chain.from_iterable(map(self.columns, rows)):
+            return None
+        return self._unique_space.keys_of(rows, self.positions[: len(self.own_columns)])
 
     def shared_key(self, values: Values) -> bytes | None:
         """Return what all entries of one deferrable unique key start with; None: no conflict."""
@@ -257,6 +278,7 @@ class TableCodec:
         "encode_clustering",
         "filled_indexes",
         "has_numbers",
+        "has_plain_indexes",
         "index_by_id",
         "indexes",
         "rowid_position",
@@ -289,6 +311,11 @@ class TableCodec:
         self.decode_clusterings = key_codec.batch_decoder(None)
         self.indexes = tuple(IndexCodec(table, index) for index in table.indexes)
         self.filled_indexes = tuple(index for index in self.indexes if index.is_filled)
+        self.has_plain_indexes = all(
+            index.columns is not None and index.is_public and not index.is_deferrable
+            for index in self.indexes
+        )
+        """Each has an entry of columns for each row, and needs no check later."""
         self.index_by_id = {index.index_id: index for index in self.indexes}
         hidden = [column.position for column in clustering if column.hidden]
         self.rowid_position = hidden[0] if hidden else -1
@@ -313,6 +340,21 @@ class TableCodec:
     def key_of(self, row: Row) -> bytes:
         """Return the storage key of a row."""
         return self.rows.key(self.clustering_of(row))
+
+    def keys_of(self, rows: Sequence[Row]) -> list[bytes]:
+        """Return the storage keys of many rows."""
+        return self.rows.keys_of(rows, self.table.clustering_key)
+
+    def pointers_of(self, rows: Sequence[Row]) -> list[bytes]:
+        """Return what the index entries of many rows hold."""
+        columns = [map(itemgetter(position), rows) for position in self.table.clustering_key]
+        return list(map(self.encode_clustering, zip(*columns, strict=True)))
+
+    def vshards_of(self, keys: Sequence[bytes], rows: Sequence[Row]) -> list[int]:
+        """Return the vshards of many rows, which have these keys."""
+        if self.vshard_positions:
+            return list(map(self.vshard, keys, map(self.clustering_of, rows)))
+        return vshards_of_keys(keys)
 
     def clustering_in(self, key: bytes) -> Values | None:
         """Return the clustering key that a row's storage key was made of, None if it hides it."""

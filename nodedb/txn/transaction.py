@@ -10,6 +10,8 @@ deletes; ``older`` is the same key's previous buffered write, or None. A bulk lo
 them.
 """
 
+from collections import Counter
+from itertools import repeat
 from sys import getsizeof
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -21,7 +23,7 @@ from nodedb.waiter import Interrupts
 from sql.errors import OutOfMemory
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
+    from collections.abc import Callable, Hashable, Sequence
 
     from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.locks import LockRequest
@@ -48,6 +50,8 @@ BUFFERED_BYTES: Final = 200
 """What a buffered write takes besides its key and payload, at least."""
 COMMIT_COPIES: Final = 3
 """Of what is written: slices, the entry of the log, and the batch that this one is in."""
+SORTED_AT_ONCE: Final = 4096
+"""Of the undo log, for a scan that lets others run."""
 
 
 class UniqueCheck(NamedTuple):
@@ -229,6 +233,23 @@ class Transaction:
         if self.byte_count > self._bytes_asked:
             self.check_size()
 
+    def put_all(
+        self,
+        keys: "Sequence[bytes]",
+        payloads: "Sequence[bytes]",
+        vshards: "Sequence[int]",
+        *,
+        are_new: bool = False,
+    ) -> None:
+        """Do as ``put`` for many; ``are_new``: they differ, and none was written before."""
+        writes = self.writes
+        older = repeat(None) if are_new else map(writes.get, keys)
+        made = zip(repeat(self.command), payloads, vshards, older, strict=False)
+        writes.update(zip(keys, made, strict=True))
+        self.undo += keys
+        self.byte_count += sum(map(len, keys)) + sum(map(len, payloads))
+        self.check_size()
+
     def enter_nested(self) -> None:
         """Begin a command that sees what the running statement has written so far."""
         self.command += COMMAND_STEP + 1
@@ -276,24 +297,48 @@ class Transaction:
             write = write[OLDER]
         return write
 
-    def keys_between(self, start: bytes) -> "SortedList[bytes] | None":
+    def keys_between(
+        self, start: bytes, before_command: int = COMMAND_MAX
+    ) -> "SortedList[bytes] | None":
         """Return the sorted buffered keys of ``start``'s index, None when there are none.
 
-        They may hold keys that were undone, and keys twice.
+        They may hold keys that were undone, and keys twice. Those that only ``before_command`` and
+        later ones have written may be missing.
         """
         if not self.writes:
             return None
+        return self._sort(start, before_command, len(self.undo)).keys or None
+
+    def is_unsorted(self, start: bytes, before_command: int) -> bool:
+        """Tell whether ``keys_between`` would take long, unless ``sort_some`` is called first."""
+        if len(self.undo) <= SORTED_AT_ONCE:
+            return False
+        index_keys = self._sorted.get(start[:PREFIX_BYTES])
+        taken = 0 if index_keys is None else index_keys.taken
+        return self._is_seen(taken + SORTED_AT_ONCE, before_command)
+
+    def sort_some(self, start: bytes, before_command: int) -> None:
+        """Do a few milliseconds of the work of ``keys_between``."""
+        self._sort(start, before_command, SORTED_AT_ONCE)
+
+    def _sort(self, start: bytes, before_command: int, count: int) -> _IndexKeys:
         prefix = start[:PREFIX_BYTES]
         index_keys = self._sorted.get(prefix)
         if index_keys is None:
             index_keys = self._sorted[prefix] = _IndexKeys()
-        undo = self.undo
         taken = index_keys.taken
-        if taken < len(undo):
-            fresh = undo[taken:] if taken else undo
+        if self._is_seen(taken, before_command):
+            fresh = self.undo[taken : taken + count]
             index_keys.keys.update({key for key in fresh if key.startswith(prefix)})
-            index_keys.taken = len(undo)
-        return index_keys.keys or None
+            index_keys.taken += len(fresh)
+        return index_keys
+
+    def _is_seen(self, at: int, before_command: int) -> bool:
+        """Tell whether an entry of the undo log, or a later one, may be of an earlier command.
+
+        Commands only grow along it. So a statement that scans while it writes sorts nothing.
+        """
+        return at < len(self.undo) and self.visible(self.undo[at], before_command) is not None
 
     def mark(self) -> Mark:
         """Return the present point."""
@@ -321,6 +366,21 @@ class Transaction:
         for index_keys in self._sorted.values():
             index_keys.taken = min(index_keys.taken, len(undo))
 
+    def keep_first(self, count: int) -> None:
+        """Go on with a new buffer of the first so many writes, however many follow them.
+
+        The old ``writes`` and ``undo`` stay as they are, for the caller to free.
+        """
+        undo, writes = self.undo[:count], {}
+        self.byte_count = 0
+        for key, kept in Counter(undo).items():
+            newest_first = [self.writes[key]]
+            while (older := newest_first[-1][OLDER]) is not None:
+                newest_first.append(older)
+            writes[key] = newest_first[-kept]
+            self.byte_count += sum(len(key) + len(each[PAYLOAD]) for each in newest_first[-kept:])
+        self.writes, self.undo, self._sorted = writes, undo, {}
+
     def forget_cleared(self) -> None:
         """Commit nothing of storage that only this transaction has known, not even its end."""
         prefixes = tuple(self.cleared)
@@ -336,7 +396,7 @@ class Transaction:
         self.writes = {}
         self.forget_undo()
         self.byte_count = 0
-        if self.encoded:
+        if self.encoded_counts:
             self.encoded = []
             self.encoded_counts = []
         self.moves.clear()

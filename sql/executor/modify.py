@@ -11,6 +11,7 @@ reading and locking is taken in its newest version, and the condition is evaluat
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from sql.binder.conflict import no_arbiter
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 AFFECTED: Final = "executor.affected_rows"
+_has_changed: Final = attrgetter("changed")
 
 
 class ModifyNode(PlanNode):
@@ -324,20 +326,10 @@ class ChangeNode(ModifyNode):
         self, rows: list[Row], context: ExecutionContext
     ) -> tuple[list[Row], list[Row]]:
         """Lock the target rows; returns (newest target rows, joined rows with them in place)."""
-        key = self.target.table.clustering_key
-        positions = self._positions
-        touched: set[Row] = context.cache[self]
-        olds, joined = [], []
-        for row in rows:
-            old = row if self._whole else tuple([row[p] for p in positions])
-            if self._joined:
-                identity = tuple([old[p] for p in key])
-                if identity in touched or None in identity:
-                    continue
-                touched.add(identity)
-            olds.append(old)
-            joined.append(row)
+        olds, joined = (rows, rows) if self._whole else self._targets(rows, context)
         results = await self.lock(olds, joined, context)
+        if not any(map(_has_changed, results)):
+            return olds, joined
         newest, final = [], []
         for (current, changed), row in zip(results, joined, strict=True):
             if (changed and self._is_done(self.old_row(row), context)) or current is None:
@@ -351,6 +343,23 @@ class ChangeNode(ModifyNode):
             newest.append(current)
             final.append(row)
         return newest, final
+
+    def _targets(self, rows: list[Row], context: ExecutionContext) -> tuple[list[Row], list[Row]]:
+        """Return the target rows that come for the first time, and the rows that they are in."""
+        key = self.target.table.clustering_key
+        positions = self._positions
+        touched: set[Row] = context.cache[self]
+        olds, joined = [], []
+        for row in rows:
+            old = tuple([row[p] for p in positions])
+            if self._joined:
+                identity = tuple([old[p] for p in key])
+                if identity in touched or None in identity:
+                    continue
+                touched.add(identity)
+            olds.append(old)
+            joined.append(row)
+        return olds, joined
 
     def _is_done(self, old: Row, context: ExecutionContext) -> bool:
         """Tell whether another part of the statement has changed a row; 27000 if a program has."""
@@ -487,6 +496,8 @@ class UpdateNode(ChangeNode):
             raise fault
         if changes is not None:
             changes.updated(olds, news, self._changed)
+        if self._returning is None:
+            return news  # Only counted.
         return [new + row for new, row in zip(news, joined, strict=True)]
 
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import pytest
 
+from nodedb.schema_change import build, index_order
+from nodedb.txn import sliced_sort
 from tests.unit.nodedb.schema_change.online import KINDS, World, run_until_power_loss, small_batches
 
 SEEDS = 40
@@ -19,6 +21,21 @@ MANY_SEEDS = range(10_000, 11_000)
 def test_the_index_equals_the_table(
     kind: str, batch_rows: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    check_seeds(kind, batch_rows, range(SEEDS), monkeypatch)
+
+
+def in_index_order(monkeypatch: pytest.MonkeyPatch, stretch_bytes: int) -> None:
+    monkeypatch.setattr(build, "UNORDERED_ROWS", 0)
+    monkeypatch.setattr(index_order, "STRETCH_BYTES_MAX", stretch_bytes)
+    monkeypatch.setattr(sliced_sort, "RUN_KEYS", 3)
+
+
+@pytest.mark.parametrize("kind", ["plain", "unique"])
+@pytest.mark.parametrize(("batch_rows", "stretch_bytes"), [(1, 300), (2, 1 << 20), (100, 1 << 20)])
+def test_the_index_equals_the_table_when_it_is_filled_in_its_order(
+    kind: str, batch_rows: int, stretch_bytes: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    in_index_order(monkeypatch, stretch_bytes)
     check_seeds(kind, batch_rows, range(SEEDS), monkeypatch)
 
 
@@ -73,8 +90,14 @@ def test_no_writer_is_the_victim_of_a_build() -> None:
         assert world.deadlocks == 0, seed
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_a_build_survives_losses_of_power(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("kind", "stretch_bytes"), [*((kind, 0) for kind in KINDS), ("plain", 300), ("unique", 300)]
+)
+def test_a_build_survives_losses_of_power(
+    kind: str, stretch_bytes: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if stretch_bytes:
+        in_index_order(monkeypatch, stretch_bytes)
     small_batches(monkeypatch, 2)
     crashes = resumed = 0
     for seed in range(SEEDS):

@@ -1,0 +1,122 @@
+"""Writes become the newest versions of their keys, in the two spaces of ``nodedb.kv.group``.
+
+What they replace moves to ``history``, and the keys and bytes of each vshard are counted. A key
+whose version is as new as the write, or newer, stays as it is with its part of the counts: the
+write was applied before a crash.
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from nodedb.kv.keys import HEADER, HEADER_BYTES, VSHARD_HEADERS, history_key
+from nodedb.storage.key_parts import INVERTED
+
+if TYPE_CHECKING:
+    from array import array
+
+    from nodedb.kv.effects import Write
+    from nodedb.storage.engine import KeyValue, Space
+
+_TIMESTAMP: Final = struct.Struct(">Q")
+_GATHERED_BYTES_MAX: Final = 2048
+"""A longer version goes to ``history`` at once: a run of them would take much memory."""
+_SHRUNK_BYTES_MAX: Final = HEADER_BYTES + 16
+"""A tombstone in place of no more than this leaves its page about as full as it was."""
+
+
+class VersionSpaces(NamedTuple):
+    """A group's spaces, and its counts by vshard."""
+
+    rows: Space
+    history: Space
+    vshard_keys: array[int]
+    vshard_bytes: array[int]
+
+
+def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
+    """Apply writes in any order; returns their bytes, with those of what they replace."""
+    rows, history, keys, sizes = spaces
+    get, put = rows.get, rows.put
+    stamp = _TIMESTAMP.pack(timestamp)
+    total = 0
+    for vshard, key, payload in writes:
+        size = len(key) + len(payload)
+        total += size
+        old = get(key)
+        if old is not None:
+            if old >= stamp:
+                continue
+            history.put(history_key(key, HEADER.unpack_from(old)[0]), old)
+            total += len(old)
+            if payload and len(old) > HEADER_BYTES:
+                sizes[vshard] += len(payload) + HEADER_BYTES - len(old)
+                put(key, stamp + VSHARD_HEADERS[vshard] + payload)
+                continue
+            if len(old) > HEADER_BYTES:
+                keys[vshard] -= 1
+                sizes[vshard] -= len(key) + len(old) - HEADER_BYTES
+        elif not payload:
+            continue
+        if payload:
+            keys[vshard] += 1
+            sizes[vshard] += size
+        else:
+            rows.delete(key)  # Only this has the engine join pages that get sparse.
+        put(key, stamp + VSHARD_HEADERS[vshard] + payload)
+    return total
+
+
+def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
+    """Do the same for different keys in ascending order, by one call for each space."""
+    rows, history, keys, sizes = spaces
+    get, stamp = rows.get, _TIMESTAMP.pack(timestamp)
+    newest: list[KeyValue] = []
+    replaced: list[KeyValue] = []
+    total = 0
+    for vshard, key, payload in writes:
+        size = len(key) + len(payload)
+        total += size
+        old = get(key)
+        if old is not None:
+            if old >= stamp:
+                continue
+            old_bytes = len(old)
+            total += old_bytes
+            stored_key = key + old[:8].translate(INVERTED)  # ``history_key``
+            if old_bytes > _GATHERED_BYTES_MAX:
+                history.put(stored_key, old)
+            else:
+                replaced.append((stored_key, old))
+            if old_bytes > HEADER_BYTES:
+                keys[vshard] -= 1
+                sizes[vshard] -= len(key) + old_bytes - HEADER_BYTES
+            if not payload and old_bytes > _SHRUNK_BYTES_MAX:
+                rows.delete(key)  # As above.
+        elif not payload:
+            continue
+        if payload:
+            keys[vshard] += 1
+            sizes[vshard] += size
+        newest.append((key, stamp + VSHARD_HEADERS[vshard] + payload))
+    history.put_many(replaced)
+    rows.put_many(newest)
+    return total
+
+
+def put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
+    """Do the same where ``rows`` has none of the keys."""
+    rows, _, keys, sizes = spaces
+    stamp = _TIMESTAMP.pack(timestamp)
+    items = []
+    total = 0
+    for vshard, key, payload in writes:
+        if payload:
+            items.append((key, stamp + VSHARD_HEADERS[vshard] + payload))
+            size = len(key) + len(payload)
+            keys[vshard] += 1
+            sizes[vshard] += size
+            total += size
+    rows.put_many(items)
+    return total

@@ -1,0 +1,300 @@
+"""Transactions of many rows: batches do what single rows do, and no turn does all of the work."""
+
+from __future__ import annotations
+
+import random
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from nodedb.kv.effects import decode_slice
+from nodedb.txn import disposal, log_commit, manager, prepared_rows, row_locks, sliced_sort, store
+from nodedb.txn.sliced_sort import in_sorted_pieces
+from nodedb.txn.transaction import SORTED_AT_ONCE
+from sql.errors import DiskFull, QueryCanceled, SerializationFailure, UniqueViolation
+from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
+from tests.unit.nodedb.txn.test_store import PLAIN, UNIQUE, Session, read_all
+
+if TYPE_CHECKING:
+    from sql.types.base import Row
+
+
+def rows_of(numbers: range) -> list[Row]:
+    return [(n, n, "x") for n in numbers]
+
+
+def turns_of(node: SimulatedNode, task: Task) -> int:
+    count = 0
+    while not task.done:
+        node.schedule.turn()
+        count += 1
+    return count
+
+
+async def change_all(session: Session, olds: list[Row], news: list[Row] | None) -> None:
+    view = session.store()
+    locked = await view.lock(session.table, olds, "update", "wait")
+    assert [found.row for found in locked] == olds
+    await (
+        view.delete(session.access, olds)
+        if news is None
+        else view.update(session.access, olds, news)
+    )
+    session.node.transactions.end_statement(session.transaction)
+
+
+async def random_statement(session: Session, chance: random.Random) -> None:
+    """Insert, change or delete some rows; now and then a value is NULL, or somebody else's."""
+
+    def value(number: int | None) -> int | None:
+        return chance.choice((None, chance.randrange(600))) if chance.random() < 0.03 else number
+
+    present = await read_all(session.store().scan(UNIQUE))
+    olds = chance.sample(present, min(len(present), 12))
+    match chance.randrange(7):
+        case 0:
+            await change_all(session, olds, [(n, value(u and u + 600), v) for n, u, v in olds])
+        case 1:
+            await change_all(session, olds, [(n, u, chance.choice((v, "b"))) for n, u, v in olds])
+        case 2:
+            await change_all(session, olds, [(value(n) or n, u, v) for n, u, v in olds])
+        case 3:
+            await change_all(session, olds, None)
+        case _:
+            fresh = [chance.randrange(600) for _ in range(12)]
+            await session.insert(*[(n, value(n), chance.choice(("a", None))) for n in fresh])
+
+
+def random_history(seed: int) -> list[Any]:
+    """Return the buffer, the locks and the error after each of some statements."""
+    chance, node = random.Random(seed), SimulatedNode()
+    session, seen = Session(node, UNIQUE), []
+    for _ in range(25):
+        transaction, error = session.transaction, ""
+        mark = transaction.mark()
+        try:
+            node.finish(random_statement(session, chance))
+        except UniqueViolation as violation:
+            error = violation.detail
+            node.transactions.rollback_to(transaction, mark, release_locks=True)
+        locked = sorted(key for key, *_ in node.transactions.locks.entries())  # type: ignore[type-var]
+        seen.append((dict(transaction.writes), transaction.byte_count, locked, error))
+        if chance.random() < 0.6:
+            node.finish(session.commit())
+    return seen
+
+
+@pytest.mark.parametrize("seed", range(15))
+def test_batches_do_what_single_rows_do(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    in_batches = random_history(seed)
+    monkeypatch.setattr(store, "BATCH_ROWS_MIN", 1000)
+    monkeypatch.setattr(row_locks, "BATCH_ROWS_MIN", 1000)
+    assert in_batches == random_history(seed), seed
+
+
+def test_a_batch_that_has_to_wait_holds_no_later_key() -> None:
+    node = SimulatedNode()
+    first, second = Session(node), Session(node)
+    node.finish(first.insert((500, 3, "x")))
+    waiting = Task(second.insert(*rows_of(range(20))))
+    node.finish(first.insert((10, 600, "x")))
+    assert not waiting.done
+    node.finish(first.commit())
+    assert isinstance(waiting.error, UniqueViolation)
+
+
+def test_a_batch_sees_the_row_that_was_changed_since() -> None:
+    node = SimulatedNode()
+    first, second = Session(node), Session(node)
+    node.finish(first.insert(*rows_of(range(20))))
+    node.finish(first.commit())
+    view = second.store()
+    node.finish(first.change((7, 7, "x"), (7, 7, "new")))
+    node.finish(first.change((8, 8, "x"), None))
+    node.finish(first.commit())
+    locked = node.finish(view.lock(UNIQUE, rows_of(range(20)), "update", "wait"))
+    assert [found.row for found in locked if found.changed] == [(7, 7, "new"), None]
+
+
+@pytest.mark.parametrize("count", [0, 1, 700, 20_000])
+@pytest.mark.parametrize("order", ["ascending", "descending", "random"])
+def test_keys_are_sorted_in_pieces(count: int, order: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sliced_sort, "RUN_KEYS", 1000)
+    keys = [b"%06d" % number for number in range(count)]
+    given = keys[::-1] if order == "descending" else list(keys)
+    if order == "random":
+        random.Random(count).shuffle(given)
+    pieces = list(in_sorted_pieces(given))
+    assert [key for piece in pieces for key in piece] == keys
+    assert max(map(len, pieces)) < 2 * sliced_sort.PIECE_KEYS
+
+
+def test_a_long_commit_is_encoded_in_the_order_of_its_keys() -> None:
+    node = SimulatedNode()
+    session = Session(node)
+    node.finish(session.insert(*[(n, -n, "x") for n in range(3000, 0, -1)]))
+    transaction = session.transaction
+    keys = sorted(transaction.writes)
+    node.finish(node.transactions.prepare_commit(transaction))
+    assert [key for part in transaction.encoded for _, key, _ in decode_slice(part)] == keys
+    assert sorted(transaction.encoded_spans.values()) == [
+        (keys[at], keys[at + 2999]) for at in (0, 3000, 6000)
+    ]
+
+
+def test_a_rollback_frees_the_rows_at_once_and_the_memory_in_turns() -> None:
+    node = SimulatedNode()
+    session, other = Session(node, PLAIN), Session(node, PLAIN)
+    for start in range(0, 30_000, 1000):
+        node.finish(session.insert(*rows_of(range(start, start + 1000))))
+    writes = session.transaction.writes
+    session.rollback()
+    assert len(node.transactions.locks) == 0
+    assert Task(other.insert(*rows_of(range(5000, 6000)))).done
+    while node.schedule.ready:
+        before = len(writes)
+        node.schedule.turn()
+        assert before - len(writes) <= disposal.FREED_AT_ONCE
+    assert not writes
+    assert len(node.transactions.locks._locks) == 1000
+
+
+def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(manager, "FREED_AT_ONCE", 10)
+    node = SimulatedNode()
+    session = Session(node)
+    node.finish(session.insert((1, 1, "first"), (2, 2, "x")))
+    node.finish(session.change((1, 1, "first"), (1, 1, "second")))
+    transaction = session.transaction
+    mark, writes, byte_count = transaction.mark(), dict(transaction.writes), transaction.byte_count
+    node.finish(session.change((1, 1, "second"), None))
+    node.finish(session.insert(*rows_of(range(10, 100))))
+    assert len(session.rows()) == 91
+    discarded = transaction.writes
+    node.transactions.rollback_to(transaction, mark, release_locks=True)
+    node.schedule.run()
+    assert (transaction.writes, transaction.byte_count, discarded) == (writes, byte_count, {})
+    assert session.rows() == [(1, 1, "second"), (2, 2, "x")]
+
+
+def test_own_writes_are_sorted_in_turns_and_only_for_later_statements() -> None:
+    node = SimulatedNode()
+    session = Session(node, PLAIN)
+    rows, view = rows_of(range(4 * SORTED_AT_ONCE)), session.store()
+    node.finish(view.insert(session.access, rows))
+    assert Task(read_all(view.scan(PLAIN))).result() == []
+    assert not any(each.keys for each in session.transaction._sorted.values())
+    node.transactions.end_statement(session.transaction)
+    task = Task(read_all(session.store().scan(PLAIN)))
+    assert turns_of(node, task) >= 3
+    assert task.result() == rows
+
+
+def test_a_scan_that_finds_nothing_for_long_lets_others_run() -> None:
+    node = SimulatedNode()
+    session, reader = Session(node, PLAIN), Session(node, PLAIN)
+    view = reader.store()
+    node.finish(session.insert(*rows_of(range(2000))))
+    node.finish(session.commit())
+    task = Task(read_all(view.scan(PLAIN)))
+    assert turns_of(node, task) > 0
+    assert task.result() == []
+    task = Task(read_all(view.scan(PLAIN, limit=1)))
+    reader.transaction.interrupts.interrupt(QueryCanceled("canceled"))
+    assert turns_of(node, task) == 1
+    assert isinstance(task.error, QueryCanceled)
+
+
+# Pieces on a node by itself
+
+ROWS = 120
+
+
+@pytest.fixture
+def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
+    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
+    monkeypatch.setattr(prepared_rows, "LONG_BYTES", 1000)
+    monkeypatch.setattr(prepared_rows, "PIECE_BYTES", 600)
+
+
+def begin_commit(session: Session) -> Task:
+    async def commit() -> None:
+        await session.insert(*rows_of(range(ROWS)))
+        await session.node.transactions.prepare_commit(session.transaction)
+        await session.commit()
+
+    return Task(commit())
+
+
+def settled_count(node: SimulatedNode) -> int:
+    """Return how many rows there are, once nothing is left of the pieces."""
+    node.schedule.run()
+    assert not node.group.prepared
+    assert not node.group.pieces.counts
+    assert not node.engine.space("group1.meta").scan(b"slice/", b"slice0", 1)
+    return len(Session(node, PLAIN).rows())
+
+
+def until_pieces(node: SimulatedNode, task: Task) -> None:
+    while not node.group.pieces.counts:
+        assert not task.done
+        node.schedule.turn()
+
+
+@pytest.mark.usefixtures("_small_pieces")
+@pytest.mark.parametrize("keep_last_commit", [True, False])
+def test_a_crash_in_any_turn_leaves_all_or_nothing(*, keep_last_commit: bool) -> None:
+    counts, task = [], None
+    while task is None or not task.done:
+        node = SimulatedNode()
+        task = begin_commit(Session(node, PLAIN))
+        for _ in counts:
+            node.schedule.turn()
+            node.replicator.commit()
+        is_done = task.done
+        Task.bury([] if is_done else [task])
+        counts.append(settled_count(node.restarted(keep_last_commit=keep_last_commit)))
+        task = task if is_done else None
+    assert counts == sorted(counts)
+    assert (set(counts), counts[-1]) == ({0, ROWS}, ROWS)
+
+
+@pytest.mark.usefixtures("_small_pieces")
+def test_others_commit_between_the_pieces_and_are_validated_against() -> None:
+    node = SimulatedNode()
+    session, other = Session(node, PLAIN), Session(node, PLAIN)
+    session.transaction.is_snapshot = session.transaction.is_validated = True
+    assert node.finish(session.store().get(PLAIN, (500,))) is None
+    task = begin_commit(session)
+    until_pieces(node, task)
+    Task(other.insert((500, 0, "x"))).result()
+    assert turns_of(node, Task(other.commit())) == 1
+    assert not task.done
+    assert settled_count(node) == 1
+    assert isinstance(task.error, SerializationFailure)
+
+
+@pytest.mark.usefixtures("_small_pieces")
+def test_who_inserts_a_key_of_the_pieces_waits_for_their_commit() -> None:
+    node = SimulatedNode()
+    session, other = Session(node, PLAIN), Session(node, PLAIN)
+    node.finish(session.insert((500, 0, "old")))
+    node.finish(session.commit())
+    node.finish(session.change((500, 0, "old"), None))
+    until_pieces(node, begin_commit(session))
+    node.finish(other.insert((500, 0, "new")))
+    assert other.rows()[-1] == (500, 0, "new")
+
+
+@pytest.mark.usefixtures("_small_pieces")
+def test_a_disk_with_little_room_gets_one_entry(monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(_byte_count: int) -> int:
+        raise DiskFull("no room")
+
+    node = SimulatedNode()
+    monkeypatch.setattr(node.replicator, "ensure_room", refuse)
+    before = node.wal.last_index(1)
+    task = begin_commit(Session(node, PLAIN))
+    assert settled_count(node) == ROWS
+    assert (task.error, node.wal.last_index(1)) == (None, before + 1)
