@@ -225,7 +225,7 @@ class LineDecoder(abc.ABC):
         """Return the data without line ends that are meant literally."""
 
     def _decode_columns(self, text: str) -> ColumnRows | None:
-        """Split whole lines without a list for each; None, and nothing is done, unless all is plain."""
+        """Split whole lines into columns; None, and nothing is done, unless all is plain."""
         options, count = self.options, len(self.options.column_names)
         if self._is_header_due or self._is_amid_record or options.force_not_null:
             return None

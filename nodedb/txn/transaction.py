@@ -10,6 +10,7 @@ deletes; ``older`` is the same key's previous buffered write, or None. A bulk lo
 them.
 """
 
+import gc
 from collections import Counter
 from itertools import repeat
 from sys import getsizeof
@@ -50,6 +51,8 @@ BUFFERED_BYTES: Final = 200
 """What a buffered write takes besides its key and payload, at least."""
 COMMIT_COPIES: Final = 3
 """Of what is written: slices, the entry of the log, and the batch that this one is in."""
+AGED_KEYS: Final = 8192
+"""A buffer of so many is moved to the oldest generation of Python's collector."""
 SORTED_AT_ONCE: Final = 4096
 """Of the undo log, for a scan that lets others run."""
 
@@ -119,6 +122,7 @@ class Transaction:
 
     __slots__ = (
         "_bytes_asked",
+        "_is_aged",
         "_memory",
         "_sorted",
         "began",
@@ -214,6 +218,7 @@ class Transaction:
         self.began = began
         self._sorted: dict[bytes, _IndexKeys] = {}
         self.bytes_max = bytes_max
+        self._is_aged = False
         self._memory = memory
         free = memory.free_bytes
         self._bytes_asked = free if free < bytes_max else bytes_max
@@ -283,6 +288,9 @@ class Transaction:
                 hint='Commit in smaller pieces, or have a superuser raise "max_transaction_bytes".',
             )
         key_count = len(self.writes)
+        if key_count >= AGED_KEYS and not self._is_aged:
+            self._is_aged = True
+            gc.collect(1)  # By itself it would come to the buffer at a million keys.
         # COMMIT makes copies of it all while it lets go of what was buffered.
         for_commit = max(COMMIT_COPIES * count - BUFFERED_BYTES * key_count, 0)
         tables = 2 if self.held else 1  # The lock table has the same keys.
@@ -380,6 +388,7 @@ class Transaction:
             writes[key] = newest_first[-kept]
             self.byte_count += sum(len(key) + len(each[PAYLOAD]) for each in newest_first[-kept:])
         self.writes, self.undo, self._sorted = writes, undo, {}
+        self._is_aged = False
 
     def forget_cleared(self) -> None:
         """Commit nothing of storage that only this transaction has known, not even its end."""

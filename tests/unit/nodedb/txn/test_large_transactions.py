@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import random
 from typing import TYPE_CHECKING, Any
 
@@ -77,7 +78,7 @@ def random_history(seed: int) -> list[Any]:
         except UniqueViolation as violation:
             error = violation.detail
             node.transactions.rollback_to(transaction, mark, release_locks=True)
-        locked = sorted(key for key, *_ in node.transactions.locks.entries())  # type: ignore[type-var]
+        locked = {key for key, *_ in node.transactions.locks.entries()}
         seen.append((dict(transaction.writes), transaction.byte_count, locked, error))
         if chance.random() < 0.6:
             node.finish(session.commit())
@@ -157,6 +158,17 @@ def test_a_rollback_frees_the_rows_at_once_and_the_memory_in_turns() -> None:
         assert before - len(writes) <= disposal.FREED_AT_ONCE
     assert not writes
     assert len(node.transactions.locks._locks) == 1000
+
+
+def test_young_collections_pass_over_a_large_buffer() -> None:
+    transaction = SimulatedNode().begin()
+    for number in range(20_000):
+        transaction.put(b"%060d" % number, b"x", 0)
+    assert not any(
+        each is transaction.writes or each is transaction.undo
+        for generation in (0, 1)
+        for each in gc.get_objects(generation)
+    )
 
 
 def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) -> None:
