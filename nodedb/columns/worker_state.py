@@ -127,7 +127,7 @@ class ColumnWorker:
     ) -> TableRead:
         """Find out what a table needs."""
         versions: TableVersions = context.store.versions(table)
-        own = versions.own_keys(CHANGED_KEYS_MIN)
+        own = await versions.own_keys(CHANGED_KEYS_MIN, context.checkpoint)
         if own is None:
             raise NotByColumns(f'the transaction has written many rows of "{table.name}"')
         if versions.timestamp < versions.last_cut:

@@ -11,7 +11,7 @@ from nodedb.kv.copy_reads import read_changes, read_versions
 from nodedb.txn.transaction import PAYLOAD, VSHARD
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.recent_writes import ReadSet
@@ -73,9 +73,15 @@ class TableVersions:
             found.append(self._group.read(key, self.timestamp) if write is None else write[PAYLOAD])
         return found
 
-    def own_keys(self, count_max: int) -> dict[bytes, int] | None:
+    async def own_keys(
+        self, count_max: int, checkpoint: Callable[[], Awaitable[None]]
+    ) -> dict[bytes, int] | None:
         """Return the keys that its transaction has written, with their vshards; None if many."""
-        keys, writes = self._transaction.keys_between(self.start), self._transaction.writes
+        transaction, before = self._transaction, self._before_command
+        while transaction.is_unsorted(self.start, before):
+            transaction.sort_some(self.start, before)
+            await checkpoint()
+        keys, writes = transaction.keys_between(self.start, before), transaction.writes
         found = [] if keys is None else list(islice(keys, count_max + 1))
         if len(found) > count_max:
             return None
