@@ -3,12 +3,16 @@
 Parser, binder and planner follow a statement's tree by recursion. Calls between Python functions
 take no C stack, but those that go through C (``map``, generators, coroutines) do, and beyond its
 end there is no exception but a crash. So the limit is only as high as the stack is large.
+Python 3.14 watches the stack itself, and has to be told that it has grown.
 """
 
 from __future__ import annotations
 
+import ctypes
 import resource
 import sys
+import threading
+from pathlib import Path
 from typing import Final
 
 RECURSION_MAX: Final = 20_000
@@ -25,4 +29,19 @@ def widen() -> None:
     wanted = _STACK_BYTES if hard == resource.RLIM_INFINITY else min(_STACK_BYTES, hard)
     if soft != resource.RLIM_INFINITY and soft < wanted:
         resource.setrlimit(resource.RLIMIT_STACK, (wanted, hard))
+        _tell_interpreter(wanted)
     sys.setrecursionlimit(max(sys.getrecursionlimit(), wanted // FRAME_BYTES_MAX))
+
+
+def _tell_interpreter(stack_bytes: int) -> None:
+    """Move the limit at which it raises RecursionError: it has measured the stack at its start."""
+    protect = getattr(ctypes.pythonapi, "PyUnstable_ThreadState_SetStackProtection", None)
+    if protect is None or threading.current_thread() is not threading.main_thread():
+        return
+    mappings = Path("/proc/self/maps").read_bytes().splitlines()
+    addresses = next(line for line in mappings if line.endswith(b" [stack]")).split()[0]
+    top = int(addresses.partition(b"-")[2], 16)
+    thread_state = ctypes.pythonapi.PyThreadState_Get
+    thread_state.restype = ctypes.c_void_p
+    protect.argtypes = ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t
+    protect(thread_state(), top - stack_bytes, stack_bytes)

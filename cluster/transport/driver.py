@@ -54,6 +54,8 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("cluster.transport")
 # What the socket may hold before parts of streams wait in our own queue, where messages pass them.
 _WRITE_BYTES_HIGH: Final = 64 * 1024
+_TCP_NOTSENT_LOWAT: Final[int] = getattr(socket, "TCP_NOTSENT_LOWAT", 25)
+"""Linux's number: a Python that was built against an old C library lacks the name."""
 _UNSENT_BYTES_MAX: Final = 128 * 1024
 _TLS_READ_BYTES: Final = 64 * 1024
 _TLS_WRITE_BYTES: Final = 256 * 1024
@@ -710,6 +712,5 @@ def _set_up(stream: asyncio.Transport) -> None:
     raw = stream.get_extra_info("socket")
     if raw is not None:
         raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if hasattr(socket, "TCP_NOTSENT_LOWAT"):
-            # The kernel's own buffer would hold megabytes of a stream before a heartbeat.
-            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _UNSENT_BYTES_MAX)
+        # The kernel's own buffer would hold megabytes of a stream before a heartbeat.
+        raw.setsockopt(socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, _UNSENT_BYTES_MAX)

@@ -33,3 +33,17 @@ def test_the_hungriest_recursion_ends_with_an_exception() -> None:
 
 def test_a_hard_limit_is_kept() -> None:
     assert 1_000 < deepest(16 << 20) < 4_000
+
+
+def test_calls_through_c_go_as_deep_as_the_limit_says() -> None:
+    script = """
+import greenlet
+from nodedb.stack import RECURSION_MAX, widen
+widen()
+
+def down(left):
+    return left and sum(map(down, [left - 1]))
+
+greenlet.greenlet(down).switch(RECURSION_MAX * 3 // 4)
+"""
+    subprocess.run([sys.executable, "-c", script], check=True)

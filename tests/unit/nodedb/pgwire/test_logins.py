@@ -85,6 +85,7 @@ def test_a_handshake_under_way_keeps_its_certificate(tmp_path: Path) -> None:
             assert await reader.readexactly(1) == b"S"
             server.tls = offers[1]
             context = ssl.create_default_context(cafile=tmp_path / "ca.crt")
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # As libpq; set from Python 3.13 on.
             await writer.start_tls(context, server_hostname="localhost")
             shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
             assert end_point_binding(shown) == offers[0].binding != offers[1].binding

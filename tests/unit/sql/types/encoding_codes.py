@@ -32,6 +32,6 @@ def codes_of(name: str) -> list[bytes]:
 
 
 def digest_of(table: Mapping[Any, Any]) -> str:
-    """Return what tells whole tables apart."""
-    lines = sorted(f"{key!r} {value!r}\n" for key, value in table.items())
-    return hashlib.sha256("".join(lines).encode("utf-8", "surrogatepass")).hexdigest()[:16]
+    """Return what tells whole tables apart; not by ``repr``, which changes with Unicode."""
+    lines = sorted(f"{key!a} {value!a}\n" for key, value in table.items())
+    return hashlib.sha256("".join(lines).encode()).hexdigest()[:16]
