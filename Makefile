@@ -1,7 +1,7 @@
-# One command each; `make help` lists them. Nothing here needs a compiler.
+# One command each; `make help` lists them. Only `wheel` and what uses it need a compiler.
 
 VENV   := .venv
-PYTHON ?= python3
+PYTHON ?= $(shell tools/newest-python || echo false)
 BIN    := $(VENV)/bin
 PYTEST := $(BIN)/python -m pytest
 
@@ -25,8 +25,12 @@ SEED    ?=
 WORLD   ?= groups
 LEDGER  ?=
 
+# Where `make compiled` installs the compiled wheel, and what `make test-compiled` runs against it.
+COMPILED ?= build/compiled
+TESTS    ?= tests/clients tests/golden tests/oracle tests/fuzz
+
 .DEFAULT_GOAL := help
-.PHONY: help setup run test test-all lint fmt bench bench-cluster bench-scaling sim golden clean
+.PHONY: help setup run test test-all lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling sim golden clean
 
 help: ## List the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -59,6 +63,23 @@ lint: setup ## ruff, formatting, types, import contracts
 fmt: setup ## Format and sort imports
 	$(BIN)/ruff check --fix-only --quiet .
 	$(BIN)/ruff format .
+
+wheel: ## Build a compiled wheel in dist/, for PYTHON
+	rm -f dist/nodedb-*.whl
+	$(PYTHON) -m venv --clear build/pip
+	NODEDB_COMPILE=yes build/pip/bin/python -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir dist .
+
+compiled: wheel ## Install it in build/compiled, with what the tests need
+	@test -x $(COMPILED)/bin/python || $(PYTHON) -m venv $(COMPILED)
+	$(COMPILED)/bin/python -m pip install --quiet --disable-pip-version-check --no-deps --force-reinstall dist/nodedb-*.whl
+	$(COMPILED)/bin/python -m pip install --quiet --disable-pip-version-check "$$(echo dist/nodedb-*.whl)[dev]"
+
+# In a copy of the tests without the packages beside it: their source would be imported instead.
+test-compiled: compiled ## Clients, golden scripts, corpus and generator against it; TESTS=tests/e2e
+	rm -rf $(COMPILED)/tree && mkdir $(COMPILED)/tree
+	cp -R tests bench tools docs deploy pyproject.toml $(COMPILED)/tree
+	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m nodedb version --build | grep ', compiled$$'
+	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m pytest -m '$(FAST)' -n $(WORKERS) --dist loadfile $(TESTS) $(ARGS)
 
 bench: setup ## Side by side with PostgreSQL 15; NAME=one SECONDS=10 ARGS=--full
 	$(BIN)/python -m bench.side_by_side --seconds $(SECONDS) $(if $(NAME),--name $(NAME)) $(ARGS)

@@ -33,8 +33,8 @@ services:
       context: .
       dockerfile: deploy/Dockerfile
       args:
-        BASE_IMAGE: ${BASE_IMAGE:-python:3.11-slim}
-        BUILD_IMAGE: ${BUILD_IMAGE:-python:3.11-slim}
+        BASE_IMAGE: ${BASE_IMAGE:-python:3.14-slim}
+        BUILD_IMAGE: ${BUILD_IMAGE:-python:3.14}
     # Hands each node its own files, and nothing of the others'.
     user: "0:0"
     network_mode: none

@@ -4,12 +4,14 @@
 # Without a registry: make the base images by deploy/make-base-image, then add
 #   --build-arg BUILD_IMAGE=nodedb-base-build --build-arg BASE_IMAGE=nodedb-base
 # Not built by CI.
-ARG BASE_IMAGE=python:3.11-slim
-ARG BUILD_IMAGE=python:3.11-slim
+ARG BASE_IMAGE=python:3.14-slim
+# The same with a C compiler. With a build image that has none the node runs uncompiled.
+ARG BUILD_IMAGE=python:3.14
 
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /source
-COPY pyproject.toml README.md LICENSE ./
+COPY pyproject.toml setup.py README.md LICENSE ./
+COPY tools/wheel tools/wheel
 COPY nodedb nodedb
 COPY sql sql
 COPY cluster cluster

@@ -19,28 +19,14 @@ Left to the driver: the log, the clock, the transport, applying.
 from collections.abc import Iterable
 from typing import Final
 
-import msgspec
-
 from cluster.errors import NotLeader
 from cluster.multiraft.message import Beat, digest_of
+from cluster.multiraft.turn import Turn
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import NOBODY, EntryId, Message
 
 DISAGREEMENTS_MAX: Final = 3
-
-
-class Turn(msgspec.Struct, frozen=True):
-    """What follows from one turn; everything it promises is durable."""
-
-    outbox: dict[int, list[Message]]
-    """Messages by node."""
-    committed: list[tuple[int, int]]
-    """(group, commit index) of groups in which something may be applied."""
-    read_states: list[tuple[int, int, int]]
-    """(group, context, index): a read may be served once the index is applied; -1 refuses it."""
-    snapshots: list[tuple[int, int]]
-    """(group, node) that needs a snapshot."""
 
 
 class MultiRaft:
