@@ -117,10 +117,10 @@ class Applier:
         overwritten: list[Waiter[int]] = []
         queue = self.committed
         try:
-            while queue and self.slices is None:
+            while queue and not self._has_slices():
                 replica, upto = queue[0]
                 self._apply_replica(replica, upto, done, overwritten)
-                if self.slices is None:
+                if not self._has_slices():
                     queue.popleft()
         except Exception as error:
             if self._fail_apply(error, [*(waiter for waiter, _ in done), *overwritten]):
@@ -131,6 +131,10 @@ class Applier:
         for waiter, index in done:
             waiter.set_result(index)
         surely_not_applied(overwritten)
+
+    def _has_slices(self) -> bool:
+        """Ask by a method, so that mypyc takes no earlier answer for granted (ADR 0063)."""
+        return self.slices is not None
 
     def _apply_replica(
         self,
@@ -242,16 +246,17 @@ class Applier:
 
     def _go_on(self) -> None:
         """Apply one more slice; after the last one all that waited behind it."""
-        if self.slices is None or self._sliced is None or self._stopped:
+        slices, sliced = self.slices, self._sliced
+        if slices is None or sliced is None or self._stopped:
             return
         if not self._log_room.can_apply():
             self._schedule.later(DISK_RETRY_SECONDS, self._go_on)
             return
         self._is_saved = False
         try:
-            byte_count = next(self.slices, None)
+            byte_count = next(slices, None)
         except Exception as error:
-            if self._fail_apply(error, [] if self._sliced[2] is None else [self._sliced[2]]):
+            if self._fail_apply(error, [] if sliced[2] is None else [sliced[2]]):
                 return
             raise
         if byte_count is not None:
@@ -260,7 +265,7 @@ class Applier:
             self._commit_soon()
             self._schedule.soon(self._go_on)
             return
-        replica, index, waiter = self._sliced
+        replica, index, waiter = sliced
         self.slices = self._sliced = None
         replica.applied_index = index
         term = self._wal.term_at(replica.group_id, index)

@@ -395,7 +395,8 @@ class LockTable:
         self._next_ticket += 1
         owner.waiting = self._waiting[owner.deadlock_name] = place
         self._grant_waiters(lock)
-        if owner.waiting is place and self.on_wait is not None:
+        # Not ``owner.waiting``, which mypyc takes for what it was set to (ADR 0063).
+        if place.owner.waiting is place and self.on_wait is not None:
             self.on_wait()
         return place.waiter
 
