@@ -73,6 +73,7 @@ from nodedb.kv.new_versions import VersionSpaces, put_each, put_fresh, put_run
 from nodedb.kv.old_versions import collect_replaced, replaced_version
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
+from nodedb.kv.saved_group import SavedGroup
 from nodedb.storage.engine import Engine, Space
 from sql.errors import SnapshotTooOld
 
@@ -121,16 +122,6 @@ def _cut(writes: list[Write]) -> Iterator[list[Write]]:
         writes[start : start + APPLY_SLICE_ROWS]
         for start in range(0, len(writes), APPLY_SLICE_ROWS)
     )
-
-
-class _State(msgspec.Struct, array_like=True):
-    """What a group saves beside its rows with every engine commit."""
-
-    last_timestamp: int
-    watermark: int
-    vshard_keys: list[int]
-    vshard_bytes: list[int]
-    clearing: list[bytes]
 
 
 def _are_visible(values: list[bytes], timestamp: int) -> bool:
@@ -196,7 +187,7 @@ class DataGroup:
         saved = self._meta.get(_STATE_KEY)
         if saved is None:
             return
-        state = msgspec.msgpack.decode(saved, type=_State)
+        state = msgspec.msgpack.decode(saved, type=SavedGroup)
         self.last_timestamp = state.last_timestamp
         self.watermark = state.watermark
         self.clearing = list(state.clearing)
@@ -226,7 +217,7 @@ class DataGroup:
         Called before each engine commit.
         """
         self.records.save()
-        state = _State(
+        state = SavedGroup(
             self.last_timestamp,
             self.watermark,
             self.vshard_keys.tolist(),

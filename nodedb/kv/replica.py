@@ -14,14 +14,15 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 import msgspec
 
 from cluster.raft.message import Configuration, Entry, HardState
-from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from cluster.raft.core import RaftCore
+    from nodedb.kv.proposal import Proposed
     from nodedb.storage.engine import Engine, Space
     from nodedb.storage.wal import Wal
+    from nodedb.waiter import Waiter
 
 CONFIGURATION_KEY: Final = b"raft-configuration"
 CONF_CHANGE: Final = 0xFF
@@ -45,16 +46,6 @@ class StateMachine(Protocol):
 
     def save(self) -> None:
         """Write what is kept in memory into the engine's open transaction, before it commits."""
-
-
-class Proposed(msgspec.Struct, frozen=True):
-    """An entry of this node's own that is in the log and not applied yet."""
-
-    at: int
-    term: int
-    value: Any
-    waiter: Waiter[int]
-    byte_count: int
 
 
 class Replica:

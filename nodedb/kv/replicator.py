@@ -35,11 +35,11 @@ from nodedb.kv.fault_points import PassPlace, pass_none
 from nodedb.kv.gathering import Gathering
 from nodedb.kv.log_room import LONG_ENTRY_BYTES, LogRoom
 from nodedb.kv.outside import Nobody, Outside
+from nodedb.kv.proposal import Proposal, Proposed
 from nodedb.kv.removal import remove_replica, settle_removal
 from nodedb.kv.replay import replay
 from nodedb.kv.replica import (
     CONFIGURATION_KEY,
-    Proposed,
     Replica,
     ReplicaLog,
     StateMachine,
@@ -66,13 +66,6 @@ UNKNOWN_AFTER_SECONDS: Final = 5.0
 """How long after losing leadership an entry may wait for its fate before that is unknown."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
-
-
-class _Proposal(msgspec.Struct, frozen=True):
-    group_id: int
-    payload: bytes
-    value: Any
-    waiter: Waiter[int]
 
 
 def _no_time() -> float:
@@ -118,8 +111,8 @@ class Replicator:
         self._on_fatal = on_fatal
         self.raft = MultiRaft(node_id, self.config, now())
         self.replicas: dict[int, Replica] = {}
-        self._pending: list[_Proposal] = []
-        self._bundles: list[list[_Proposal]] = []
+        self._pending: list[Proposal] = []
+        self._bundles: list[list[Proposal]] = []
         """Those of them that were proposed together."""
         self._gathering = Gathering(schedule, now, self._flush_gathered, LOG_TURNS)
         self._has_several_groups = False
@@ -249,7 +242,7 @@ class Replicator:
         if not self._is_turn_due:
             self._is_turn_due = True
             self._schedule.soon(self.flush)
-        self._pending.append(_Proposal(group_id, payload, value, waiter))
+        self._pending.append(Proposal(group_id, payload, value, waiter))
         return waiter
 
     def propose_together(self, entries: Sequence[tuple[int, bytes, Any]]) -> list[Waiter[int]]:
@@ -490,7 +483,7 @@ class Replicator:
         if refused:
             surely_not_applied(refused)
 
-    def _append(self, proposals: list[_Proposal]) -> list[Waiter[int]]:
+    def _append(self, proposals: list[Proposal]) -> list[Waiter[int]]:
         """Put proposals into the log; returns who proposed to a group that takes none here."""
         refused: list[Waiter[int]] = []
         if self._bundles:
@@ -518,7 +511,7 @@ class Replicator:
             replica.proposed.append(Proposed(index, term, proposal.value, waiter, len(payload)))
         return refused
 
-    def _take_back(self, proposals: list[_Proposal], error: StorageFull) -> None:
+    def _take_back(self, proposals: list[Proposal], error: StorageFull) -> None:
         """Refuse proposals that the disk has no room for; nothing of them is in the log.
 
         What peers' messages appended stays pending, unanswered, until there is room.

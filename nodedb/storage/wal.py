@@ -23,8 +23,6 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple, Protocol
 
-import msgspec
-
 from nodedb.errors import LogCorrupted, StorageError, StorageFull
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (
@@ -52,6 +50,7 @@ from nodedb.storage.wal_format import (
     padded,
 )
 from nodedb.storage.wal_groups import GroupLog, GroupReplay, LogEntry, Place
+from nodedb.storage.wal_mark import WalMark
 from nodedb.storage.wal_segments import Segment, SegmentSet, WalBatch
 
 SEGMENT_BYTES_DEFAULT: Final = 64 * 1024 * 1024
@@ -81,16 +80,6 @@ class SegmentInfo(NamedTuple):
     size: int
     tail: int
     live_bytes: int
-
-
-class WalMark(msgspec.Struct, frozen=True):
-    """How far a pending batch was filled; see ``Wal.mark``."""
-
-    batch: WalBatch
-    part_count: int
-    byte_count: int
-    record_count: int
-    is_urgent: bool
 
 
 class Flusher(Protocol):
