@@ -28,6 +28,7 @@ from nodedb.errors import StorageError
 from nodedb.machine import layout
 from nodedb.machine.seat import Seat, take_seat
 from nodedb.memory import process_limits
+from nodedb.version import describe_build
 
 _MODULES: Final = (
     "node",
@@ -60,7 +61,9 @@ def _parser(only: str = "") -> argparse.ArgumentParser:
             module.add_parser(commands)
             commands.choices[name].set_defaults(run_command=module.run)
     if only in {"", "version"}:
-        commands.add_parser("version", help="print the version").set_defaults(run_command=_version)
+        version = commands.add_parser("version", help="print the version")
+        version.add_argument("--build", action="store_true", help="add Python's, and if compiled")
+        version.set_defaults(run_command=_version)
     return parser
 
 
@@ -118,6 +121,7 @@ def _start(arguments: argparse.Namespace, given: Sequence[str]) -> int:
     log.set_up(config.log_format, is_verbose=config.debug, process=number)
     if seat is not None:
         return _run_process(config, read_config, seat)
+    logging.getLogger("nodedb").info("starting on %s", describe_build())
     automatic = layout.automatic_count(
         layout.usable_cores(), process_limits(config.memory_bytes).resident
     )
@@ -200,8 +204,7 @@ def _run_loop(serving: Coroutine[Any, Any, int], failures: tuple[type[Exception]
 def _version(arguments: argparse.Namespace) -> int:
     from importlib.metadata import version  # noqa: PLC0415
 
-    del arguments
-    print(version("nodedb"))
+    print(version("nodedb") + (f" on {describe_build()}" if arguments.build else ""))
     return 0
 
 

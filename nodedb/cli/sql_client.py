@@ -208,6 +208,8 @@ def _tls_context(target: SqlTarget) -> ssl.SSLContext | bool | None:
     if mode == "prefer" and not wants_more:
         return None
     context = ssl.create_default_context(cafile=target.options.get("sslrootcert"))
+    # Trust what libpq trusts: from 3.13 on Python wants more of a certificate, and less of a chain.
+    context.verify_flags &= ~(ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN)
     if mode in {"prefer", "require"} and "sslrootcert" not in target.options:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import mmap
 import os
+import tempfile
 from typing import Final
 
 from nodedb.context.client import SessionCensus
@@ -29,7 +30,11 @@ _PART_WORDS: Final = _PLACES + 2 * _PLACES_MAX
 
 def make_census(count: int) -> int:
     """Return the descriptor of empty memory for so many processes."""
-    descriptor = os.memfd_create("nodedb-census")
+    if hasattr(os, "memfd_create"):
+        descriptor = os.memfd_create("nodedb-census")
+    else:  # A Python that was built against an old C library, as conda-forge's is.
+        with tempfile.TemporaryFile(prefix="nodedb-census") as file:
+            descriptor = os.dup(file.fileno())
     os.ftruncate(descriptor, count * _PART_WORDS * 8)
     return descriptor
 

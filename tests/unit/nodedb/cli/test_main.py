@@ -1,5 +1,6 @@
 """The command line before a node starts: what it prints and how it exits."""
 
+import platform
 from pathlib import Path
 
 import pytest
@@ -30,3 +31,5 @@ def test_session_defaults_are_checked(tmp_path: Path, capsys: pytest.CaptureFixt
 def test_version(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["version"]) == 0
     assert capsys.readouterr().out.count(".") == 2
+    assert main(["version", "--build"]) == 0
+    assert f" on Python {platform.python_version()}, " in capsys.readouterr().out
