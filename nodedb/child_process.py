@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Final
 
 from nodedb.child_life import LENGTH
+from nodedb.errors import MessageTooLong, ProcessEnded
 from nodedb.waiter import Interrupts, Waiter
 
 _READ_BYTES: Final = 1 << 18
@@ -30,14 +31,6 @@ _START: Final = (
     "import sys; sys.path.insert(0, sys.argv[1]); from {} import main; del sys.path[0]; main()"
 )
 _ROOT: Final = str(Path(__file__).parents[1])
-
-
-class ProcessEnded(Exception):
-    """The process is gone, and will not answer."""
-
-
-class MessageTooLong(Exception):
-    """The process has announced more bytes than it may send."""
 
 
 class ChildProcess:

@@ -80,3 +80,11 @@ class StoreCorrupted(StorageError):
 
 class TooManySnapshots(StorageError):
     """No further snapshot can be opened before others are closed; nothing else is wrong."""
+
+
+class ProcessEnded(Exception):
+    """A child process is gone, and will not answer."""
+
+
+class MessageTooLong(Exception):
+    """A child process has announced more bytes than it may send."""

@@ -39,6 +39,7 @@ from nodedb.clock import (
     boot_seconds,
     processor_seconds,
 )
+from nodedb.columns.driver import start_worker
 from nodedb.columns.pool import ColumnWorkers
 from nodedb.config.node_config import RELOADED_SETTINGS, Address, changed_settings
 from nodedb.console.console import Console
@@ -362,7 +363,10 @@ class NodeServer:
             room=self.room,
         )
         workers = ColumnWorkers(
-            schedule, count_max=config.column_workers, node_memory_bytes=memory.limit_bytes
+            schedule,
+            count_max=config.column_workers,
+            node_memory_bytes=memory.limit_bytes,
+            start=start_worker,
         )
         self._closers.append(workers.close)
         self.sessions.column_workers = workers if workers.count_max else None

@@ -7,9 +7,9 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.child_process import ChildProcess, MessageTooLong, ProcessEnded
 from nodedb.columns import message as m
 from nodedb.columns.worker_state import ANY_STORAGE, CannotCopy, ColumnWorker
+from nodedb.errors import MessageTooLong, ProcessEnded
 from nodedb.waiter import Waiter
 from sql.executor.columnar import KEY, WIDE, NotByColumns
 from sql.planner.estimate import table_rows
@@ -39,11 +39,6 @@ _SECONDS_OF_COST: Final = 25e-6
 _LOGGER: Final = logging.getLogger("nodedb.columns")
 
 
-def start_process() -> WorkerProcess:
-    """Start a worker's process. Raises OSError."""
-    return ChildProcess("nodedb.columns.worker.serving", m.MESSAGE_BYTES_MAX)
-
-
 class ColumnWorkers:
     """``count_max`` is 0 where there is too little memory for one."""
 
@@ -53,7 +48,7 @@ class ColumnWorkers:
         *,
         count_max: int,
         node_memory_bytes: int,
-        start: Callable[[], WorkerProcess] = start_process,
+        start: Callable[[], WorkerProcess],
     ) -> None:
         share = node_memory_bytes // MEMORY_SHARE
         self.count_max = min(count_max, share // MEMORY_BYTES_MIN)

@@ -6,10 +6,10 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.child_process import ProcessEnded
 from nodedb.columns import message as m
 from nodedb.columns.copies import CHANGED_KEYS_MIN, OutOfDate, TableCopy, copy_bytes, narrow_columns
 from nodedb.columns.link import WorkerLink, WorkerProcess
+from nodedb.errors import ProcessEnded
 from sql.errors import OutOfMemory
 from sql.executor.columnar import NotByColumns
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pickle
 from typing import TYPE_CHECKING, Final
 
-from nodedb.child_process import ChildProcess, MessageTooLong, ProcessEnded
+from nodedb.child_process import ChildProcess
+from nodedb.errors import MessageTooLong, ProcessEnded
 from nodedb.plpython.message import MESSAGE_BYTES_MAX, PlainMessage, decode, encode
 from sql.errors import ConfigurationLimitExceeded, ExternalRoutineException, ProgramLimitExceeded
 

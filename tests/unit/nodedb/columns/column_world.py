@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.child_process import ProcessEnded
 from nodedb.columns import message as m
 from nodedb.columns.pool import ColumnWorkers
 from nodedb.columns.worker.engine import ColumnServer
+from nodedb.errors import ProcessEnded
 from nodedb.waiter import Waiter
 from sql.errors import SqlError
 from tests.unit.nodedb.session.session_world import Sessions, User
