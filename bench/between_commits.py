@@ -25,7 +25,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench.servers import Server, cpu_seconds, nodedb, postgresql
+from bench.servers import Server, cpu_seconds, nodedb, postgresql, with_workers
 from bench.side_by_side import ROOT, Measure, aggregate, benchmarks, copy_in, initialise
 
 SLOW_ROUNDS: dict[Measure, int] = {copy_in: 3, aggregate: 6}
@@ -56,6 +56,14 @@ class Figures:
         return f"{' '.join(against):>15}  {quartiles(this, other)}  {'  '.join(thrift)}"
 
 
+def node_seconds(server: Server) -> float:
+    """Return the CPU time of a node with its workers; of PostgreSQL only the rate counts."""
+    is_node = server.name != "postgresql"
+    return sum(
+        map(cpu_seconds, with_workers(server.process_id) if is_node else [server.process_id])
+    )
+
+
 def measure_in_turn(
     figures: Figures, measure: Measure, servers: list[Server], *, rounds: int, seconds: float
 ) -> None:
@@ -66,9 +74,9 @@ def measure_in_turn(
     for number in range(SLOW_ROUNDS.get(measure, rounds)):
         turn = number % len(servers)
         for server in servers[turn:] + servers[:turn]:
-            before = cpu_seconds(server.process_id)
+            before = node_seconds(server)
             pace = measure(server, seconds)
-            spent = cpu_seconds(server.process_id) - before
+            spent = node_seconds(server) - before
             figures.rates[server.name].append(pace.rate)
             figures.thrifts[server.name].append(pace.operations / max(spent, CPU_SECONDS_MIN))
 

@@ -115,6 +115,8 @@ def _side(server: Server) -> Side:
     if server.name == "postgresql":
         connection.execute("SET max_parallel_workers_per_gather = 0")
         process_id = connection.info.backend_pid
+    else:
+        connection.execute("SET nodedb.columns = off")  # ``bench.analytics`` measures those.
     return Side(connection, process_id)
 
 

@@ -85,6 +85,13 @@ def cpu_seconds(process_id: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
+def with_workers(process_id: int) -> list[int]:
+    """Return a process, and those that it has started."""
+    tasks = Path(f"/proc/{process_id}/task").iterdir()
+    workers = [int(each) for task in tasks for each in (task / "children").read_text().split()]
+    return [process_id, *workers]
+
+
 def free_port() -> int:
     """Return a port that was free a moment ago."""
     with socket.create_server(("127.0.0.1", 0)) as taken:

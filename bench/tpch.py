@@ -21,7 +21,7 @@ from typing import Any, Final, NamedTuple
 import psycopg
 
 from bench.queries import cpu_ns
-from bench.servers import Server, Unavailable, nodedb, postgresql
+from bench.servers import Server, Unavailable, nodedb, postgresql, with_workers
 from bench.side_by_side import ROOT
 from bench.tpch_queries import INDEXES, QUERIES, TABLES
 
@@ -69,9 +69,7 @@ def text_of(number: int, scale: float) -> str:
 
 def family_cpu_ns(process_id: int) -> int:
     """Return the time that a process and its workers have run."""
-    tasks = Path(f"/proc/{process_id}/task").iterdir()
-    workers = [int(each) for task in tasks for each in (task / "children").read_text().split()]
-    return sum(map(cpu_ns, (process_id, *workers)))
+    return sum(map(cpu_ns, with_workers(process_id)))
 
 
 def measure(server: Server, text: Any) -> Run:
