@@ -145,7 +145,7 @@ EFFECTS: Final = {
 }
 
 ELSEWHERE: Final = {
-    "nodedb.columns": "e2e/test_columns.py",
+    "nodedb.columns": "test_columns.py",
     **dict.fromkeys(
         (
             "check_function_bodies",
