@@ -46,7 +46,7 @@ _PROCESSED: Final = re.compile(r"actually processed: (\d+)")
 # The first pattern that fits "module:qualified name" of a function names its stage; functions that
 # fit none count for the one that called them.
 STAGES: Final = [
-    ("send", r"nodedb/pgwire/driver\.py:_ClientProtocol\.write"),
+    ("send", r"nodedb/pgwire/outbox\.py:.*"),
     ("decode", r"nodedb/pgwire/(templates|codec|parameters)\.py|nodedb/context/prepared\.py"),
     ("encode", r"nodedb/pgwire/(rows|backend|shapes)\.py|.*:Connection\.(_send_answer|flush)"),
     ("encode", r"<string>:make\.<locals>\.encode"),

@@ -93,6 +93,7 @@ from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
 from nodedb.pgwire.driver import PgWireServer
 from nodedb.pgwire.executor import FAULT_FORWARD, ExecutorHost, forward_to_itself
+from nodedb.pgwire.outbox import Outbox
 from nodedb.pgwire.tls import TlsOffer
 from nodedb.reload import Reloads
 from nodedb.session.manager import SessionManager
@@ -221,6 +222,7 @@ class NodeServer:
     # Start
 
     async def _start(self, schedule: LoopSchedule) -> None:
+        self._outbox = Outbox(schedule.first, self._clock.monotonic)
         config = self._config
         with self._answering_http() as listener:
             self._phases.enter("wal_recovery")
@@ -526,7 +528,7 @@ class NodeServer:
 
     async def _open_sql(self) -> None:
         config = self._config
-        self.sql = PgWireServer(self.sessions, self._sql_settings())
+        self.sql = PgWireServer(self.sessions, self._sql_settings(), self._outbox)
         await listen_to_clients(self.sql, config, self._clock)
         self._closers.append(lambda: remove_local_socket(config.store))
 

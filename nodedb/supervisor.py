@@ -20,10 +20,29 @@ class LoopSchedule:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
+        self._first: list[Callable[[], None]] = []
 
     def soon(self, callback: Callable[[], None]) -> None:
         """Call at the end of this turn."""
-        self._loop.call_soon(callback)
+        self._loop.call_soon(self._call, callback)
+
+    def first(self, callback: Callable[[], None]) -> None:
+        """Call at the end of this turn, but before the next of those that ``soon`` was given."""
+        self._first.append(callback)
+        self._loop.call_soon(self._call_first)
+
+    def _call(self, callback: Callable[[], None]) -> None:
+        try:
+            if self._first:
+                self._call_first()
+        finally:
+            callback()  # Nobody would ask for it again.
+        if self._first:
+            self._call_first()
+
+    def _call_first(self) -> None:
+        while self._first:
+            self._first.pop(0)()
 
     def later(self, seconds: float, callback: Callable[[], None]) -> asyncio.TimerHandle:
         """Call after a delay."""

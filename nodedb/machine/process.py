@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from nodedb.machine.seat import Seat
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.driver import _ClientProtocol
+    from nodedb.pgwire.outbox import Outbox
 
 _LOGGER: Final = logging.getLogger("nodedb.machine")
 
@@ -90,7 +91,7 @@ class MachineProcess(NodeServer):
 
     async def _open_sql(self) -> None:
         self.sessions.census = self._census
-        self.sql = _CountedServer(self.sessions, self._sql_settings(), self._census)
+        self.sql = _CountedServer(self.sessions, self._sql_settings(), self._outbox, self._census)
         offer_tls(self.sql, self._config, self._clock)
         self.sql.start_behind(self._seat.sql_port)
 
@@ -127,9 +128,13 @@ class _CountedServer(PgWireServer):
     """A front end that shares ``max_connections`` with those of the other processes."""
 
     def __init__(
-        self, factory: SessionFactory, settings: PgWireSettings, census: OwnCensus
+        self,
+        factory: SessionFactory,
+        settings: PgWireSettings,
+        outbox: Outbox,
+        census: OwnCensus,
     ) -> None:
-        super().__init__(factory, settings)
+        super().__init__(factory, settings, outbox)
         self._census = census
 
     def enter(self, protocol: _ClientProtocol) -> None:

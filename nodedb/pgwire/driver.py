@@ -1,7 +1,8 @@
 """The asyncio side of the front end: listening socket, TLS upgrade, timers, drain.
 
 It decides nothing about the protocol; see ``connection`` and ``handshake``. Bytes of one
-``data_received`` are processed at once on the loop's stack, and their answers leave in one write.
+``data_received`` are processed at once on the loop's stack, and their answers leave in one write,
+by way of ``nodedb.pgwire.outbox``.
 
 Places are bounded, for each takes a file descriptor: ``max_connections`` for sessions, and
 ``handshakes_max`` for connections that are none. Who connects when the latter are taken gets the
@@ -28,6 +29,7 @@ from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.handshake import Door
 from nodedb.pgwire.logins import LoginFailures
+from nodedb.pgwire.outbox import Outbox
 from nodedb.pgwire.tls import TlsChannel, TlsOffer, tls_facts
 from nodedb.waiter import Waiter
 from sql.errors import (
@@ -53,8 +55,9 @@ class PgWireServer:
     A server is started once. ``drain`` lets open transactions end, ``close`` does not.
     """
 
-    def __init__(self, factory: SessionFactory, settings: PgWireSettings) -> None:
+    def __init__(self, factory: SessionFactory, settings: PgWireSettings, outbox: Outbox) -> None:
         self.factory = factory
+        self.outbox = outbox
         self.settings = settings
         self.mock_secret = settings.mock_secret or secrets.token_bytes(_MOCK_SECRET_BYTES)
         self.tls: TlsOffer | None = None  # replaced as a whole, for handshakes that begin later
@@ -280,6 +283,7 @@ class _ClientProtocol(asyncio.Protocol):
 
     def __init__(self, server: PgWireServer, loop: asyncio.AbstractEventLoop) -> None:
         self._server = server
+        self._outbox = server.outbox
         self._loop = loop
         self._transport: asyncio.Transport | None = None
         # The socket itself, below TLS.
@@ -329,6 +333,8 @@ class _ClientProtocol(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self.connection.receive(data)
+        if self._outbox.waiting:
+            self._outbox.send_overdue()
 
     def eof_received(self) -> bool:
         self.connection.eof()
@@ -358,8 +364,8 @@ class _ClientProtocol(asyncio.Protocol):
     # ConnectionIo
 
     def write(self, data: bytes) -> None:
-        if not self._is_lost and self._transport is not None:
-            self._transport.write(data)
+        if not self._is_lost and self._transport is not None and self._closing is None:
+            self._outbox.write(self._transport, data)
 
     def pause_input(self) -> None:
         if not self._is_lost and self._transport is not None:
@@ -372,6 +378,7 @@ class _ClientProtocol(asyncio.Protocol):
     def close(self) -> None:
         if self._transport is None or self._socket is None or self._is_lost or self._closing:
             return
+        self._outbox.send()
         if self._upgrade is not None and not self._upgrade.done():
             self._socket.abort()  # Amid the TLS handshake nothing can be said.
             return
@@ -395,6 +402,7 @@ class _ClientProtocol(asyncio.Protocol):
     def abort(self) -> None:
         """End without sending what is buffered."""
         self._is_aborted = True
+        self._outbox.send()
         if self._socket is not None:
             self._socket.abort()
 
@@ -427,6 +435,7 @@ class _ClientProtocol(asyncio.Protocol):
         assert self._transport is not None
         # Nothing may be read as plain text from here on; start_tls resumes reading.
         self._transport.pause_reading()
+        self._outbox.send()
         self._transport.write(b"S")
         waiter: Waiter[TlsChannel] = Waiter()
         self._upgrade = self._loop.create_task(self._start_tls(waiter))

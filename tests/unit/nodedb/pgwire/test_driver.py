@@ -20,6 +20,8 @@ from pgwire_fakes import FakeFactory, describe, query, startup
 from nodedb.config.hba import parse_rule
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.driver import PgWireServer
+from nodedb.pgwire.outbox import Outbox
+from nodedb.supervisor import LoopSchedule
 from sql.errors import AdminShutdown
 
 LOOPBACK = PgWireSettings(insecure_networks=("127.0.0.0/8",))
@@ -32,11 +34,15 @@ def run(request: pytest.FixtureRequest) -> Callable[[Coroutine[Any, Any, None]],
     return asyncio.run if request.param == "asyncio" else uvloop.run
 
 
+def outbox_of(loop: asyncio.AbstractEventLoop) -> Outbox:
+    return Outbox(LoopSchedule(loop).first, loop.time)
+
+
 @asynccontextmanager
 async def serving(
     settings: PgWireSettings = LOOPBACK, tls: Path | None = None
 ) -> AsyncIterator[PgWireServer]:
-    server = PgWireServer(FakeFactory(), settings)
+    server = PgWireServer(FakeFactory(), settings, outbox_of(asyncio.get_running_loop()))
     context, der = None, b""
     if tls is not None:
         context, der = make_certificate(tls)
@@ -397,9 +403,9 @@ def test_who_was_ended_and_does_not_read_loses_his_place() -> None:
 
 
 def test_insecure_networks() -> None:
-    server = PgWireServer(
-        FakeFactory(), PgWireSettings(insecure_networks=("127.0.0.0/8", "fd00::/8"))
-    )
+    settings = PgWireSettings(insecure_networks=("127.0.0.0/8", "fd00::/8"))
+    with asyncio.Runner() as runner:
+        server = PgWireServer(FakeFactory(), settings, outbox_of(runner.get_loop()))
     for address, expected in [
         ("127.0.0.1", True),
         ("::ffff:127.0.0.1", True),

@@ -18,6 +18,7 @@ from nodedb.pgwire.errors import FatalError
 from nodedb.pgwire.tls import TlsOffer
 from sql.errors import QueryCanceled
 from tests.lib.authority import Authority
+from tests.unit.nodedb.pgwire.test_driver import outbox_of
 
 
 @pytest.mark.parametrize(
@@ -76,7 +77,8 @@ def test_a_handshake_under_way_keeps_its_certificate(tmp_path: Path) -> None:
             authority.issue(tmp_path)
             tls = load_client_tls(tmp_path, 0, verify_clients=False, is_running=False)
             offers.append(TlsOffer.of(*tls))
-        server = PgWireServer(FakeFactory(), PgWireSettings())
+        outbox = outbox_of(asyncio.get_running_loop())
+        server = PgWireServer(FakeFactory(), PgWireSettings(), outbox)
         server.tls = offers[0]
         await server.start("127.0.0.1", 0)
         try:
