@@ -134,6 +134,11 @@ class LockTable:
         self._stale_count = 0
         """So many entries stand for batches that were released."""
 
+    @property
+    def has_waiters(self) -> bool:
+        """Tell whether anybody waits for a lock."""
+        return bool(self._waiting)
+
     def try_acquire(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Take the lock if nobody stands in the way; the hot path of every write."""
         locks = self._locks

@@ -245,6 +245,14 @@ class Replicator:
         self._pending.append(Proposal(group_id, payload, value, waiter))
         return waiter
 
+    def propose_gathered(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
+        """Do as ``propose`` for a flush a few turns later, which others are about to share."""
+        self.check_size(payload)
+        waiter: Waiter[int] = Waiter()
+        self._pending.append(Proposal(group_id, payload, value, waiter))
+        self._gathering.begin()
+        return waiter
+
     def propose_together(self, entries: Sequence[tuple[int, bytes, Any]]) -> list[Waiter[int]]:
         """Queue entries of several groups for one batch of the log: all get in, or none does."""
         for _, payload, _ in entries:

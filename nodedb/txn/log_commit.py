@@ -68,6 +68,8 @@ def commit_rows(running: RunningTransactions, transaction: Transaction) -> Waite
     payload, effects = _rows_entry(running, transaction)
     if transaction.completion is not None:
         payload, effects = _recorded(transaction, payload, effects)
+    if running.has_siblings:
+        return running.replicator.propose_gathered(FIRST_DATA_GROUP, payload, effects)
     return running.replicator.propose(FIRST_DATA_GROUP, payload, effects)
 
 

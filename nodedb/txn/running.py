@@ -62,6 +62,9 @@ REMOVED_BYTES: Final = 100
 EVERY_KEY: Final = (b"", b"\xff" * 32)
 """The span of a bulk commit whose keys nobody wrote down."""
 
+SIBLINGS_MIN: Final = 5
+"""So many transactions have to run for a commit to wait, as with PostgreSQL's commit_siblings."""
+
 DECISIONS_MAX: Final = 64
 """So many decisions about finished transactions are kept before they are forgotten together."""
 
@@ -161,6 +164,11 @@ class RunningTransactions:
     def is_committing(self) -> bool:
         """Tell whether the commit of a transaction is on its way."""
         return any(not transaction.is_active for transaction in self._active.values())
+
+    @property
+    def has_siblings(self) -> bool:
+        """Tell whether a commit may wait for others: there are some, and none waits for a lock."""
+        return len(self._active) >= SIBLINGS_MIN and not self.locks.has_waiters
 
     def running(self) -> list[Transaction]:
         """Return the transactions that have not ended."""
