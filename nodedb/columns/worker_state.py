@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 COPIES_SHARE: Final = 0.6
 """Of a worker's memory; the rest is for its queries."""
+FEW_COLUMNS: Final = 16
+"""So many are copied at once: that costs less than reading the table again for the next query."""
 ANY_STORAGE: Final = 0
 _MOVED: Final = "vshards have moved since the snapshot"
 
@@ -135,7 +137,8 @@ class ColumnWorker:
         read = partial(TableRead, table, positions, versions, versions.last_cut, own)
         copy = self.copies.get(table.storage_id)
         if copy is None:
-            return read(positions)
+            narrow = narrow_columns(table)
+            return read(positions | narrow if len(narrow) <= FEW_COLUMNS else positions)
         if versions.timestamp < copy.floor:
             raise NotByColumns(f'the copy of "{table.name}" is newer than the snapshot')
         kept = copy.still_in(table)

@@ -9,6 +9,7 @@ import pytest
 
 from nodedb.columns import copies, pool
 from nodedb.columns import message as m
+from nodedb.columns.worker_state import FEW_COLUMNS
 from nodedb.kv import change_log
 from sql.errors import SqlError
 from sql.planner.columnar import choice
@@ -52,6 +53,18 @@ def test_only_what_has_changed_is_sent_again() -> None:
     assert (user.run(TOTAL), replaced_keys(world)) == ([(100, 113)], 3)
     assert (user.run(TOTAL), replaced_keys(world)) == ([(100, 113)], 0)
     assert (world.pool.loaded_count, world.pool.computed_count) == (1, 3)
+
+
+@pytest.mark.parametrize(("more", "loads"), [(0, 1), (FEW_COLUMNS, 2)])
+def test_a_table_of_few_columns_is_read_once_for_all_queries(more: int, loads: int) -> None:
+    world = ColumnSessions()
+    user = filled(world)
+    for number in range(more):
+        user.run(f"ALTER TABLE t ADD c{number} int")
+    user.run("ANALYZE t")
+    user.run(TOTAL)
+    assert user.run("SELECT max(note) FROM t") == [("x",)]
+    assert (world.pool.loaded_count, world.pool.computed_count) == (loads, 2)
 
 
 def test_many_new_rows_are_noted_too() -> None:
