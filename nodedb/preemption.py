@@ -35,6 +35,12 @@ if TYPE_CHECKING:
     from types import CodeType, FrameType
 
 TICK_SECONDS: Final = 0.01
+YOUNG_OBJECTS_MAX: Final = 4000
+"""A tick that finds more has them collected: a millisecond or two."""
+EARLY_COLLECTIONS_MAX: Final = 2000
+"""After so many a full collection is put off no longer."""
+QUIET_TICKS: Final = 500
+"""Nor after so many ticks without one."""
 _ROOT: Final = Path(__file__).parent.parent
 _OUTSIDE, _SQL, _VALUES, _CATALOG, _PREPARING, _PROGRAMS, _SESSION, _NODE = range(8)
 _SESSION_FOLDERS: Final = (
@@ -81,6 +87,9 @@ class Watch:
         self._seen = 0
         self._ticks = 0
         self._is_collecting = False
+        self._quiet_ticks = 0
+        self._thresholds: tuple[int, int, int] | None = None
+        """The collector's own, while full collections are put off."""
 
     def on_collection(self, phase: str, _facts: dict[str, int]) -> None:
         """Note whether the garbage collector runs.
@@ -97,6 +106,7 @@ class Watch:
             runner.tick_count += 1
         if frame is None or self._is_collecting:
             return
+        self._collect_early()
         call = self._self_contained_call(frame)
         if call is None:
             self._interrupt(frame, is_value=False)
@@ -105,10 +115,23 @@ class Watch:
             self._interrupt(self._caller_of(call), is_value=True)
         except Exception as error:  # noqa: BLE001  raised again where the call ends
             raise Interrupted(error) from None
-        if runner is not None and runner.tick_count <= 1 and gc.get_count()[1]:
-            # Its trees outlive the youngest generation, and nothing suspends the collection of
-            # the next one: better early in a step than when that holds a million objects.
+
+    def _collect_early(self) -> None:
+        """Give the garbage collector what long work has made since the last ticks.
+
+        Nothing suspends a collection. Left alone it would meet ten times as many objects at once,
+        and those that survive a second time. A full one, which meets all, waits for the work's end.
+        """
+        self._quiet_ticks += 1
+        if gc.get_count()[0] > YOUNG_OBJECTS_MAX:
+            self._quiet_ticks = 0
+            if self._thresholds is None:
+                self._thresholds = gc.get_threshold()
+                gc.set_threshold(*self._thresholds[:2], EARLY_COLLECTIONS_MAX)
             gc.collect(1)
+        elif self._thresholds is not None and self._quiet_ticks > QUIET_TICKS:
+            gc.set_threshold(*self._thresholds)
+            self._thresholds = None
 
     def _self_contained_call(self, innermost: FrameType) -> FrameType | None:
         """Return the frame of such a call if nothing that runs inside it is shared."""

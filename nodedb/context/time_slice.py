@@ -42,9 +42,14 @@ class TimeSlice:
             await self.give_way()
 
     async def pause(self) -> None:
-        """Do as at a checkpoint, amid the computation of a value (``nodedb.preemption``)."""
+        """Do as at a checkpoint, amid the computation of a value (``nodedb.preemption``).
+
+        Half a slice is enough here, for the next chance is a whole one away.
+        """
         try:
-            await self.checkpoint()
+            self._interrupts.check()
+            if self._monotonic() - self.start > SLICE_SECONDS / 2:
+                await self.give_way()
         except QueryCanceled as error:
             # Some callers take an expression's error for its own, and go on: the next checkpoint
             # has to stop them.

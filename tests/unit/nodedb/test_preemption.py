@@ -16,7 +16,7 @@ from nodedb.execution.preparing import PAUSED_ATTEMPTS_MAX
 from nodedb.fibers import FiberRunner
 from nodedb.pgwire.message import Query
 from nodedb.pgwire.single_calls import statements_of
-from nodedb.preemption import Watch
+from nodedb.preemption import QUIET_TICKS, YOUNG_OBJECTS_MAX, Watch
 from sql.binder import literal, statement
 from sql.errors import QueryCanceled
 from sql.parser import cursor
@@ -235,3 +235,19 @@ def test_nothing_is_suspended_inside_the_garbage_collector(world: World) -> None
     finally:
         gc.callbacks.remove(world.watch.on_collection)
     assert (world.tick_count, world.pause_count) == (1, 0)
+
+
+def test_young_objects_are_collected_early_and_all_only_when_it_is_quiet() -> None:
+    watch, thresholds = Watch(), gc.get_threshold()
+    gc.disable()
+    try:
+        made: list[list[int]] = [[] for _ in range(2 * YOUNG_OBJECTS_MAX)]
+        watch.on_tick(0, sys._getframe())
+        assert not any(each is made[0] for age in (0, 1) for each in gc.get_objects(age))
+        assert gc.get_threshold() != thresholds
+        for _ in range(2 * QUIET_TICKS):
+            watch.on_tick(0, sys._getframe())
+        assert gc.get_threshold() == thresholds
+    finally:
+        gc.set_threshold(*thresholds)
+        gc.enable()
