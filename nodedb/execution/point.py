@@ -231,7 +231,8 @@ def note_inserted(session: Session, transaction: Transaction) -> None:
 
     Its own key is the first that the statement has written; entries of indexes follow.
     """
-    for command, _, vshard, _ in reversed(transaction.writes.values()):
+    for key in reversed(transaction.undo):
+        command, _, vshard, _ = transaction.writes[key]
         if command != transaction.command:
             break
         session.point_vshard = vshard

@@ -16,7 +16,8 @@ from nodedb.kv.locks import ACCESS_SHARE, ROW_UPDATE
 from nodedb.session.fast_path_base import NO_ROWS
 from nodedb.session.fast_path_rows import FastRead
 from nodedb.session.lone_writes import LoneWrite
-from nodedb.txn.transaction import COMMAND_STEP, PAYLOAD
+from nodedb.txn.large_buffer import PAYLOAD
+from nodedb.txn.transaction import COMMAND_STEP
 from nodedb.waiter import Waiter
 from sql.errors import SqlError
 from sql.functions.long_calls import gives_up

@@ -34,7 +34,7 @@ class Disposal:
     def free(self, *containers: list[Any] | dict[Any, Any]) -> None:
         """Have containers emptied that nobody else uses."""
         for container in containers:
-            self.add(_emptying(container))
+            self.add(emptying(container))
 
     def finish(self) -> None:
         """Do all that is left now: somebody needs the memory."""
@@ -53,12 +53,13 @@ class Disposal:
         self._go_on()
 
 
-def _emptying(container: list[Any] | dict[Any, Any]) -> Iterator[None]:
-    while len(container) > FREED_AT_ONCE:
+def emptying(container: list[Any] | dict[Any, Any], step: int = FREED_AT_ONCE) -> Iterator[None]:
+    """Empty a container, so many elements at a time."""
+    while len(container) > step:
         if isinstance(container, list):
-            del container[-FREED_AT_ONCE:]
+            del container[-step:]
         else:
-            for _ in range(FREED_AT_ONCE):
+            for _ in range(step):
                 container.popitem()
         yield
     container.clear()

@@ -12,7 +12,6 @@ Every release can take over a group with these entries (PROTOCOL rule 83).
 from __future__ import annotations
 
 from itertools import accumulate
-from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
@@ -36,6 +35,7 @@ from nodedb.kv.effects import (
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import PREFIX, widen_spans
 from nodedb.txn.catalog_commit import commit_with_catalog
+from nodedb.txn.large_buffer import Batch, used_up
 from nodedb.txn.prepared_rows import (
     LONG_BYTES,
     PIECE_BYTES,
@@ -44,15 +44,14 @@ from nodedb.txn.prepared_rows import (
     is_long,
     send_pieces,
 )
-from nodedb.txn.sliced_sort import in_sorted_pieces
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.txn.transaction import PAYLOAD, VSHARD, Transaction
 from sql.errors import DiskFull
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.transaction import Transaction
     from nodedb.waiter import Waiter
 
 LONG_ROWS: Final = 4 * APPLY_SLICE_ROWS
@@ -146,11 +145,11 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
     running.disposal.free(transaction.undo)
     transaction.forget_undo()
     # In the order of the keys each page of the engine is written once.
-    for keys in in_sorted_pieces(transaction.writes):
+    for batch in used_up(transaction.writes):
         at = 0
-        while at < len(keys):
-            at += _encode_slice(transaction, keys[at : at + APPLY_SLICE_ROWS])
-            if at < len(keys):
+        while at < len(batch.keys):
+            at = _encode_slice(transaction, batch, at)
+            if at < len(batch.keys):
                 await running.give_way()
         await running.give_way()
     transaction.writes = {}
@@ -158,21 +157,20 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
     running.memory.ensure(2 * sum(map(len, transaction.encoded)))
 
 
-def _encode_slice(transaction: Transaction, keys: list[bytes]) -> int:
-    """Move the writes of the first keys from the buffer into a slice; returns how many."""
-    taken = list(map(transaction.writes.pop, keys))
-    payloads = list(map(itemgetter(PAYLOAD), taken))
+def _encode_slice(transaction: Transaction, batch: Batch, start: int) -> int:
+    """Make a slice of the writes from ``start`` on; returns where it ends."""
+    payloads = batch.payloads[start : start + APPLY_SLICE_ROWS]
     if sum(map(len, payloads)) > PIECE_BYTES:
         sizes = accumulate(map(len, payloads))
-        end = next(n for n, size in enumerate(sizes, 1) if size > PIECE_BYTES)
-        transaction.writes.update(zip(keys[end:], taken[end:], strict=True))
-        del keys[end:], taken[end:], payloads[end:]
-    writes = list(zip(map(itemgetter(VSHARD), taken), keys, payloads, strict=True))
+        payloads = payloads[: next(n for n, size in enumerate(sizes, 1) if size > PIECE_BYTES)]
+    end = start + len(payloads)
+    keys = list(batch.keys[start:end])
+    writes = list(zip(batch.vshards[start:end], keys, payloads, strict=True))
     is_one_index = keys[0][: PREFIX.size] == keys[-1][: PREFIX.size]
     widen_spans(transaction.encoded_spans, [keys[0], keys[-1]] if is_one_index else keys)
     transaction.encoded.append(encode_slice(writes))
     transaction.encoded_counts.append(len(writes))
-    return len(writes)
+    return end
 
 
 def _propose(

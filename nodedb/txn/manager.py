@@ -17,14 +17,15 @@ from nodedb.kv.recent_writes import ReadSet
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn import log_commit, requests, routed_commit
 from nodedb.txn.deferred import count_holders, defer_keys, waiting_check
-from nodedb.txn.disposal import FREED_AT_ONCE
+from nodedb.txn.disposal import FREED_AT_ONCE, emptying
+from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.prepared_rows import drop_left_over
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.store import StatementStore
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.txn.transaction import COMMAND_STEP, PAYLOAD, Mark, Transaction
+from nodedb.txn.transaction import COMMAND_STEP, Mark, Transaction
 from sql.errors import StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from nodedb.waiter import Interrupts, Waiter
 
 SETTLE_SECONDS: Final = 0.001
+RUNS_FREED_AT_ONCE: Final = 8
 KEPT_COST: Final = 4
 """Putting a write into a new buffer takes as long as undoing so many."""
 
@@ -239,9 +241,15 @@ class TransactionManager(RunningTransactions):
     def _undo(self, transaction: Transaction, mark: Mark) -> None:
         """Restore the write buffer by the shorter way: from what stays, or from what goes."""
         if len(transaction.undo) - mark.undo > max(FREED_AT_ONCE, KEPT_COST * mark.undo):
-            self.disposal.free(transaction.undo, transaction.writes)
+            self._free_buffer(transaction)
             transaction.keep_first(mark.undo)
-        transaction.undo_to(mark)
+        if runs := transaction.undo_to(mark):
+            self.disposal.add(emptying(runs, RUNS_FREED_AT_ONCE))
+
+    def _free_buffer(self, transaction: Transaction) -> None:
+        writes = transaction.writes
+        self.disposal.free(transaction.undo)
+        self.disposal.add(emptying(writes) if isinstance(writes, dict) else writes.emptying())
 
     def restart(self, transaction: Transaction) -> None:
         """Take a transaction back to its beginning: it keeps its age and its locks.
@@ -393,7 +401,7 @@ class TransactionManager(RunningTransactions):
             if not self.has_lives:
                 self.router.gateway_transactions.readmit(transaction)
         if len(transaction.undo) > FREED_AT_ONCE or len(transaction.writes) > FREED_AT_ONCE:
-            self.disposal.free(transaction.undo, transaction.writes)
+            self._free_buffer(transaction)
         transaction.forget_writes()
         self.locks.release_all(transaction)
         if self.has_lives:

@@ -21,12 +21,13 @@ from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.lives.calls import started
 from nodedb.txn.distributed import gather, keys_by_group
+from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.moves import follow
 from nodedb.txn.part import RowWait, interruptible
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
-from nodedb.txn.transaction import PAYLOAD, Transaction
+from nodedb.txn.transaction import Transaction
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

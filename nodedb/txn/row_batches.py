@@ -157,6 +157,6 @@ def _write(
 def _are_free(manager: RunningTransactions, transaction: Transaction, keys: list[bytes]) -> bool:
     """Tell whether no key has a row, nor was written by this transaction."""
     group = manager.group
-    if not transaction.writes.keys().isdisjoint(keys):
+    if transaction.has_written(keys):
         return False
     return not group.has_keys(min(keys), max(keys)) or not any(map(group.newest, keys))

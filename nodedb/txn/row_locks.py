@@ -18,10 +18,11 @@ from nodedb.fibers import own_fiber
 from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
 from nodedb.lives.calls import started
+from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.moves import follow, follow_own
 from nodedb.txn.row_batches import BATCH_ROWS_MIN
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
-from nodedb.txn.transaction import COMMAND, COMMAND_MAX, PAYLOAD, Transaction
+from nodedb.txn.transaction import COMMAND_MAX, Transaction
 from sql.catalog.keys import key_positions
 from sql.errors import LockNotAvailable, SerializationFailure
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
@@ -290,7 +291,7 @@ class RowLocks:
             return False
         keys, transaction = codec.keys_of(rows), self._transaction
         return (
-            transaction.writes.keys().isdisjoint(keys)
+            not transaction.has_written(keys)
             and self._group.read_values(keys, self.timestamp) is not None
             and self._manager.locks.claim_all(transaction, keys, mode)
         )

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.kept_rows import KeptBatch
 from nodedb.kv.keys import HEADER_BYTES
-from nodedb.txn.transaction import PAYLOAD, Transaction
+from nodedb.txn.large_buffer import PAYLOAD
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from nodedb.kv.kept_rows import KeptScan
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.table_codec import EntryReader, TableCodec, Values
+    from nodedb.txn.transaction import Transaction
     from sql.types.base import Row
 
 BATCH_ROWS: Final = 1024

@@ -18,13 +18,14 @@ from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import VSHARDS, vshard_of
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.txn.deferred import count_holders
+from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_batches import BATCH_ROWS_MIN, delete_all, enter_all, insert_all, update_all
 from nodedb.txn.row_locks import STRENGTHS
 from nodedb.txn.row_reads import RowReads
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, index_values
-from nodedb.txn.transaction import COMMAND, COMMAND_MAX, COMMAND_STEP, PAYLOAD, UniqueCheck
+from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP, UniqueCheck
 from nodedb.txn.violations import entry_violation, primary_violation, reads_have_changed
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.errors import (
@@ -164,7 +165,7 @@ class StatementStore(RowReads):
         await self.catch_up()
         if await self._routed.has_rows(min(keys), max(keys) + b"\0", self._fresh_timestamp()):
             return False
-        if len(set(keys)) < len(keys) or not self._transaction.writes.keys().isdisjoint(keys):
+        if len(set(keys)) < len(keys) or self._transaction.has_written(keys):
             return False
         self._put_fresh(codec, keys, rows)
         return True

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv import request as r
 from nodedb.kv.copy_reads import read_changes, read_versions
-from nodedb.txn.transaction import PAYLOAD, VSHARD
+from nodedb.txn.large_buffer import PAYLOAD, VSHARD
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence

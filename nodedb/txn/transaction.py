@@ -6,19 +6,19 @@ what earlier statements wrote and not its own (PostgreSQL's command ids). The un
 savepoints and statement atomicity: rolling back to a mark restores, key by key, what stood there.
 
 Shape of a buffered write: the plain tuple ``(command, payload, vshard, older)``. ``payload`` b""
-deletes; ``older`` is the same key's previous buffered write, or None. A bulk load makes millions of
-them.
+deletes; ``older`` is the same key's previous buffered write, or None. Many of them are kept by
+``nodedb.txn.large_buffer``.
 """
 
 import gc
 from collections import Counter
 from itertools import repeat
-from sys import getsizeof
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
 
 from nodedb.memory import STEP_BYTES, UNLIMITED, NodeMemory
+from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, Batch, BufferedWrite, LargeBuffer
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove
 from nodedb.waiter import Interrupts
 from sql.errors import OutOfMemory
@@ -35,24 +35,23 @@ if TYPE_CHECKING:
     from sql.errors import UniqueViolation
 
 PREFIX_BYTES: Final = 6
-COMMAND: Final = 0
-PAYLOAD: Final = 1
-VSHARD: Final = 2
-OLDER: Final = 3
 COMMAND_STEP: Final = 1 << 12
 """From one command to the next. The remainder says how deeply its statement is nested: one that
 goes on after a program's statements has a higher number, and still knows its own writes."""
 COMMAND_MAX: Final = 1 << 62
 """Above all commands: what sees everything that the transaction has written."""
-BufferedWrite = tuple[int, bytes, int, Any]
 GROWTH: Final = 8
 """How many times the size of small rows their buffered writes and locks take."""
 BUFFERED_BYTES: Final = 200
 """What a buffered write takes besides its key and payload, at least."""
+RUN_BYTES: Final = 100
+"""The same in a run."""
+LOCKS_GROWTH_BYTES: Final = 60
+"""What the lock table takes for each of its keys when it doubles, before it frees any."""
 COMMIT_COPIES: Final = 3
 """Of what is written: slices, the entry of the log, and the batch that this one is in."""
-AGED_KEYS: Final = 8192
-"""A buffer of so many is moved to the oldest generation of Python's collector."""
+LARGE_KEYS: Final = 8192
+"""A buffer of so many becomes a ``LargeBuffer``."""
 SORTED_AT_ONCE: Final = 4096
 """Of the undo log, for a scan that lets others run."""
 
@@ -88,15 +87,6 @@ class _IndexKeys:
         self.taken = 0
 
 
-def _growth(table: dict[bytes, BufferedWrite], more: int) -> int:
-    """Return how much new memory a dictionary takes at once for more keys, before it frees any.
-
-    CPython fills two thirds of the places, then doubles them; that is 30 bytes for each key.
-    """
-    size = getsizeof(table)
-    return 2 * size if len(table) + more > size // 30 else 0
-
-
 def _is_initially_deferred(index: "Index") -> bool:
     return index.initially_deferred
 
@@ -122,7 +112,6 @@ class Transaction:
 
     __slots__ = (
         "_bytes_asked",
-        "_is_aged",
         "_memory",
         "_sorted",
         "began",
@@ -187,7 +176,7 @@ class Transaction:
         self.deadlock_name = str(process_id)
         self.held: list[Hashable] = []
         self.waiting: LockRequest | None = None
-        self.writes: dict[bytes, BufferedWrite] = {}
+        self.writes: dict[bytes, BufferedWrite] | LargeBuffer = {}
         self.undo: list[bytes] = []
         self.byte_count = 0
         self.moves: list[RowMove] = []
@@ -218,7 +207,6 @@ class Transaction:
         self.began = began
         self._sorted: dict[bytes, _IndexKeys] = {}
         self.bytes_max = bytes_max
-        self._is_aged = False
         self._memory = memory
         free = memory.free_bytes
         self._bytes_asked = free if free < bytes_max else bytes_max
@@ -248,12 +236,33 @@ class Transaction:
     ) -> None:
         """Do as ``put`` for many; ``are_new``: they differ, and none was written before."""
         writes = self.writes
+        if len(writes) + len(keys) >= LARGE_KEYS:
+            writes = self._enlarge()
         older = repeat(None) if are_new else map(writes.get, keys)
         made = zip(repeat(self.command), payloads, vshards, older, strict=False)
-        writes.update(zip(keys, made, strict=True))
+        if isinstance(writes, dict):
+            writes.update(zip(keys, made, strict=True))
+        elif are_new or (len(set(keys)) == len(keys) and not self.has_written(keys)):
+            writes.add_all(self.command, Batch(keys, payloads, vshards))
+        else:
+            for key, write in zip(keys, made, strict=True):
+                writes[key] = write
         self.undo += keys
         self.byte_count += sum(map(len, keys)) + sum(map(len, payloads))
         self.check_size()
+
+    def has_written(self, keys: "Sequence[bytes]") -> bool:
+        """Tell whether one of some keys is in the buffer."""
+        writes = self.writes
+        if isinstance(writes, dict):
+            return not writes.keys().isdisjoint(keys)
+        return bool(keys) and writes.has_any(keys)
+
+    def _enlarge(self) -> LargeBuffer:
+        if isinstance(self.writes, dict):
+            self.writes = LargeBuffer(self.writes)
+            gc.collect(1)  # By itself it would come to buffer and undo log at a million keys.
+        return self.writes
 
     def enter_nested(self) -> None:
         """Begin a command that sees what the running statement has written so far."""
@@ -288,14 +297,12 @@ class Transaction:
                 hint='Commit in smaller pieces, or have a superuser raise "max_transaction_bytes".',
             )
         key_count = len(self.writes)
-        if key_count >= AGED_KEYS and not self._is_aged:
-            self._is_aged = True
-            gc.collect(1)  # By itself it would come to the buffer at a million keys.
+        in_runs = self._enlarge().run_key_count if key_count >= LARGE_KEYS else 0
+        spread = key_count - in_runs
         # COMMIT makes copies of it all while it lets go of what was buffered.
-        for_commit = max(COMMIT_COPIES * count - BUFFERED_BYTES * key_count, 0)
-        tables = 2 if self.held else 1  # The lock table has the same keys.
-        more = STEP_BYTES * key_count // count
-        self._memory.ensure(GROWTH * STEP_BYTES + tables * _growth(self.writes, more) + for_commit)
+        for_commit = max(COMMIT_COPIES * count - BUFFERED_BYTES * spread - RUN_BYTES * in_runs, 0)
+        for_locks = LOCKS_GROWTH_BYTES * spread if self.held else 0
+        self._memory.ensure(GROWTH * STEP_BYTES + for_locks + for_commit)
         self._bytes_asked = min(count + STEP_BYTES, self.bytes_max)
 
     def visible(self, key: bytes, before_command: int) -> BufferedWrite | None:
@@ -354,15 +361,25 @@ class Transaction:
         deferred = self.deferred.copy() if self.deferred else None
         return Mark(len(self.undo), len(self.held), len(self.cleared), unchecked, deferred)
 
-    def undo_to(self, mark: Mark) -> None:
-        """Restore the write buffer as it was at the mark; locks are the caller's."""
+    def undo_to(self, mark: Mark) -> list[Batch]:
+        """Restore the write buffer as it was at the mark; locks are the caller's.
+
+        Returns the runs that went as a whole, for the caller to free.
+        """
         del self.cleared[mark.cleared :]
         self.unchecked = {} if mark.unchecked is None else mark.unchecked.copy()
         self.deferred = {} if mark.deferred is None else mark.deferred.copy()
         undo, writes = self.undo, self.writes
         while self.moves and self.moves[-1].undo >= mark.undo:
             self.moves.pop()
+        large = writes if isinstance(writes, LargeBuffer) else None
+        runs: list[Batch] = []
         while len(undo) > mark.undo:
+            if large is not None and (run := large.take_run(undo[-1], len(undo) - mark.undo)).keys:
+                del undo[-len(run.keys) :]
+                self.byte_count -= sum(map(len, run.keys)) + sum(map(len, run.payloads))
+                runs.append(run)
+                continue
             key = undo.pop()
             write = writes[key]
             self.byte_count -= len(key) + len(write[PAYLOAD])
@@ -373,6 +390,7 @@ class Transaction:
                 writes[key] = older
         for index_keys in self._sorted.values():
             index_keys.taken = min(index_keys.taken, len(undo))
+        return runs
 
     def keep_first(self, count: int) -> None:
         """Go on with a new buffer of the first so many writes, however many follow them.
@@ -388,7 +406,8 @@ class Transaction:
             writes[key] = newest_first[-kept]
             self.byte_count += sum(len(key) + len(each[PAYLOAD]) for each in newest_first[-kept:])
         self.writes, self.undo, self._sorted = writes, undo, {}
-        self._is_aged = False
+        if len(writes) >= LARGE_KEYS:
+            self._enlarge()
 
     def forget_cleared(self) -> None:
         """Commit nothing of storage that only this transaction has known, not even its end."""

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 import pytest
 
+from nodedb.txn.large_buffer import PAYLOAD, VSHARD
 from nodedb.txn.loading import put_stored
-from nodedb.txn.transaction import PAYLOAD, VSHARD
 from sql.catalog.descriptor import Index, IndexKey, Table
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.types.catalog import INT4, TEXT

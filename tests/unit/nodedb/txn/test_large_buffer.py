@@ -1,0 +1,96 @@
+"""A large buffer holds what one dictionary would, whatever is written and taken back."""
+
+from __future__ import annotations
+
+import random
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from nodedb.txn import large_buffer, sliced_sort, transaction
+from nodedb.txn.large_buffer import PAYLOAD, VSHARD, LargeBuffer, used_up
+from tests.unit.nodedb.txn.simulation import SimulatedNode
+
+if TYPE_CHECKING:
+    from nodedb.txn.transaction import Transaction
+
+KEYS = [b"%04d" % number for number in range(1500)]
+
+
+def write_some(writer: Transaction, chance: random.Random) -> None:
+    start = chance.randrange(len(KEYS))
+    keys = KEYS[start : start + chance.randrange(1, 40) : chance.choice((1, 1, 3))]
+    if chance.random() < 0.2:
+        keys = chance.choices(KEYS if chance.random() < 0.5 else keys, k=8)
+    payloads = [chance.randbytes(chance.randrange(3)) for _ in keys]
+    vshards = [chance.randrange(1024) for _ in keys]
+    is_written = any(key in writer.writes for key in keys)
+    assert writer.has_written(keys) == is_written
+    if chance.random() < 0.2:
+        for each in zip(keys, payloads, vshards, strict=True):
+            writer.put(*each)
+    else:
+        are_new = not is_written and len(set(keys)) == len(keys) and chance.random() < 0.5
+        writer.put_all(keys, payloads, vshards, are_new=are_new)
+
+
+def random_history(seed: int) -> tuple[Transaction, list[Any]]:
+    """Return a transaction, and its buffer after each of some steps."""
+    chance, writer = random.Random(seed), SimulatedNode().begin()
+    marks, seen = [writer.mark()], []
+    for _ in range(120):
+        if chance.random() < 0.1:
+            del marks[max(len(marks) - chance.randrange(4), 1) :]
+            writer.undo_to(marks[-1])
+        else:
+            write_some(writer, chance)
+            marks.append(writer.mark())
+        writer.command += chance.randrange(2)
+        writes = writer.writes
+        found = list(map(writes.get, KEYS))
+        seen.append((sorted(writes.items()), found, len(writes), writer.byte_count, writer.undo[:]))
+    return writer, seen
+
+
+@pytest.fixture
+def _short_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(large_buffer, "RUN_KEYS_MIN", 4)
+    monkeypatch.setattr(sliced_sort, "RUN_KEYS", 100)
+    monkeypatch.setattr(sliced_sort, "PIECE_KEYS", 256)
+
+
+@pytest.mark.usefixtures("_short_runs")
+@pytest.mark.parametrize("seed", range(20))
+def test_it_is_as_one_dictionary(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    small, expected = random_history(seed)
+    monkeypatch.setattr(transaction, "LARGE_KEYS", 30)
+    large, seen = random_history(seed)
+    assert isinstance(small.writes, dict)
+    assert isinstance(large.writes, LargeBuffer)
+    assert large.writes.run_key_count
+    assert seen == expected, seed
+
+    batches = list(used_up(large.writes))
+    assert all(list(batch.keys) == sorted(batch.keys) for batch in batches)
+    taken = sorted(write for batch in batches for write in zip(*batch, strict=True))
+    assert taken == sorted((k, each[PAYLOAD], each[VSHARD]) for k, each in small.writes.items())
+    assert (len(large.writes), list(large.writes)) == (0, [])
+
+
+def test_no_dictionary_holds_much_of_it() -> None:
+    keys = [b"%06d" % number for number in range(50_000, 0, -1)]
+    writer = SimulatedNode().begin()
+    writer.put_all(keys, [b"x"] * len(keys), [0] * len(keys))
+    assert isinstance(writer.writes, LargeBuffer)
+    assert max(map(len, writer.writes._tables)) < len(keys) / 50
+
+
+@pytest.mark.usefixtures("_short_runs")
+def test_a_mark_may_lie_amid_a_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(transaction, "LARGE_KEYS", 1)
+    writer = SimulatedNode().begin()
+    writer.put_all(KEYS[:10], [b"old"] * 10, [0] * 10)
+    writer.undo_to(writer.mark()._replace(undo=6))
+    writer.put_all(KEYS[7:12], [b"new"] * 5, [0] * 5)
+    found = [(write := writer.writes.get(key)) and write[PAYLOAD] for key in KEYS[:13]]
+    assert found == [*[b"old"] * 6, None, *[b"new"] * 5, None]
