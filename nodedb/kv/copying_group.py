@@ -67,7 +67,7 @@ class CopyingGroup(CoordinatedGroup):
     async def _sizes(self, request: m.VshardSizes) -> m.VshardBytes:
         del request
         await self._enter()
-        return m.VshardBytes(self.group.vshard_bytes.tolist())
+        return m.VshardBytes(self.group.vshard_bytes.copy())
 
     # The old group
 

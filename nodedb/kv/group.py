@@ -22,7 +22,6 @@ descriptor leads to them.
 """
 
 import struct
-from array import array
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from operator import itemgetter
@@ -165,8 +164,8 @@ class DataGroup:
         )
         """Of transactions that concern several groups."""
         self._hidden = self.records.vshard_fences.hidden
-        self.vshard_keys = array("q", bytes(8 * VSHARD_COUNT))
-        self.vshard_bytes = array("q", bytes(8 * VSHARD_COUNT))
+        self.vshard_keys = [0] * VSHARD_COUNT
+        self.vshard_bytes = [0] * VSHARD_COUNT
         self.kept = KeptRows()
         self.changes = ChangeLogs()
         self.dead = DeadRanges(self.rows)
@@ -191,8 +190,8 @@ class DataGroup:
         self.last_timestamp = state.last_timestamp
         self.watermark = state.watermark
         self.clearing = list(state.clearing)
-        self.vshard_keys = array("q", state.vshard_keys)
-        self.vshard_bytes = array("q", state.vshard_bytes)
+        self.vshard_keys = list(state.vshard_keys)
+        self.vshard_bytes = list(state.vshard_bytes)
 
     def reload(self) -> None:
         """Read everything again: a snapshot has taken the place of this group's spaces.
@@ -207,8 +206,8 @@ class DataGroup:
         self.watermark = 0
         self.clearing = []
         self.amid_timestamp = 0
-        self.vshard_keys = array("q", bytes(8 * VSHARD_COUNT))
-        self.vshard_bytes = array("q", bytes(8 * VSHARD_COUNT))
+        self.vshard_keys = [0] * VSHARD_COUNT
+        self.vshard_bytes = [0] * VSHARD_COUNT
         self._load()
 
     def save(self) -> None:
@@ -220,8 +219,8 @@ class DataGroup:
         state = SavedGroup(
             self.last_timestamp,
             self.watermark,
-            self.vshard_keys.tolist(),
-            self.vshard_bytes.tolist(),
+            self.vshard_keys,
+            self.vshard_bytes,
             self.clearing,
         )
         self._meta.put(_STATE_KEY, msgspec.msgpack.encode(state))

@@ -8,16 +8,17 @@ write was applied before a crash.
 from __future__ import annotations
 
 import struct
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.kv.keys import HEADER, HEADER_BYTES, VSHARD_HEADERS, history_key
+from nodedb.kv.keys import HEADER_BYTES, VSHARD_HEADERS
 from nodedb.storage.key_parts import INVERTED
 
 if TYPE_CHECKING:
-    from array import array
+    from collections.abc import Callable
 
     from nodedb.kv.effects import Write
-    from nodedb.storage.engine import KeyValue, Space
+    from nodedb.storage.engine import Space
 
 _TIMESTAMP: Final = struct.Struct(">Q")
 _GATHERED_BYTES_MAX: Final = 2048
@@ -31,49 +32,57 @@ class VersionSpaces(NamedTuple):
 
     rows: Space
     history: Space
-    vshard_keys: array[int]
-    vshard_bytes: array[int]
+    vshard_keys: list[int]
+    vshard_bytes: list[int]
 
 
 def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     """Apply writes in any order; returns their bytes, with those of what they replace."""
-    rows, history, keys, sizes = spaces
-    get, put = rows.get, rows.put
-    stamp = _TIMESTAMP.pack(timestamp)
-    total = 0
-    for vshard, key, payload in writes:
-        size = len(key) + len(payload)
-        total += size
-        old = get(key)
-        if old is not None:
-            if old >= stamp:
-                continue
-            history.put(history_key(key, HEADER.unpack_from(old)[0]), old)
-            total += len(old)
-            if payload and len(old) > HEADER_BYTES:
-                sizes[vshard] += len(payload) + HEADER_BYTES - len(old)
-                put(key, stamp + VSHARD_HEADERS[vshard] + payload)
-                continue
-            if len(old) > HEADER_BYTES:
-                keys[vshard] -= 1
-                sizes[vshard] -= len(key) + len(old) - HEADER_BYTES
-        elif not payload:
-            continue
-        if payload:
-            keys[vshard] += 1
-            sizes[vshard] += size
-        else:
-            rows.delete(key)  # Only this has the engine join pages that get sparse.
-        put(key, stamp + VSHARD_HEADERS[vshard] + payload)
-    return total
+    return _put(spaces, timestamp, writes, spaces.rows.put, spaces.history.put)
 
 
 def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     """Do the same for different keys in ascending order, by one call for each space."""
+    newest: dict[bytes, bytes] = {}
+    replaced: dict[bytes, bytes] = {}
+    total = _put(spaces, timestamp, writes, newest.__setitem__, replaced.__setitem__)
+    spaces.history.put_many(replaced.items())
+    spaces.rows.put_many(newest.items())
+    return total
+
+
+def put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
+    """Do the same where ``rows`` has none of the keys."""
+    rows, _, keys, sizes = spaces
+    headers = _headers(timestamp)
+    items = []
+    total = 0
+    for vshard, key, payload in writes:
+        if payload:
+            items.append((key, headers[vshard] + payload))
+            size = len(key) + len(payload)
+            keys[vshard] += 1
+            sizes[vshard] += size
+            total += size
+    rows.put_many(items)
+    return total
+
+
+@lru_cache(maxsize=1)
+def _headers(timestamp: int) -> list[bytes]:
+    """Return what stands before the payloads of a long commit, by vshard."""
+    return list(map(_TIMESTAMP.pack(timestamp).__add__, VSHARD_HEADERS))
+
+
+def _put(
+    spaces: VersionSpaces,
+    timestamp: int,
+    writes: list[Write],
+    put_newest: Callable[[bytes, bytes], None],
+    put_replaced: Callable[[bytes, bytes], None],
+) -> int:
     rows, history, keys, sizes = spaces
     get, stamp = rows.get, _TIMESTAMP.pack(timestamp)
-    newest: list[KeyValue] = []
-    replaced: list[KeyValue] = []
     total = 0
     for vshard, key, payload in writes:
         size = len(key) + len(payload)
@@ -88,35 +97,16 @@ def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
             if old_bytes > _GATHERED_BYTES_MAX:
                 history.put(stored_key, old)
             else:
-                replaced.append((stored_key, old))
+                put_replaced(stored_key, old)
             if old_bytes > HEADER_BYTES:
                 keys[vshard] -= 1
                 sizes[vshard] -= len(key) + old_bytes - HEADER_BYTES
             if not payload and old_bytes > _SHRUNK_BYTES_MAX:
-                rows.delete(key)  # As above.
+                rows.delete(key)  # Only this has the engine join pages that get sparse.
         elif not payload:
             continue
         if payload:
             keys[vshard] += 1
             sizes[vshard] += size
-        newest.append((key, stamp + VSHARD_HEADERS[vshard] + payload))
-    history.put_many(replaced)
-    rows.put_many(newest)
-    return total
-
-
-def put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
-    """Do the same where ``rows`` has none of the keys."""
-    rows, _, keys, sizes = spaces
-    stamp = _TIMESTAMP.pack(timestamp)
-    items = []
-    total = 0
-    for vshard, key, payload in writes:
-        if payload:
-            items.append((key, stamp + VSHARD_HEADERS[vshard] + payload))
-            size = len(key) + len(payload)
-            keys[vshard] += 1
-            sizes[vshard] += size
-            total += size
-    rows.put_many(items)
+        put_newest(key, stamp + VSHARD_HEADERS[vshard] + payload)
     return total

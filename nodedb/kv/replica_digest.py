@@ -47,7 +47,7 @@ class _View:
         self._clearing = tuple(group.clearing)
         self._key = b""
         self._newer_timestamp = 0
-        keys, sizes = group.vshard_keys.tolist(), group.vshard_bytes.tolist()
+        keys, sizes = group.vshard_keys.copy(), group.vshard_bytes.copy()
         for prefix in self._clearing:
             for pairs in snapshot.chunks(group.rows.name, *prefix_range(prefix), _PAGE):
                 for key, value in pairs:

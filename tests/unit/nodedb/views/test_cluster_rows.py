@@ -1,6 +1,5 @@
 """Rows of SHOW on a cluster of three, seen by node 1 (the columns of BEHAVIOUR 4.5)."""
 
-from array import array
 from functools import partial
 from types import SimpleNamespace
 from typing import Any
@@ -42,8 +41,8 @@ def session(
     """What the rows ask of a session: its node's parts, and whether it is a superuser's."""
     metadata = MetadataState(MemoryEngine())
     group = DataGroup(1, MemoryEngine())
-    group.vshard_keys = array("q", range(VSHARD_COUNT))
-    group.vshard_bytes = array("q", [8] * VSHARD_COUNT)
+    group.vshard_keys = list(range(VSHARD_COUNT))
+    group.vshard_bytes = [8] * VSHARD_COUNT
     replicas = {1: SimpleNamespace(machine=group, core=SimpleNamespace(is_leader=False))}
     replicator = SimpleNamespace(applied_index=lambda _group_id: 12, replicas=replicas)
     transactions = SimpleNamespace(
