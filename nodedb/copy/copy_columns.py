@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
 
@@ -72,7 +72,8 @@ def column_input(column: Column | None, field: FieldInput) -> ColumnInput:
 
 def _integers(convert: ColumnInput, limit: int) -> ColumnInput:
     """Read integers that are written as in JSON, in one call."""
-    decode = msgspec.json.Decoder(list[int]).decode
+    in_range = Annotated[int, msgspec.Meta(ge=~limit, le=limit)]  # type: ignore[valid-type]  # as below
+    decode = msgspec.json.Decoder(list[in_range]).decode  # type: ignore[valid-type]  # made here
 
     def read(values: Sequence[str | None]) -> Sequence[Datum]:
         try:
@@ -80,13 +81,7 @@ def _integers(convert: ColumnInput, limit: int) -> ColumnInput:
         except (TypeError, msgspec.DecodeError):
             return convert(values)
         # A field may be empty, or hold a comma of its own.
-        if (
-            numbers
-            and len(numbers) == len(values)
-            and ~limit <= min(numbers) <= max(numbers) <= limit
-        ):
-            return numbers
-        return convert(values)
+        return numbers if numbers and len(numbers) == len(values) else convert(values)
 
     return read
 

@@ -21,7 +21,6 @@ import abc
 import dataclasses
 import re
 from collections.abc import Sequence
-from itertools import repeat
 from typing import Final, NamedTuple
 
 from nodedb.copy.copy_columns import ColumnRows
@@ -116,6 +115,9 @@ class LineDecoder(abc.ABC):
         self._is_ended = False
         self._is_line_end_missing = False
         self._is_header_due = options.header or options.header_match
+        self._frame = f"{options.delimiter * (len(options.column_names) - 1)}\n".encode()
+        """What is left of a plain line without ``_contents``, all other bytes."""
+        self._contents = bytes(range(256)).translate(None, f"{options.delimiter}\n".encode())
 
     def feed(self, chunk: bytes) -> list[TextRow] | ColumnRows:
         """Return the rows completed by the chunk, up to the first fault.
@@ -227,14 +229,15 @@ class LineDecoder(abc.ABC):
     def _decode_columns(self, text: str) -> ColumnRows | None:
         """Split whole lines into columns; None, and nothing is done, unless all is plain."""
         options, count = self.options, len(self.options.column_names)
-        if self._is_header_due or self._is_amid_record or options.force_not_null:
+        if self._is_header_due or self._is_amid_record or options.force_not_null or not count:
             return None
         if self._line_end != "\n" or "\r" in text or END_MARKER in text:
             return None
         lines = text.split("\n")[:-1]
-        if set(map(str.count, lines, repeat(options.delimiter))) != {count - 1}:
+        if not lines or text.encode().translate(None, self._contents) != self._frame * len(lines):
             return None
-        fields: TextRow = options.delimiter.join(lines).split(options.delimiter)  # type: ignore[assignment]
+        fields: TextRow = text.replace("\n", options.delimiter).split(options.delimiter)  # type: ignore[assignment]
+        fields.pop()
         null_count = fields.count(options.null) if options.null in text else 0
         if self._special in text and text.count(self._special) != null_count * self._null_specials:
             return None

@@ -25,8 +25,8 @@ from sql.types.base import Row
 # Rows encoded at once: few until their width is known, then about a flush's worth.
 _ROWS_FIRST: Final = 32
 _ROWS_MAX: Final = 1024
-_COPY_STEP_BYTES: Final = 128 * 1024
-"""Data of a COPY taken in one step: some ten milliseconds of work."""
+_COPY_STEP_BYTES: Final = 48 * 1024
+"""Data of a COPY taken in one step: some five milliseconds of work."""
 
 
 class ResultWriter:
