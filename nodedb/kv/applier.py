@@ -40,6 +40,10 @@ COMMIT_INTERVAL_SECONDS: Final = 2.0
 BUSY_INTERVAL_SECONDS: Final = 0.5
 """With peers, who wait for heartbeats meanwhile, once ``LogRoom.busy_bytes`` are applied."""
 DISK_RETRY_SECONDS: Final = 0.2
+BULK_BYTES: Final = 256 * 1024
+"""A turn that applies so much is part of large work."""
+BULK_SHARE: Final = 4
+"""Amid that the engine commits so many times as often: each page is written once all the same."""
 
 
 class Applier:
@@ -115,7 +119,7 @@ class Applier:
         self._is_saved = False
         self._pass(Place.APPLY_BEGIN)
         overwritten: list[Waiter[int]] = []
-        queue = self.committed
+        queue, before = self.committed, self._uncommitted_bytes
         try:
             while queue and not self._has_slices():
                 replica, upto = queue[0]
@@ -127,7 +131,7 @@ class Applier:
                 return
             raise
         self._pass(Place.APPLY_END)
-        self._commit_soon()
+        self._commit_soon(is_bulk=self._uncommitted_bytes - before >= BULK_BYTES)
         for waiter, index in done:
             waiter.set_result(index)
         surely_not_applied(overwritten)
@@ -262,7 +266,7 @@ class Applier:
         if byte_count is not None:
             self._uncommitted_bytes += byte_count
             self._pass(Place.APPLY_ENTRY)
-            self._commit_soon()
+            self._commit_soon(is_bulk=True)
             self._schedule.soon(self._go_on)
             return
         replica, index, waiter = sliced
@@ -277,10 +281,11 @@ class Applier:
 
     # The engine's commits
 
-    def _commit_soon(self) -> None:
+    def _commit_soon(self, *, is_bulk: bool) -> None:
         count, room = self._uncommitted_bytes, self._log_room
-        if count >= room.commit_bytes and room.is_commit_due(count):
-            self.commit()
+        limit = room.commit_bytes // BULK_SHARE if is_bulk else room.commit_bytes
+        if count >= limit and room.is_commit_due(count):
+            self.commit(is_bulk=is_bulk)
         elif not self._commit_is_scheduled:
             self._commit_is_scheduled = True
             self._wait_for_commit(COMMIT_INTERVAL_SECONDS)
@@ -296,7 +301,7 @@ class Applier:
         """
         self._is_saved = False
         self._uncommitted_bytes += byte_count
-        self._commit_soon()
+        self._commit_soon(is_bulk=True)
 
     def _on_commit_timer(self, seconds_left: float) -> None:
         is_busy = self._uncommitted_bytes >= self._log_room.busy_bytes
@@ -305,9 +310,9 @@ class Applier:
             return
         self._commit_is_scheduled = False
         if self._uncommitted_bytes and not self._stopped:
-            self.commit()
+            self.commit(is_bulk=self._has_slices())
 
-    def commit(self) -> None:
+    def commit(self, *, is_bulk: bool = False) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""
         if self._stopped:
             return
@@ -319,7 +324,7 @@ class Applier:
             self._pass(Place.COMMIT_END)
             self._log_room.compact(self._replicas.values())
             self._pass(Place.RECYCLE_BEGIN)
-            self._log_room.recycle()
+            self._log_room.recycle(fills=not is_bulk)
         except StorageError as error:
             self._fail(error, ())
         except Exception as error:

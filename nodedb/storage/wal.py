@@ -375,12 +375,13 @@ class Wal:
         """Keep at most so many free segments from now on; the next ``recycle`` removes others."""
         self._segments.spare_max = count
 
-    def recycle(self) -> int:
+    def recycle(self, *, fills: bool = True) -> int:
         """Free the oldest segments that are mostly dead, and keep a spare one; return the count.
 
         What is still needed in them is written again in the same batch that moves the log's start
         (rule 58). Raises as ``flush`` does: StorageFull before anything was collected for that
         batch, so that flushes that fit go on. Call it after each commit of the engine.
+        ``fills``: write zeros into a part of a new spare one, for the sake of short flushes.
         """
         if self._failure is not None:
             raise self._failure
@@ -401,7 +402,8 @@ class Wal:
         try:
             self._segments.remove_spares()
             self.has_spare = self._segments.ensure_spare()
-            self._segments.fill_spare(_FILL_BYTES)
+            if fills:
+                self._segments.fill_spare(_FILL_BYTES)
         except StorageError as error:
             self._failure = error
             raise

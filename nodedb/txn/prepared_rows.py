@@ -35,8 +35,9 @@ if TYPE_CHECKING:
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
-LONG_BYTES: Final = 16 << 20
-PIECE_BYTES: Final = 4 << 20
+LONG_BYTES: Final = 4 << 20
+"""The loop stands still while an entry is written to the log."""
+PIECE_BYTES: Final = 1 << 20
 RETRY_SECONDS: Final = 0.2
 _ID_BITS: Final = 40
 

@@ -27,7 +27,7 @@ from nodedb.txn.change_commit import commit_change
 from nodedb.txn.key_changes import ANY_TABLE
 from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX
-from nodedb.txn.prepared_rows import PIECE_BYTES
+from nodedb.txn.prepared_rows import LONG_BYTES
 from nodedb.txn.refusals import outcome_unknown
 from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.timestamps import leader_has_changed
@@ -103,7 +103,7 @@ def _begin(router: Router, transaction: Transaction) -> Waiter[int] | None:
     running, coordinator = router.running, router.coordinator
     if (
         not 0 < len(transaction.writes) <= APPLY_SLICE_ROWS
-        or transaction.byte_count > PIECE_BYTES
+        or transaction.byte_count > LONG_BYTES
         or (transaction.moves and running.has_lives)
     ):
         return None
