@@ -32,9 +32,15 @@ from nodedb.fibers import Fiber
 from sql.functions.long_calls import GIVING_UP, SUSPENDABLE, Interrupted, TakesLong, self_contained
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from types import CodeType, FrameType
 
 TICK_SECONDS: Final = 0.01
+HURRIED_SECONDS: Final = 0.001
+"""After a tick that has met long work; the kernel adds one of its own, of up to 4 ms.
+
+The timer does not count the kernel's time, which is most of it while a process grows.
+"""
 YOUNG_OBJECTS_MAX: Final = 4000
 """A tick that finds more has them collected: a millisecond or two."""
 EARLY_COLLECTIONS_MAX: Final = 2000
@@ -81,7 +87,9 @@ _SELF_CONTAINED: Final = self_contained.__code__
 class Watch:
     """What the handler knows from one tick to the next."""
 
-    def __init__(self) -> None:
+    def __init__(self, hurry: Callable[[], None] = lambda: None) -> None:
+        """``hurry`` has the next tick come early."""
+        self._hurry = hurry
         self._kinds: dict[str, int] = {"<plan>": _VALUES}
         """By file; compiled expressions have that name (``sql.planner.codegen``)."""
         self._seen = 0
@@ -105,6 +113,7 @@ class Watch:
         if runner is not None:
             runner.tick_count += 1
         if frame is None or self._is_collecting:
+            self._hurry()
             return
         self._collect_early()
         call = self._self_contained_call(frame)
@@ -129,6 +138,7 @@ class Watch:
                 self._thresholds = gc.get_threshold()
                 gc.set_threshold(*self._thresholds[:2], EARLY_COLLECTIONS_MAX)
             gc.collect(1)
+            self._hurry()
         elif self._thresholds is not None and self._quiet_ticks > QUIET_TICKS:
             gc.set_threshold(*self._thresholds)
             self._thresholds = None
@@ -181,6 +191,7 @@ class Watch:
                 if is_value and (may_wait or is_suspendable):
                     fiber = getcurrent()
                     if isinstance(fiber, Fiber) and fiber.has_begun(frame):
+                        self._hurry()
                         fiber.pause()
                         return
                 if not is_suspendable:
@@ -205,13 +216,18 @@ class Watch:
 
 def start() -> None:
     """Begin to look; in the main thread, once per process."""
-    watch = Watch()
+    watch = Watch(_hurry)
     gc.callbacks.append(watch.on_collection)
     signal.signal(signal.SIGVTALRM, watch.on_tick)
     signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  its second argument has no name
     signal.setitimer(signal.ITIMER_VIRTUAL, TICK_SECONDS, TICK_SECONDS)
     # The interpreter's end takes the handler away first, and the signal would end the process.
     atexit.register(stop)
+
+
+def _hurry() -> None:
+    if signal.getitimer(signal.ITIMER_VIRTUAL)[1]:  # A last tick may be handled after ``stop``.
+        signal.setitimer(signal.ITIMER_VIRTUAL, HURRIED_SECONDS, TICK_SECONDS)
 
 
 def stop() -> None:

@@ -373,6 +373,7 @@ class SessionContext:
                 self.settings.query_memory_bytes,
                 self.node.transactions.memory,
                 self._new_temporary_file,
+                self.node.transactions.disposal.free,
             ),
             clock=self.now,
             statement_timestamp=self.query_start,

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from nodedb.schedule import Schedule
 
-LONG_TEXT_CHARACTERS: Final = 256 * 1024
+LONG_TEXT_CHARACTERS: Final = 64 * 1024
 ITEMS_PER_TURN: Final = 8192
 
 

@@ -44,7 +44,7 @@ class TimeSlice:
     async def pause(self) -> None:
         """Do as at a checkpoint, amid the computation of a value (``nodedb.preemption``).
 
-        Half a slice is enough here, for the next chance is a whole one away.
+        Half a slice is enough here, for the next chance may be a whole one away.
         """
         try:
             self._interrupts.check()

@@ -205,9 +205,9 @@ class GroupPart:
 
     def release(self) -> None:
         """Forget what is in memory."""
+        self.meter.release(self.groups)
         self.groups = {}
         self.counted = 0
-        self.meter.release()
 
 
 class AggregateNode(PlanNode):
@@ -280,7 +280,7 @@ class AggregateNode(PlanNode):
             operator.close()
             file.close()
             for part in parts:
-                part.meter.release()
+                part.release()
 
     def few_rows(
         self,

@@ -119,7 +119,7 @@ class HashJoinNode(JoinNode):
                         if batch := self._unmatched(part, matched):
                             yield batch
                         await context.checkpoint()
-                meter.release()
+                meter.release(table, everything)
             if late is not None and file.size:
                 for batch in await late.finish():
                     yield batch

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
+_FREED_AT_ONCE_BYTES: Final = 4 << 20
+"""Nothing suspends the interpreter while it frees rows: this is a few milliseconds."""
 BATCH_ROWS: Final = 1024
 FEW_ROWS: Final = 64
 """So many rows are read in one plain call (``PlanNode.few_rows``)."""
@@ -223,8 +225,11 @@ class RowMeter:
         """Tell whether its operator should put on disk what it holds."""
         return self._memory.is_short_for(self.bytes)
 
-    def release(self) -> None:
-        """Give everything back."""
+    def release(self, *unused: list[Any] | dict[Any, Any]) -> None:
+        """Give everything back; ``unused`` are its containers, at which nobody looks again."""
+        if self.bytes > _FREED_AT_ONCE_BYTES:
+            for container in unused:
+                self._memory.discard(container)
         self._memory.release(self.bytes)
         self.bytes = 0
 

@@ -31,7 +31,10 @@ class SortSpec:
 
 def sorted_positions(keys: Sequence[tuple[Any, ...]], specs: Sequence[SortSpec]) -> list[int]:
     """Return row numbers in sorted order; stable. ``keys`` has one tuple of raw datums per row."""
-    order = list(range(len(keys)))
+    numbers = range(len(keys))
+    order = list(numbers[:RUN_ROWS])
+    while len(order) < len(keys):
+        order += numbers[len(order) : len(order) + RUN_ROWS]
     if len(keys) < 2 or not specs:
         return order
     groups: list[list[int]] = []

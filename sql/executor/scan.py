@@ -174,6 +174,7 @@ class _SpanPortions:
         starts = range(0, len(spans), SPANS_MAX)[:: -1 if reverse else 1]
         self._cursors = (begin(spans[at : at + SPANS_MAX]) for at in starts)
         self._cursor = next(self._cursors, None)
+        self._spans = spans
         self._context = context
 
     async def next_batch(self) -> list[Row]:
@@ -183,6 +184,7 @@ class _SpanPortions:
                 return batch
             await self._context.checkpoint()
             self._cursor = next(self._cursors, None)
+        self._context.memory.discard(list(self._spans))  # A copy: others may have them too.
         return []
 
 

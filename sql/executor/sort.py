@@ -55,6 +55,7 @@ class SortNode(PlanNode):
         runs: SortedRuns | None = None
         rows: list[Row] = []
         keys: list[tuple[Any, ...]] = []
+        order: list[int] = []
         most = None if bound is None else max(2 * bound, bound + _TOP_ROWS_MIN)
         try:
             while batch := await operator.next_batch():
@@ -91,7 +92,6 @@ class SortNode(PlanNode):
                 return
             self.note_space(context, meter.bytes, 0)
             order = sorted_positions(keys, self._specs)
-            del keys
             if bound is not None:
                 del order[bound:]
             for start in range(0, len(order), BATCH_ROWS):
@@ -101,7 +101,7 @@ class SortNode(PlanNode):
             operator.close()
             if runs is not None:
                 runs.close()
-            meter.release()
+            meter.release(rows, keys, order)
 
     def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
         """Return few rows in order."""

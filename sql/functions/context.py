@@ -177,17 +177,28 @@ class MemoryBudget:
     ``charge`` raises OutOfMemory (53200) beyond ``limit_bytes``; operators release what they free.
     ``shared`` may refuse before that: it is asked for a step at a time. ``new_file`` makes
     files for what operators can do without for a while (``sql.executor.spill``); None: all stays in
-    memory.
+    memory. ``discard`` is given large containers that nobody uses any more, and may empty them
+    later.
     """
 
-    __slots__ = ("_bytes_asked", "_shared", "limit_bytes", "new_file", "peak_bytes", "used_bytes")
+    __slots__ = (
+        "_bytes_asked",
+        "_shared",
+        "discard",
+        "limit_bytes",
+        "new_file",
+        "peak_bytes",
+        "used_bytes",
+    )
 
     def __init__(
         self,
         limit_bytes: int,
         shared: SharedMemory | None = None,
         new_file: Callable[[], TemporaryFile] | None = None,
+        discard: Callable[[list[Any] | dict[Any, Any]], None] = lambda _: None,
     ) -> None:
+        self.discard = discard
         self.limit_bytes = limit_bytes
         self.new_file = new_file
         self.used_bytes = 0

@@ -30,6 +30,7 @@ from sql.parser.rules import STANDARD, Rules, escape_warning
 IDENTIFIER_BYTES_MAX: Final = 63
 OPERATOR_BYTES_MAX: Final = 63
 INT4_MAX: Final = 2**31 - 1
+FREED_TOKENS: Final = 8192
 LOOKAHEAD: Final = 3
 """How far the grammar looks beyond the current token; as many EOF tokens pad the end."""
 
@@ -96,6 +97,12 @@ class Tokens:
         self.values: list[str | SqlError] = []
         self.starts: list[int] = []
         self.ends: list[int] = []
+
+    def free(self) -> None:
+        """Forget the tokens some at a time, so that the caller can be suspended in between."""
+        while self.kinds:
+            for each in (self.kinds, self.values, self.starts, self.ends):
+                del each[-FREED_TOKENS:]
 
 
 def tokenize(text: str, rules: Rules = STANDARD) -> Tokens:

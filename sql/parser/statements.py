@@ -12,6 +12,7 @@ from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
 from sql.parser import collections, definitions, enums, routines, schedules, triggers
 from sql.parser.cursor import Productions
+from sql.parser.lexer import FREED_TOKENS
 from sql.parser.nesting import too_deep
 from sql.parser.null_tests import with_null_tests
 from sql.parser.objects import ObjectParser
@@ -144,9 +145,12 @@ def parse_statements(text: str, rules: Rules = STANDARD) -> tuple[ParsedStatemen
     nodedb has not.
     """
     try:
-        parsed = Parser(text, rules).parse_script()
+        parser = Parser(text, rules)
+        parsed = parser.parse_script()
     except RecursionError:
         raise too_deep() from None
+    if len(parser.kinds) > FREED_TOKENS:
+        parser.tokens.free()
     if rules.null_equals:
         parsed = tuple(replace(p, statement=with_null_tests(p.statement)) for p in parsed)
     return parsed
