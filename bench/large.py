@@ -267,6 +267,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--size", type=int, help="in each entry's unit")
     parser.add_argument("--no-ends", action="store_true", help="neither cancel nor time out")
     parser.add_argument("--alone", action="store_true", help="without PostgreSQL")
+    parser.add_argument("--groups", type=int, default=0, help="data groups, in a cluster of one")
     parser.add_argument("--program", type=Path, default=NODEDB, help="another clone's nodedb")
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     return parser.parse_args()
@@ -290,7 +291,9 @@ def main() -> int:
         for entry in entries:
             size = arguments.size or max(round(entry.size * arguments.scale), 1)
             # A node of its own: one that has been large before need not grow.
-            with nodedb(folder / "nodedb", program=arguments.program) as node:
+            with nodedb(
+                folder / "nodedb", program=arguments.program, groups=arguments.groups
+            ) as node:
                 http = _HTTP.findall((folder / "nodedb" / "server.log").read_text())[0]
                 ours = Trial(node, http, entry, size).run(with_ends=with_ends)
             shutil.rmtree(folder / "nodedb")

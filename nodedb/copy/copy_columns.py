@@ -72,8 +72,8 @@ def column_input(column: Column | None, field: FieldInput) -> ColumnInput:
 
 def _integers(convert: ColumnInput, limit: int) -> ColumnInput:
     """Read integers that are written as in JSON, in one call."""
-    in_range = Annotated[int, msgspec.Meta(ge=~limit, le=limit)]  # type: ignore[valid-type]  # as below
-    decode = msgspec.json.Decoder(list[in_range]).decode  # type: ignore[valid-type]  # made here
+    in_range = Annotated[int, msgspec.Meta(ge=~limit, le=limit)]
+    decode = msgspec.json.Decoder(list[in_range]).decode
 
     def read(values: Sequence[str | None]) -> Sequence[Datum]:
         try:

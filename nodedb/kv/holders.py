@@ -14,13 +14,15 @@ from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
+from nodedb.kv.disposal import FREED_AT_ONCE, Disposal
 from nodedb.kv.left_keys import LeftKeys
-from nodedb.kv.locks import ROW_MODES, LockRequest, LockTable
+from nodedb.kv.locks import BULK_KEYS, ROW_MODES, LockRequest, LockTable
+from nodedb.kv.sole_locks import RowBatch
 from nodedb.waiter import Waiter
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from nodedb.kv.request import Unlock
     from nodedb.schedule import Schedule
@@ -61,6 +63,8 @@ class Holder(msgspec.Struct, eq=False):
     """What it has locked, and in which strongest mode."""
     numbers: dict[tuple[bytes, int], int] = {}
     """The number of the last request for each key in each mode."""
+    batches: dict[RowBatch, int] = {}
+    """What it has locked besides, many rows at a time, and the numbers of these requests."""
     is_declared: bool = False
     """Its plain locks are among them, which have no numbers: none is given back any more."""
     piece_count: int = 0
@@ -83,12 +87,21 @@ class Holder(msgspec.Struct, eq=False):
     poll: Waiter[None] | None = None
     on_free: Callable[[], None] | None = None
 
+    def all_modes(self) -> dict[bytes, int]:
+        """Return a copy of ``modes`` that has the rows of ``batches`` too."""
+        modes = self.modes.copy()
+        for batch in self.batches:
+            modes.update({key: batch.mode for key in batch.keys if modes.get(key, 0) < batch.mode})
+        return modes
+
 
 class Holders:
     """The transactions that have locks in one term."""
 
     def __init__(self, term: int, schedule: Schedule, now: Callable[[], float]) -> None:
         self.locks = LockTable()
+        self._disposal = Disposal(schedule)
+        self.locks.run_later = self._disposal.add
         self._all: dict[int, Holder] = {}
         self.get = self._all.get
         """Returns what a transaction holds, whatever its lock lease."""
@@ -136,6 +149,30 @@ class Holders:
         for other in self.against(key, mode):
             other.is_wanted = True
         return False
+
+    def take_batch(self, holder: Holder, keys: Sequence[bytes], mode: int) -> bool:
+        """Do the same for many keys in one step, if it has many already and nobody has these."""
+        if len(holder.held) < BULK_KEYS or not self.locks.claim_all(holder, keys, mode):
+            return False
+        batch = holder.held[-1]
+        assert isinstance(batch, RowBatch)
+        holder.batches[batch] = holder.number
+        return True
+
+    def _break_up(self, holder: Holder, keys: set[bytes]) -> None:
+        """Have the batches that some keys are in held as if they had been taken key by key."""
+        first, last = min(keys), max(keys)
+        for batch, number in list(holder.batches.items()):
+            is_apart = batch.is_ordered and (batch.keys[-1] < first or last < batch.keys[0])
+            if is_apart or keys.isdisjoint(batch.keys):
+                continue
+            del holder.batches[batch]
+            self.locks.break_up(holder, batch)
+            for key in batch.keys:
+                holder.modes[key] = max(batch.mode, holder.modes.get(key, 0))
+                holder.numbers[key, batch.mode] = max(
+                    number, holder.numbers.get((key, batch.mode), 0)
+                )
 
     def against(self, key: bytes, mode: int) -> list[Holder]:
         """Return who has a key in a mode that conflicts with this one."""
@@ -195,6 +232,8 @@ class Holders:
         holder.number = max(holder.number, request.last_number + 1)
         if 0 <= holder.wait_number <= request.last_number:
             self.leave_line(holder)
+        if holder.batches and (named := {*request.keys, *dict(request.weakened)}):
+            self._break_up(holder, named)
         locks, numbers, freed = self.locks, holder.numbers, []
         for key, left in (*((key, 0) for key in request.keys), *request.weakened):
             # Mode by mode: a later request for the key keeps only what it has asked for.
@@ -223,6 +262,8 @@ class Holders:
             if request is not None:
                 self.locks.forget(holder)
             self.locks.release_all(holder)
+            if len(holder.modes) > FREED_AT_ONCE:
+                self._disposal.free(holder.modes, holder.numbers)
             if request is not None:
                 request.waiter.set_error(LockLeaseOver())
 

@@ -10,7 +10,7 @@ Cycles are not looked for here: most lead through other groups (``nodedb.txn.dea
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import request as r
 from nodedb.kv.locks import ROW_SHARE_LOCK
@@ -31,6 +31,9 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.holders import Holder
     from nodedb.kv.served_group import LeaderHost
+
+BATCH_KEYS_MIN: Final = 16
+"""Fewer keys are as quick one by one."""
 
 
 class LockGrants(MovingGroup):
@@ -77,7 +80,11 @@ class LockGrants(MovingGroup):
         is_serving = core.term == self._term and core.may_serve(self._now())
         if not is_serving or self.pending.writer_of(keys) is not None:
             return None
-        versions = list(map(self.group.newest_version, keys))
+        versions: list[tuple[int, bytes | None]]
+        if len(keys) < BATCH_KEYS_MIN or self.group.has_keys(min(keys), max(keys)):
+            versions = list(map(self.group.newest_version, keys))
+        else:
+            versions = [(0, None)] * len(keys)
         if request.present_at and not _is_present(versions[0], request):
             return None
         try:
@@ -87,9 +94,10 @@ class LockGrants(MovingGroup):
         if holder.wait_number == request.number:
             return None
         holders = self._holders
-        for key in keys:
-            if not holders.take_numbered(holder, key, request.mode):
-                return None
+        if len(keys) < BATCH_KEYS_MIN or not holders.take_batch(holder, keys, request.mode):
+            for key in keys:
+                if not holders.take_numbered(holder, key, request.mode):
+                    return None
         left = holders.left_keys
         moves = left.of(keys) if left.by_key else ()
         return Granted(holder.lock_lease, versions, moves, -1, left.known_since)

@@ -65,6 +65,7 @@ __all__ = [
     "ACCESS_SHARE",
     "ADVISORY_EXCLUSIVE",
     "ADVISORY_SHARE",
+    "BULK_KEYS",
     "CONFLICTS",
     "EXCLUSIVE",
     "MODE_NAMES",
@@ -87,7 +88,7 @@ __all__ = [
     "rows_in",
 ]
 
-_BULK_KEYS: Final = 1024
+BULK_KEYS: Final = 1024
 """An owner that holds so many takes further rows in batches."""
 _SPARSE_BYTES: Final = 400
 """A dictionary of so many bytes for each key is mostly empty."""
@@ -221,7 +222,7 @@ class LockTable:
         entry: LockOwner | SoleRowLock = owner
         if self._ordered.has_any(keys):
             return False
-        if len(owner.held) >= _BULK_KEYS:
+        if len(owner.held) >= BULK_KEYS:
             entry = RowBatch(owner, mode, keys)
             if locks.keys().isdisjoint(keys) and self._ordered.add(entry):
                 owner.held.append(entry)
@@ -427,7 +428,7 @@ class LockTable:
 
     def _release(self, owner: LockOwner, held: list[Hashable]) -> None:
         locks = self._locks
-        is_bulk = len(held) > _BULK_KEYS
+        is_bulk = len(held) > BULK_KEYS
         if is_bulk:
             held = self._release_plain(owner, held)
         batches: list[RowBatch] = []
@@ -478,15 +479,15 @@ class LockTable:
         self._shrink()
 
     def _shrink(self) -> None:
-        if getsizeof(self._locks) > _SPARSE_BYTES * (len(self._locks) + _BULK_KEYS):
+        if getsizeof(self._locks) > _SPARSE_BYTES * (len(self._locks) + BULK_KEYS):
             self._locks = dict(self._locks)  # An emptied dictionary stays as large as it was.
 
     def _release_plain(self, owner: LockOwner, held: list[Hashable]) -> list[Hashable]:
         """Release stretches of uncontended row locks without a step per lock; return the rest."""
         locks = self._locks
         rest: list[Hashable] = []
-        for start in range(0, len(held), _BULK_KEYS):
-            part = held[start : start + _BULK_KEYS]
+        for start in range(0, len(held), BULK_KEYS):
+            part = held[start : start + BULK_KEYS]
             found = list(map(locks.pop, part, repeat(None)))
             first = found[0]
             is_ours = first is owner or (isinstance(first, SoleRowLock) and first.owner is owner)
@@ -528,6 +529,16 @@ class LockTable:
             and not (isinstance(entry, _Strengthened) and entry.lock.resource in gone)
         ]
         self._release(owner, list(keys))
+
+    def break_up(self, owner: LockOwner, batch: RowBatch) -> None:
+        """Have an owner hold the rows of a batch one by one, so that each can be released."""
+        locks, mode = self._locks, batch.mode
+        entry = owner if mode == ROW_UPDATE else SoleRowLock(owner, mode)
+        locks.update([(key, entry) for key in batch.keys if locks.get(key, batch) is batch])
+        if batch.is_ordered:
+            self._ordered.remove(batch)
+        at = owner.held.index(batch)
+        owner.held[at : at + 1] = batch.keys
 
     def weaken_row(self, owner: LockOwner, key: bytes, mode: int) -> None:
         """Leave an owner a row in one mode, which is no stronger than one that it has."""

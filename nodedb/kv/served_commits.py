@@ -167,7 +167,7 @@ class ServedCommits(ServedLocks):
                 spans=request.spans,
             )
         holder = self._holders.get(request.transaction_id)
-        modes = {} if holder is None else holder.modes.copy()
+        modes = {} if holder is None else holder.all_modes()
         for key in pending.keys:
             if modes.get(key) == ROW_UPDATE:
                 del modes[key]

@@ -38,6 +38,7 @@ from nodedb.txn.leader_requests import (
     REQUEST_SECONDS,
     LeaderRequests,
 )
+from nodedb.txn.ranged_dict import RangedDict, tables_in
 from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
 from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
@@ -68,11 +69,14 @@ LOCK_SECONDS: Final = 1.0
 LOCK_REQUEST_MS: Final = 500
 """Of that in one request: its answer must come before it is taken for lost."""
 PIECE_BYTES: Final = 2 << 20
+PIECE_KEYS_MIN: Final = 512
 PIECE_SECONDS: Final = 1.0
 """A commit may take so much longer for each piece."""
 _Result = TypeVar("_Result")
 Place = tuple[int, bytes]
 """A key and the group that has it."""
+Version = tuple[int, bytes | None]
+"""A commit timestamp and a payload."""
 
 
 class Level(Enum):
@@ -89,7 +93,7 @@ class Coordinator(LeaderRequests):
     long_keys = 50_000
     """A transaction of more is long: a leader validates in one step, shorter than its lease."""
     piece_keys = 4096
-    """So many writes of a long transaction are staged by one request."""
+    """So many writes of a long transaction are staged at a time, by one request for each group."""
 
     async def begin(self, level: Level) -> DistributedTransaction:
         """Begin a transaction: its first timestamp is its name, its age and its first snapshot."""
@@ -122,12 +126,14 @@ class DistributedTransaction:
         """Where it has locks, and its lock lease there."""
         self._asked: set[int] = set()
         """Where it has asked for locks, answered or not."""
-        self.known: dict[bytes, tuple[int, bytes | None]] = {}
+        self.known: dict[bytes, Version] | RangedDict[Version] = {}
         """The newest (timestamp, payload) of the keys it has locked."""
-        self.modes: dict[bytes, int] = {}
-        self.places: dict[bytes, int] = {}
+        self.modes: dict[bytes, int] | RangedDict[int] = {}
+        self.places: dict[bytes, int] | RangedDict[int] = {}
         """How it has locked them, and in which groups."""
         self._writes: dict[int, dict[bytes, Write]] = {}
+        self._sorted_writes: dict[int, list[Write]] = {}
+        """Those of a long transaction that came in order; ``_writes`` has only their groups."""
         self.reads: dict[int, ReadSet] = {}
 
     @property
@@ -388,7 +394,9 @@ class DistributedTransaction:
         """Send a long transaction's writes ahead; returns the spans of each group that has some."""
         coordinator = self._coordinator
         spans: dict[int, dict[bytes, Range]] = {group_id: {} for group_id in self._writes}
-        places = zip(list(self.places.values()), list(self.places), strict=True)
+        places = chain.from_iterable(
+            zip(list(table.values()), list(table), strict=True) for table in tables_in(self.places)
+        )
         while locked := keys_by_group(islice(places, coordinator.piece_keys)):
             for group_id, keys in locked.items():
                 widen_spans(spans.setdefault(group_id, {}), keys)
@@ -402,8 +410,13 @@ class DistributedTransaction:
 
     async def _stage(self, group_id: int, spans: dict[bytes, Range]) -> None:
         self._asked.add(group_id)
-        writes = await self._in_order(self._writes.get(group_id, {}))
-        for number, piece in enumerate(_in_pieces(writes, self._coordinator.piece_keys)):
+        writes = self._sorted_writes.get(group_id) or await self._in_order(
+            self._writes.get(group_id, {})
+        )
+        # The groups' pieces are made in the same turns, and taken there if they are led here.
+        piece_keys = self._coordinator.piece_keys
+        key_count = max(piece_keys // max(len(self._writes), 1), min(piece_keys, PIECE_KEYS_MIN))
+        for number, piece in enumerate(_in_pieces(writes, key_count)):
             request = r.Stage(self.id, self.lock_leases.get(group_id, 0), number, piece)
             (answer,) = await self._all([(group_id, request)])
             assert isinstance(answer, r.Locked)
@@ -422,10 +435,12 @@ class DistributedTransaction:
             await self._coordinator.pause(0.0)
         return map(writes.__getitem__, chain(*pieces))
 
-    def give_up_tables(self) -> list[dict[bytes, Any]]:
+    def give_up_tables(self) -> list[dict[bytes, Any] | list[Write]]:
         """Return what it knows of each key, for the caller to free: the transaction is over."""
-        tables: list[dict[bytes, Any]] = [self.known, self.modes, self.places]
-        tables += self._writes.values()
+        tables: list[dict[bytes, Any] | list[Write]] = [*tables_in(self.known)]
+        tables += (*tables_in(self.modes), *tables_in(self.places))
+        tables += (*self._writes.values(), *self._sorted_writes.values())
+        self._sorted_writes = {}
         self.known, self.modes, self.places = {}, {}, {}
         self._writes = {group_id: {} for group_id in self._writes}
         return tables

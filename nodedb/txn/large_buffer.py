@@ -2,21 +2,21 @@
 
 One dictionary stops the loop whenever it doubles, and costs a tuple and a miss of the processor's
 cache for each key. So a batch of ascending keys stays as it came, a *run*, found by bisection: that
-is what loads and scans write. All other writes are spread over many dictionaries.
+is what loads and scans write. All other writes are in a ``RangedDict``.
 
-Invariants: the ranges of runs do not overlap. A key that is both in a run and in a dictionary was
+Invariants: the ranges of runs do not overlap. A key that is both in a run and among the others was
 written again since, and the chain of that write ends in the run's.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections import deque
 from itertools import chain, repeat
-from operator import and_, contains, itemgetter, lt, setitem
+from operator import itemgetter, lt
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from nodedb.txn.disposal import FREED_AT_ONCE, emptying
+from nodedb.kv.disposal import FREED_AT_ONCE
+from nodedb.txn.ranged_dict import RangedDict
 from nodedb.txn.sliced_sort import in_sorted_pieces
 
 if TYPE_CHECKING:
@@ -29,12 +29,6 @@ OLDER: Final = 3
 BufferedWrite = tuple[int, bytes, int, Any]
 RUN_KEYS_MIN: Final = 64
 """Shorter runs would be too many for a sorted list."""
-_TABLE_COUNT: Final = 128
-_SLOT_MASK: Final = 4095
-_TABLE_OF_SLOT: Final = tuple(
-    int(_TABLE_COUNT * (2 ** (slot / (_SLOT_MASK + 1)) - 1)) for slot in range(_SLOT_MASK + 1)
-)
-"""The first table gets twice the keys of the last, so that they double one after the other."""
 
 
 class Batch(NamedTuple):
@@ -77,18 +71,14 @@ class LargeBuffer:
     Keys are removed in the reverse order of their coming.
     """
 
-    __slots__ = ("_count", "_firsts", "_runs", "_slots", "_spread_max", "_tables", "run_key_count")
+    __slots__ = ("_count", "_firsts", "_others", "_runs", "run_key_count")
 
     def __init__(self, writes: dict[bytes, BufferedWrite]) -> None:
         self._runs: list[_Run] = []
         self._firsts: list[bytes] = []
-        self._tables: list[dict[bytes, BufferedWrite]] = [{} for _ in range(_TABLE_COUNT)]
-        self._slots = itemgetter(*_TABLE_OF_SLOT)(self._tables)
-        self._spread_max = b""
-        """No key in the tables is above it."""
+        self._others = RangedDict(writes)
         self._count = len(writes)
         self.run_key_count = 0
-        self._spread(list(writes), writes.values())
 
     def __len__(self) -> int:
         """Return the number of keys."""
@@ -96,7 +86,7 @@ class LargeBuffer:
 
     def get(self, key: bytes) -> BufferedWrite | None:
         """Return a key's newest write."""
-        write: BufferedWrite | None = self._slots[hash(key) & _SLOT_MASK].get(key)
+        write = self._others.get(key)
         if write is not None or not self._runs or (found := self._find(key)) is None:
             return write
         run, at = found
@@ -115,27 +105,25 @@ class LargeBuffer:
 
     def __setitem__(self, key: bytes, write: BufferedWrite) -> None:
         """Put a write in front of a key's newest, or go back to an older one."""
-        table = self._slots[hash(key) & _SLOT_MASK]
-        if key in table:
+        others = self._others
+        if key in others:
             if write[OLDER] is None and (found := self._find(key)) is not None:
-                del table[key]
+                del others[key]
                 found[0].rewritten_count -= 1
                 return
+        elif write[OLDER] is None:
+            self._count += 1
         else:
-            if write[OLDER] is None:
-                self._count += 1
-            else:
-                found = self._find(key)
-                assert found is not None, key
-                found[0].rewritten_count += 1
-            if key > self._spread_max:  # noqa: PLR1730  a call for each row
-                self._spread_max = key
-        table[key] = write
+            found = self._find(key)
+            assert found is not None, key
+            found[0].rewritten_count += 1
+        others[key] = write
 
     def __delitem__(self, key: bytes) -> None:
         """Forget the key that came last, which has one write."""
         self._count -= 1
-        if self._slots[hash(key) & _SLOT_MASK].pop(key, None) is not None:
+        if key in self._others:
+            del self._others[key]
             return
         at = bisect_right(self._firsts, key) - 1
         run = self._runs[at]
@@ -155,15 +143,14 @@ class LargeBuffer:
 
     def items(self) -> Iterator[tuple[bytes, BufferedWrite]]:
         """Yield the keys with their newest writes."""
-        spread = map(dict.items, self._tables)
-        return chain.from_iterable(chain(spread, map(self._unchanged_items, self._runs)))
+        in_runs = chain.from_iterable(map(self._unchanged_items, self._runs))
+        return chain(self._others.items(), in_runs)
 
     def has_any(self, keys: Sequence[bytes]) -> bool:
         """Tell whether one of some keys was written."""
-        first = min(keys)
-        if first <= self._spread_max and any(map(contains, self._tables_of(keys), keys)):
+        if self._others.has_any(keys):
             return True
-        return self._place(first, max(keys)) is None and any(map(self._find, keys))
+        return self._place(min(keys), max(keys)) is None and any(map(self._find, keys))
 
     def add_all(self, command: int, batch: Batch) -> None:
         """Take different keys, in any order, none of which was written before."""
@@ -175,7 +162,9 @@ class LargeBuffer:
             self._firsts.insert(at, keys[0])
             self.run_key_count += len(keys)
         else:
-            self._spread(keys, zip(repeat(command), batch.payloads, batch.vshards, repeat(None)))
+            self._others.set_all(
+                keys, zip(repeat(command), batch.payloads, batch.vshards, repeat(None))
+            )
 
     def take_run(self, last: bytes, count_max: int) -> Batch:
         """Remove the run that the newest write of all ends, if it is one and is no longer."""
@@ -184,31 +173,34 @@ class LargeBuffer:
             return NOTHING
         return self._remove(bisect_left(self._firsts, run.keys[0]))
 
-    def used_up(self) -> Iterator[Batch]:
-        """Take all newest writes out in short steps, some of which yield nothing.
+    def in_order(self, *, takes_out: bool) -> Iterator[Batch]:
+        """Yield all newest writes in short steps, some of which yield nothing.
 
-        They come in the order of their keys, but for those that lie amid a run.
+        They come in the order of their keys, but for those that lie amid a run. Nothing may be
+        written, or taken back, meanwhile.
         """
-        runs = self._runs
-        for run in [run for run in runs if run.rewritten_count]:
+        for run in [run for run in self._runs if run.rewritten_count]:
             unchanged = dict(self._unchanged_items(run))
             self._remove(bisect_left(self._firsts, run.keys[0]))
             self._count += run.count
-            self._spread(list(unchanged), unchanged.values())
+            self._others.set_all(list(unchanged), unchanged.values())
             yield NOTHING
-        for keys in in_sorted_pieces(chain.from_iterable(self._tables)):
-            start = 0
-            while keys and runs and runs[0].keys[0] < keys[-1]:
-                end = bisect_left(keys, runs[0].keys[0], start)
-                yield self._take(keys[start:end])
-                yield self._remove(0)
+        runs = self._runs[::-1]
+        for table in self._others.tables:
+            keys, start = sorted(table), 0
+            while keys and runs and runs[-1].keys[0] < keys[-1]:
+                end = bisect_left(keys, runs[-1].keys[0], start)
+                yield self._batch_of(table, keys[start:end], takes_out=takes_out)
+                run = runs.pop()
+                yield self._remove(0) if takes_out else run.batch()
                 start = end
-            yield self._take(keys[start:])
+            yield self._batch_of(table, keys[start:], takes_out=takes_out)
         while runs:
-            yield self._remove(0)
+            run = runs.pop()
+            yield self._remove(0) if takes_out else run.batch()
 
     def emptying(self) -> Iterator[None]:
-        """Free everything, in steps for ``nodedb.txn.disposal``."""
+        """Free everything, in steps for ``nodedb.kv.disposal``."""
         freed_to = self._count
         while self._runs:
             self._remove(len(self._runs) - 1)
@@ -216,21 +208,18 @@ class LargeBuffer:
                 freed_to = self._count
                 yield
         self.run_key_count = 0
-        for table in filter(None, self._tables):
+        for table in filter(None, self._others.tables):
             self._count = max(self._count - len(table), 0)
-            yield from emptying(table)
+            table.clear()
             yield
 
-    def _tables_of(self, keys: Iterable[bytes]) -> Iterator[dict[bytes, BufferedWrite]]:
-        return map(self._slots.__getitem__, map(and_, map(hash, keys), repeat(_SLOT_MASK)))
-
-    def _spread(self, keys: Sequence[bytes], writes: Iterable[BufferedWrite]) -> None:
-        deque(map(setitem, self._tables_of(keys), keys, writes), maxlen=0)
-        self._spread_max = max(self._spread_max, max(keys, default=b""))
-
-    def _take(self, keys: list[bytes]) -> Batch:
+    def _batch_of(
+        self, table: dict[bytes, BufferedWrite], keys: list[bytes], *, takes_out: bool
+    ) -> Batch:
+        if not takes_out:
+            return _batch_of(keys, list(map(table.__getitem__, keys)))
         self._count -= len(keys)
-        return _batch_of(keys, list(map(dict.pop, self._tables_of(keys), keys)))
+        return _batch_of(keys, list(map(table.pop, keys)))
 
     def _remove(self, at: int) -> Batch:
         run = self._runs.pop(at)
@@ -242,8 +231,7 @@ class LargeBuffer:
     def _unchanged_items(self, run: _Run) -> Iterable[tuple[bytes, BufferedWrite]]:
         if not run.rewritten_count:
             return run.items()
-        slots = self._slots
-        return [item for item in run.items() if item[0] not in slots[hash(item[0]) & _SLOT_MASK]]
+        return [item for item in run.items() if item[0] not in self._others]
 
     def _find(self, key: bytes) -> tuple[_Run, int] | None:
         """Return the run that a key is in, and where."""
@@ -265,9 +253,9 @@ class LargeBuffer:
 
 
 def used_up(writes: dict[bytes, BufferedWrite] | LargeBuffer) -> Iterator[Batch]:
-    """Do as ``LargeBuffer.used_up`` for a buffer of either kind."""
+    """Take all out of a buffer of either kind, as ``LargeBuffer.in_order`` does."""
     if isinstance(writes, LargeBuffer):
-        return writes.used_up()
+        return writes.in_order(takes_out=True)
     return (_batch_of(keys, list(map(writes.pop, keys))) for keys in in_sorted_pieces(writes))
 
 

@@ -10,7 +10,7 @@ Whatever ends a request early, a timeout, a cancel or a deadlock, takes it back 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from msgspec.structs import replace
 
@@ -18,14 +18,18 @@ from cluster.ids import FIRST_DATA_GROUP
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
+from nodedb.kv.lock_grants import BATCH_KEYS_MIN
+from nodedb.kv.locks import BULK_KEYS
 from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, TakeLocks
+from nodedb.txn.distributed import Version, keys_by_group
 from nodedb.txn.leader_requests import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
-from nodedb.txn.part import RowWait, StrongerLock, interruptible
+from nodedb.txn.part import FreshLocks, RowWait, StrongerLock, interruptible
+from nodedb.txn.ranged_dict import get_all
 from nodedb.txn.refusals import refusal_error, unreachable
 from sql.errors import LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Mapping
 
     from nodedb.txn.part import Part
     from nodedb.txn.router import Router
@@ -65,7 +69,7 @@ class LeaderLocks:
     ) -> None:
         """Lock those of some keys that are free; ``in_order``: up to the first that is not."""
         part = self._part
-        taken: dict[bytes, tuple[int, Granted, int]] = {}
+        granted: list[tuple[int, list[bytes], Granted]] = []
         asked: list[tuple[int, list[bytes]]] = []
         keys = list(places)
         self._begin_tries()
@@ -84,18 +88,22 @@ class LeaderLocks:
                         keys += some
                     elif answer.lock_lease:
                         part.note_left(answer.left)
-                        taken |= {
-                            key: (group_id, answer, at)
-                            for at, key in enumerate(some)
-                            if answer.versions[at]
-                        }
+                        granted.append((group_id, some, answer))
         except SqlError:
             part.take_back((group_id, key) for group_id, some in asked for key in some)
             raise
+        if len(places) >= BATCH_KEYS_MIN and self._hold_all(places, mode, granted):
+            return
+        taken = {
+            key: (group_id, answer, at)
+            for group_id, some, answer in granted
+            for at, key in enumerate(some)
+            if answer.versions[at]
+        }
         for key, vshard in places.items():
             if key in taken:
-                group_id, granted, at = taken[key]
-                self._hold(group_id, key, vshard, mode, granted, at)
+                group_id, found, at = taken[key]
+                self._hold(group_id, key, vshard, mode, found, at)
             elif in_order:
                 # Also what was refused: a request may be carried out once more.
                 later = {each for each in places if part.modes.get(each, 0) < mode} - {key}
@@ -202,9 +210,14 @@ class LeaderLocks:
         return self._router.routing.group_at(vshard), [vshard]
 
     def _by_group(
-        self, keys: Iterable[bytes], places: Mapping[bytes, int]
+        self, keys: list[bytes], places: Mapping[bytes, int]
     ) -> dict[int, tuple[list[bytes], list[int]]]:
         found: dict[int, tuple[list[bytes], list[int]]] = {}
+        if len(keys) >= BATCH_KEYS_MIN and min(keys) >= FIRST_TABLE_STORAGE_ID:
+            vshard_of = places.__getitem__
+            groups = self._router.routing.group_of_each(keys, map(vshard_of, keys))
+            by_group = keys_by_group(zip(groups, keys, strict=True))
+            return {g: (some, list(map(vshard_of, some))) for g, some in by_group.items()}
         for key in keys:
             group_id, vshards = self._route(key, places[key])
             if (known := found.get(group_id)) is None:
@@ -248,6 +261,35 @@ class LeaderLocks:
         before = part.modes.get(key)
         transaction.held.append(StrongerLock(key, before) if before else key)
         part.known[key], part.modes[key], part.places[key] = version, mode, group_id
+
+    def _hold_all(
+        self,
+        places: Mapping[bytes, int],
+        mode: int,
+        granted: list[tuple[int, list[bytes], Granted]],
+    ) -> bool:
+        """Do the same for all keys of answers; False, and for none, unless all are ordinary."""
+        part, transaction, keys = self._part, self._transaction, list(places)
+        if sum(len(some) for _, some, answer in granted if all(answer.versions)) < len(keys):
+            return False
+        if any(get_all(part.modes, keys, 0)):
+            return False
+        group_at, leases = self._router.routing.group_at, part.lock_leases
+        for group_id, some, answer in granted:
+            if leases.setdefault(group_id, answer.lock_lease) != answer.lock_lease:
+                raise LeaderChanged
+            vshards = set(map(places.__getitem__, some)) if transaction.is_snapshot else ()
+            if any(group_at(vshard, part.snapshot) != group_id for vshard in vshards):
+                return False
+        keys, groups, versions = [], list[int](), list[Version]()
+        for group_id, some, answer in granted:
+            part.left_since = max(part.left_since, answer.known_since)
+            keys += some
+            groups += [group_id] * len(some)
+            versions += cast("list[Version]", answer.versions)
+        part.note_locks(keys, mode, groups, versions)
+        transaction.held += keys if len(transaction.held) < BULK_KEYS else [FreshLocks(tuple(keys))]
+        return True
 
     def _begin_tries(self, seconds_ago: float = 0.0) -> None:
         """Count the time for which no leader serves from when the first request has left."""

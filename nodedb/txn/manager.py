@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.closing import is_settled
+from nodedb.kv.disposal import FREED_AT_ONCE, emptying
 from nodedb.kv.recall import recall
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn import log_commit, requests, routed_commit
 from nodedb.txn.deferred import count_holders, defer_keys, waiting_check
-from nodedb.txn.disposal import FREED_AT_ONCE, emptying
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.prepared_rows import drop_left_over

@@ -7,8 +7,10 @@ can be interrupted as any other of the session.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
@@ -30,11 +32,13 @@ from nodedb.txn.distributed import (
     DistributedTransaction,
     Level,
     Place,
+    Version,
     gather,
     keys_by_group,
     refusal_error,
 )
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove, net_moves
+from nodedb.txn.ranged_dict import RangedDict, set_all
 from nodedb.waiter import Runner, Waiter
 from sql.errors import ConfigurationLimitExceeded, SqlError
 
@@ -51,12 +55,15 @@ WAIT_MS: Final = 1000
 GATEWAY_WAIT_MS: Final = 50
 UNLOCK_SECONDS: Final = 1.0
 """How long a client is kept waiting for leaders to confirm that its rows are free."""
-TAKEN_AT_ONCE: Final = 20_000
+TAKEN_AT_ONCE: Final = 4096
+RANGED_KEYS: Final = 8192
+"""What is known of so many locked keys is kept in ``RangedDict``."""
 LONG_BYTES: Final = 16 << 20
 """A transaction of more is staged: an entry goes to each peer as one message."""
 STAGING_VERSION: Final = 7
 GROUP_KEYS_MAX: Final = 100_000
 """What a group takes of one transaction below that cluster version."""
+_GRACE_KEYS: Final = 20_000
 _Result = TypeVar("_Result")
 
 
@@ -79,6 +86,13 @@ class StrongerLock:
 
     key: bytes
     before: int
+
+
+@dataclass(slots=True, eq=False)
+class FreshLocks:
+    """Another one: keys that were locked together, none of them before."""
+
+    keys: tuple[bytes, ...]
 
 
 class Traffic:
@@ -307,6 +321,19 @@ class Part(DistributedTransaction):
         self._asked.add(group_id)
         return self.lock_leases.get(group_id, 0)
 
+    def note_locks(
+        self, keys: Sequence[bytes], mode: int, groups: Iterable[int], versions: Iterable[Version]
+    ) -> None:
+        """Note many locks; its tables of keys may be other objects afterwards."""
+        if isinstance(self.known, dict) and len(self.known) >= RANGED_KEYS:
+            assert isinstance(self.modes, dict)
+            assert isinstance(self.places, dict)
+            self.known = RangedDict(self.known)
+            self.modes, self.places = RangedDict(self.modes), RangedDict(self.places)
+        set_all(self.known, keys, versions)
+        set_all(self.modes, keys, repeat(mode))
+        set_all(self.places, keys, groups)
+
     def note_left(self, left: Iterable[LeftKey]) -> None:
         """Note where rows have gone."""
         found: dict[bytes, list[tuple[int, bytes | None]]] = {}
@@ -346,9 +373,10 @@ class Part(DistributedTransaction):
             if isinstance(entry, StrongerLock) and entry.key in self.modes:
                 self.modes[entry.key] = entry.before
                 changed[entry.key] = self.places[entry.key]
-            elif isinstance(entry, bytes) and self.modes.pop(entry, 0):
-                self.seen[entry] = self.known.pop(entry)
-                changed[entry] = self.places.pop(entry)
+            for key in entry.keys if isinstance(entry, FreshLocks) else (entry,):
+                if isinstance(key, bytes) and self.modes.pop(key, 0):
+                    self.seen[key] = self.known.pop(key)
+                    changed[key] = self.places.pop(key)
         self.take_back((group_id, key) for key, group_id in changed.items())
 
     def take_back(self, places: Iterable[Place]) -> None:
@@ -466,7 +494,7 @@ class Part(DistributedTransaction):
 
         53400 for more than the cluster's version allows.
         """
-        self._writes = {}
+        self._writes, self._sorted_writes = {}, {}
         parts, byte_count = self._writes, 0
         for count, (group_id, write) in enumerate(writes, 1):
             parts.setdefault(group_id, {})[write[1]] = write
@@ -479,12 +507,28 @@ class Part(DistributedTransaction):
                 max(most, len(self.modes)) > self._coordinator.long_keys or byte_count > LONG_BYTES
             )
             self.is_long = is_long and not self.is_gateway
-        elif most > GROUP_KEYS_MAX + TAKEN_AT_ONCE:
+        elif most > GROUP_KEYS_MAX + _GRACE_KEYS:
             raise ConfigurationLimitExceeded(
                 "transaction writes too much",
                 detail=f"It writes more than {GROUP_KEYS_MAX} keys of one data group.",
                 hint=f"Commit in smaller pieces, or ALTER CLUSTER SET version = {STAGING_VERSION}.",
             )
+
+    def is_surely_long(self, write_count: int, cluster_version: int) -> bool:
+        """Tell whether so many writes are staged, whichever groups they go to."""
+        may_stage = cluster_version >= STAGING_VERSION and not self.is_gateway
+        return may_stage and write_count > self._coordinator.long_keys
+
+    async def take_long(self, pieces: Iterable[Iterable[tuple[int, Write]]]) -> None:
+        """Do the same for writes that are staged, and come in the order of their keys."""
+        found: defaultdict[int, list[Write]] = defaultdict(list)
+        self._sorted_writes = found
+        for piece in pieces:
+            for group_id, write in piece:
+                found[group_id].append(write)
+            await self._coordinator.pause(0.0)
+        self._writes = {group_id: {} for group_id in found}
+        self.is_long = True
 
     async def fence_vshards(self, group_id: int, request: r.FenceVshards) -> list[Write]:
         """Have a group keep others from vshards; returns what they wrote since the copy began."""

@@ -28,6 +28,8 @@ from __future__ import annotations
 
 import logging
 from contextlib import contextmanager
+from itertools import compress, islice
+from operator import not_
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.ids import METADATA_GROUP, VSHARD_COUNT
@@ -38,7 +40,9 @@ from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.move_requests import PinVshards
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
+from nodedb.txn.large_buffer import VSHARD
 from nodedb.txn.part import TAKEN_AT_ONCE, Part
+from nodedb.txn.ranged_dict import get_all
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError
@@ -175,10 +179,12 @@ class Relocation:
         if not routing.is_moving and len(writes) <= PINNED_KEYS:
             return
         left: set[int] = set()
-        for count, (key, (_, _, vshard, _)) in enumerate(writes.items(), 1):
-            if vshard not in left and key >= FIRST_TABLE_STORAGE_ID and key not in part.modes:
-                left.add(vshard)
-            if count % TAKEN_AT_ONCE == 0:
+        items = iter(writes.items())
+        while some := list(islice(items, TAKEN_AT_ONCE // 4)):
+            modes = get_all(part.modes, [key for key, _ in some], 0)
+            unlocked = compress(some, map(not_, modes))
+            left.update(write[VSHARD] for key, write in unlocked if key >= FIRST_TABLE_STORAGE_ID)
+            if len(writes) > TAKEN_AT_ONCE:
                 await self._coordinator.pause(0.0)
         if len(writes) <= PINNED_KEYS:
             left &= routing.wanted.keys()

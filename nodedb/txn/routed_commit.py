@@ -25,6 +25,7 @@ from nodedb.memory import STEP_BYTES
 from nodedb.txn import requests
 from nodedb.txn.change_commit import commit_change
 from nodedb.txn.key_changes import ANY_TABLE
+from nodedb.txn.large_buffer import LargeBuffer
 from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX
 from nodedb.txn.prepared_rows import LONG_BYTES
@@ -246,7 +247,19 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     if transaction.moves and router.running.has_lives:
         await part.tell_moves(transaction.moves)
     await relocation.hold_writes(transaction, part)
-    group_of = router.routing.group_of
+    routing, group_of = router.routing, router.routing.group_of
+    if isinstance(writes, LargeBuffer) and part.is_surely_long(
+        len(writes), routing.cluster_version
+    ):
+        await part.take_long(
+            zip(
+                routing.group_of_each(keys, vshards),
+                zip(vshards, keys, payloads, strict=True),
+                strict=True,
+            )
+            for keys, payloads, vshards in writes.in_order(takes_out=False)
+        )
+        return
     await part.take_writes(
         (
             (group_of(key, vshard), (vshard, key, payload))

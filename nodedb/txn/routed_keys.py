@@ -13,19 +13,22 @@ Which group has a key: ``vshard_of`` its distribution key, by the routing table.
 from __future__ import annotations
 
 from collections import deque
-from itertools import islice
+from itertools import compress, islice, repeat
+from operator import gt, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.errors import SurelyNotCommitted
-from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of
+from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of, vshards_of_keys
+from nodedb.kv.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.lives.calls import started
-from nodedb.txn.distributed import gather, keys_by_group
+from nodedb.txn.distributed import Version, gather, keys_by_group
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.moves import follow
 from nodedb.txn.part import RowWait, interruptible
+from nodedb.txn.ranged_dict import get_all
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
 from nodedb.txn.transaction import Transaction
 
@@ -93,6 +96,13 @@ class RoutedKeys:
             else:
                 self.part.distributions[key[:6]] = codec.distribution_end
         return key, vshard
+
+    def row_places(self, codec: TableCodec, rows: Sequence[Row]) -> list[ShardedKey]:
+        """Do the same for many rows."""
+        if len(rows) < BATCH_KEYS_MIN or codec.vshard_positions:
+            return [self.row_place(codec, codec.clustering_of(row)) for row in rows]
+        keys = codec.keys_of(rows)
+        return list(zip(keys, vshards_of_keys(keys), strict=True))
 
     def _group_of(self, key: bytes, timestamp: int = TIMESTAMP_MAX) -> int:
         return self.router.routing.group_of(key, self.part.vshard_of(key), timestamp)
@@ -340,15 +350,32 @@ class RoutedKeys:
         """
         if self.at_leaders is None:
             return await self._lock_twice(places, mode, wait)
-        places, modes = list(places), self.part.modes
-        wanted = {key: vshard for key, vshard in places if modes.get(key, 0) < mode}
-        await self.at_leaders.try_all(wanted, mode, in_order=wait == "wait")
-        left = [place for place in places if modes.get(place[0], 0) < mode]
+        places = list(places)
+        await self.at_leaders.try_all(
+            dict(self._lacking(places, mode)), mode, in_order=wait == "wait"
+        )
+        left = self._lacking(places, mode)
         self._ahead = None
         if left and wait == "wait":
             self._ahead = deque(left), mode
             return places[places.index(left[0]) :]
         return left
+
+    def _lacking(self, places: list[ShardedKey], mode: int) -> list[ShardedKey]:
+        """Return those of some keys that are not locked in a mode."""
+        modes = self.part.modes
+        if len(places) < BATCH_KEYS_MIN:
+            return [place for place in places if modes.get(place[0], 0) < mode]
+        held = get_all(modes, list(map(itemgetter(0), places)), 0)
+        return list(compress(places, map(gt, repeat(mode), held)))
+
+    def holds_all(self, keys: Sequence[bytes], mode: int) -> bool:
+        """Tell whether many keys are locked at their leaders."""
+        return min(get_all(self.part.modes, keys, 0)) >= mode
+
+    def versions_of(self, keys: Sequence[bytes]) -> list[Version]:
+        """Return the newest versions of many keys that are locked."""
+        return get_all(self.part.known, keys, (0, None))
 
     async def _lock_twice(
         self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy
@@ -418,12 +445,15 @@ class RoutedKeys:
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
     ) -> list[ShardedKey]:
         """Return the keys, of rows and of unique entries, that change as rows go and come."""
-        rows = _differing(
-            *(
-                [self.row_place(codec, codec.clustering_of(row)) for row in each]
-                for each in (gone, come)
-            )
-        )
+        if (
+            gone
+            and come
+            and not codec.vshard_positions
+            and codec.keys_of(gone) == codec.keys_of(come)
+        ):
+            rows = []
+        else:
+            rows = _differing(self.row_places(codec, gone), self.row_places(codec, come))
         entries: list[ShardedKey] = []
         for index in codec.indexes if gone else codec.filled_indexes:
             entries += _differing(
@@ -438,7 +468,7 @@ class RoutedKeys:
         places = self.places_to_write(codec, makers, gone, come)
         if left := await self.lock_keys(places, ROW_UPDATE):
             await self.look(left)
-        if not gone:
+        if not gone and codec.filled_indexes:
             # An entry that is taken is worth waiting for if somebody changes its row.
             entries = [key for key, _ in places if not key.startswith(codec.rows.prefix)]
             pointers = filter(None, map(self.newest, entries))
@@ -447,7 +477,9 @@ class RoutedKeys:
 
 def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:
     """Return what is in one of both only, in order."""
-    both = set(gone).intersection(come) if gone else ()
+    if not gone or not come:
+        return gone or come
+    both = set(gone).intersection(come)
     return [place for place in gone + come if place not in both]
 
 
@@ -457,6 +489,9 @@ def _unique_places(
     """Return the keys that an index's entries of rows must be alone under."""
     if not (index.is_unique or index.is_deferrable):
         return []
+    is_plain = len(rows) >= BATCH_KEYS_MIN and index.is_unique and index.columns is not None
+    if is_plain and (keys := index.keys_of(rows)) is not None:
+        return list(zip(keys, vshards_of_keys(keys), strict=True))
     places = []
     for row in rows:
         values = index_values(index, makers, row)

@@ -8,7 +8,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
     from cluster.metadata.state import ClusterState
 
@@ -91,6 +91,14 @@ class Routing:
         if key[:4] < FIRST_TABLE_STORAGE_ID:
             return FIRST_DATA_GROUP
         return self.group_at(vshard, timestamp)
+
+    def group_of_each(self, keys: Sequence[bytes], vshards: Iterable[int]) -> Iterator[int]:
+        """Return the groups that have many keys, without a call for each."""
+        if min(keys, default=b"") < FIRST_TABLE_STORAGE_ID:
+            return map(self.group_of, keys, vshards)
+        if self._version != self._metadata.cluster.routing_version or not self._groups:
+            self._read()
+        return map(self._groups.__getitem__, vshards)
 
     def groups_of(
         self, start: bytes, vshards: Collection[int] = (), timestamp: int = TIMESTAMP_MAX

@@ -5,13 +5,14 @@ returns False with nothing written and nothing locked: a key is taken or locked,
 changes, an index is on an expression, partial, deferrable or being built. The caller then goes row
 by row, which finds out who is waited for, and which row is at fault.
 
-All rows are in the first data group.
+With ``routed`` the rows are in several data groups, and the caller has asked their leaders for the
+locks of the unique keys. Without, all are in the first one.
 """
 
 from __future__ import annotations
 
 from itertools import compress
-from operator import ne
+from operator import itemgetter, ne
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.kv.keys import vshards_of_keys
@@ -20,6 +21,7 @@ from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_UPDATE
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from nodedb.txn.routed_keys import RoutedKeys
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.table_codec import IndexCodec, TableCodec
     from nodedb.txn.transaction import Transaction
@@ -39,7 +41,11 @@ class _Writes(NamedTuple):
 
 
 def insert_all(
-    manager: RunningTransactions, transaction: Transaction, codec: TableCodec, rows: Sequence[Row]
+    manager: RunningTransactions,
+    transaction: Transaction,
+    codec: TableCodec,
+    rows: Sequence[Row],
+    routed: RoutedKeys | None,
 ) -> bool:
     """Insert rows whose keys, and unique entries, are free and were not written before."""
     if not codec.has_plain_indexes:
@@ -51,7 +57,7 @@ def insert_all(
     # Where nobody else may read the table, nobody locks its rows: a table just emptied or
     # rewritten is filled without a million locks.
     is_alone = manager.locks.holds(transaction, codec.table.id, ACCESS_EXCLUSIVE)
-    return _write(manager, transaction, [], come, is_alone=is_alone)
+    return _write(manager, transaction, [], come, routed, is_alone=is_alone)
 
 
 def enter_all(
@@ -67,7 +73,7 @@ def enter_all(
     if index.columns is None or index.is_deferrable:
         return False
     entries = _entries(codec, index, rows, codec.vshards_of(codec.keys_of(rows), rows))
-    return _write(manager, transaction, [], [entries], is_alone=is_alone)
+    return _write(manager, transaction, [], [entries], None, is_alone=is_alone)
 
 
 def update_all(
@@ -76,6 +82,7 @@ def update_all(
     codec: TableCodec,
     olds: Sequence[Row],
     news: Sequence[Row],
+    routed: RoutedKeys | None,
 ) -> bool:
     """Replace locked rows that keep their keys."""
     if not codec.has_plain_indexes:
@@ -95,20 +102,28 @@ def update_all(
             theirs = list(compress(vshards, changed))
             gone.append(_entries(codec, index, list(compress(olds, changed)), theirs, go=True))
             come.append(_entries(codec, index, list(compress(news, changed)), theirs))
-    return _write(manager, transaction, gone, come)
+    return _write(manager, transaction, gone, come, routed)
 
 
 def delete_all(
-    manager: RunningTransactions, transaction: Transaction, codec: TableCodec, rows: Sequence[Row]
+    manager: RunningTransactions,
+    transaction: Transaction,
+    codec: TableCodec,
+    rows: Sequence[Row],
+    routed: RoutedKeys | None,
 ) -> bool:
     """Delete rows that are locked for it already."""
     keys = codec.keys_of(rows)
-    if not codec.has_plain_indexes or not manager.locks.holds_all(transaction, keys, ROW_UPDATE):
+    if not codec.has_plain_indexes or not (
+        manager.locks.holds_all(transaction, keys, ROW_UPDATE)
+        if routed is None
+        else routed.holds_all(keys, ROW_UPDATE)
+    ):
         return False
     vshards = codec.vshards_of(keys, rows)
     gone = [_entries(codec, index, rows, vshards, go=True) for index in codec.indexes]
     gone.append(_Writes(keys, [b""] * len(keys), vshards, is_unique=False))
-    return _write(manager, transaction, gone, [])
+    return _write(manager, transaction, gone, [], routed)
 
 
 def _entries(
@@ -134,6 +149,7 @@ def _write(
     transaction: Transaction,
     gone: Sequence[_Writes | None],
     come: Sequence[_Writes | None],
+    routed: RoutedKeys | None,
     *,
     is_alone: bool = False,
 ) -> bool:
@@ -145,6 +161,10 @@ def _write(
     for keys, payloads, _, is_unique in everything:
         if not is_unique:
             continue
+        if routed is not None:
+            if not _are_at_hand(routed, keys, to_insert=bool(payloads[0])):
+                return False
+            continue
         is_ours = len(set(keys)) == len(keys) if is_alone else locks.claim_all(transaction, keys)
         if not is_ours or (payloads[0] and not _are_free(manager, transaction, keys)):
             locks.release_since(transaction, mark)
@@ -152,6 +172,15 @@ def _write(
     for keys, payloads, vshards, is_unique in everything:
         transaction.put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
     return True
+
+
+def _are_at_hand(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:
+    """Tell whether keys differ and are locked; ``to_insert``: and are free, as below."""
+    if len(set(keys)) < len(keys) or not routed.holds_all(keys, ROW_UPDATE):
+        return False
+    return not to_insert or not (
+        routed.transaction.has_written(keys) or any(map(itemgetter(1), routed.versions_of(keys)))
+    )
 
 
 def _are_free(manager: RunningTransactions, transaction: Transaction, keys: list[bytes]) -> bool:

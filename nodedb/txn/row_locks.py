@@ -12,6 +12,7 @@ Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Iso
 from __future__ import annotations
 
 from inspect import CO_COROUTINE, currentframe
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.fibers import own_fiber
@@ -256,14 +257,15 @@ class RowLocks:
         codec = codec_of(table)
         mode = STRENGTHS[strength]
         if len(rows) >= BATCH_ROWS_MIN and self._lock_unchanged(codec, rows, mode):
-            # Three times as fast as the class's own constructor.
-            return [tuple.__new__(LockedRow, (row, False)) for row in rows]
+            return _unchanged(rows)
         places: Sequence[ShardedKey] = ()
         moves: Sized = self._manager.moves
         if (routed := self._routed) is not None:
-            places = [routed.row_place(codec, codec.clustering_of(row)) for row in rows]
+            places = routed.row_places(codec, rows)
             if len(rows) > 1 or wait != "wait":
-                await routed.lock_keys(places, mode, wait)
+                left = await routed.lock_keys(places, mode, wait)
+                if len(rows) >= BATCH_ROWS_MIN and not left and self._are_as_read(routed, places):
+                    return _unchanged(rows)
             if routed.at_leaders is not None:
                 moves = routed.part.left
         try_acquire = self._locks.try_acquire
@@ -294,6 +296,18 @@ class RowLocks:
             not transaction.has_written(keys)
             and self._group.read_values(keys, self.timestamp) is not None
             and self._manager.locks.claim_all(transaction, keys, mode)
+        )
+
+    def _are_as_read(self, routed: RoutedKeys, places: Sequence[ShardedKey]) -> bool:
+        """Tell whether rows just locked at their leaders are as this statement has read them."""
+        if routed.at_leaders is None or routed.part.left or self.before_command == COMMAND_MAX:
+            return False
+        keys = list(map(itemgetter(0), places))
+        timestamps, payloads = zip(*routed.versions_of(keys), strict=True)
+        return (
+            max(timestamps) <= self.timestamp
+            and all(payloads)
+            and not self._transaction.has_written(keys)
         )
 
     async def _wait_for_row(
@@ -512,6 +526,11 @@ def _on_own_fiber(work: Coroutine[Any, None, bytes | None]) -> bytes | None:
 
 def _not_serializable(what: str) -> SerializationFailure:
     return SerializationFailure(f"could not serialize access due to concurrent {what}")
+
+
+def _unchanged(rows: Sequence[Row]) -> list[LockedRow]:
+    # Three times as fast as the class's own constructor.
+    return [tuple.__new__(LockedRow, (row, False)) for row in rows]
 
 
 def _writes(owner: LockOwner, key: bytes) -> bool:

@@ -18,6 +18,7 @@ from cluster.metadata.command import (
     ForgetDecisions,
     encode_command,
 )
+from nodedb.kv.disposal import Disposal
 from nodedb.kv.effects import (
     CollectGarbage,
     Completing,
@@ -32,7 +33,6 @@ from nodedb.kv.recent_writes import RecentWrites
 from nodedb.kv.served_group import wake
 from nodedb.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
 from nodedb.txn.checks import ALL_CHECKS, Checks
-from nodedb.txn.disposal import Disposal
 from nodedb.txn.moves import Moves
 from nodedb.txn.table_locks import TableLocks
 from nodedb.txn.timestamps import LocalTimestamps, leader_has_changed

@@ -143,7 +143,9 @@ class StatementStore(RowReads):
             if await self._insert_alone(codec, rows):
                 return
             await self._routed.lock_to_write(codec, makers, (), rows)
-        elif self._is_batch(rows) and insert_all(self._manager, self._transaction, codec, rows):
+        if self._is_batch(rows) and insert_all(
+            self._manager, self._transaction, codec, rows, self._routed
+        ):
             return
         at = 0
         while (at := self._insert_from(codec, makers, rows, at)) < len(rows):
@@ -153,7 +155,7 @@ class StatementStore(RowReads):
 
     def _is_batch(self, rows: Sequence[Row]) -> bool:
         """Tell whether rows are worth a try of ``nodedb.txn.row_batches``."""
-        return len(rows) >= BATCH_ROWS_MIN and self._routed is None
+        return len(rows) >= BATCH_ROWS_MIN and (self._routed is None or self._manager.has_lives)
 
     async def _insert_alone(self, codec: TableCodec, rows: Sequence[Row]) -> bool:
         """Insert rows without locks, if the table is this transaction's and has none among them."""
@@ -383,8 +385,10 @@ class StatementStore(RowReads):
         """
         codec = codec_of(access.table)
         index = codec.index_by_id[index_id]
-        if self._is_batch(rows) and enter_all(
-            self._manager, self._transaction, codec, index, rows, is_alone=True
+        if (
+            len(rows) >= BATCH_ROWS_MIN
+            and self._routed is None
+            and enter_all(self._manager, self._transaction, codec, index, rows, is_alone=True)
         ):
             return
         makers = dict(access.makers)
@@ -479,8 +483,8 @@ class StatementStore(RowReads):
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, old_rows, new_rows)
-        elif self._is_batch(old_rows) and update_all(
-            self._manager, self._transaction, codec, old_rows, new_rows
+        if self._is_batch(old_rows) and update_all(
+            self._manager, self._transaction, codec, old_rows, new_rows, self._routed
         ):
             return
         for old, new in zip(old_rows, new_rows, strict=True):
@@ -598,7 +602,9 @@ class StatementStore(RowReads):
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, rows, ())
-        elif self._is_batch(rows) and delete_all(self._manager, self._transaction, codec, rows):
+        if self._is_batch(rows) and delete_all(
+            self._manager, self._transaction, codec, rows, self._routed
+        ):
             return
         for row in rows:
             while not self.delete_row(codec, makers, row):

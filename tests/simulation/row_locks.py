@@ -64,7 +64,8 @@ class LockingProcess:
         self.coordinator = Coordinator(self._ask, self._allocate, newest, own, self.now)
         self.local = LocalGroups(newest)
         self.local.leaders[node_id] = own.leader
-        self.routing, self.running = SimpleNamespace(group_at=int), self
+        self.routing = SimpleNamespace(group_at=int, group_of_each=lambda _keys, vshards: vshards)
+        self.running = self
         self.lock_waits = LockWaits(LockTable(), own, own)
         self.deadlocks = Deadlocks(self.lock_waits, self.transactions.copy, self.local.leaders, own)
         self.lock_waits.join(self.deadlocks)
@@ -80,6 +81,9 @@ class LockingProcess:
 
     def wall_us(self) -> int:
         return int(self.now() * 1e6)
+
+    def soon(self, callback: Callable[[], Any]) -> None:
+        self.later(0.0, callback)
 
     def later(self, seconds: float, callback: Callable[[], Any]) -> Call:
         call = Call(callback)
@@ -251,5 +255,5 @@ class LockingWorld:
             holders: Any = self.nodes[KEYS[key]].leader._holders
             if holders.has_lock_lease(part.id, part.lock_leases[KEYS[key]]):
                 holder = holders.get(part.id)
-                if min(holders.locks.modes_of(holder, key), holder.modes.get(key, 0)) < mode:
+                if min(holders.locks.modes_of(holder, key), holder.all_modes().get(key, 0)) < mode:
                     self.trouble = f"{part.id} relies on {key!r}, which it has not"

@@ -55,6 +55,19 @@ def test_no_checker_fires(seeds: Iterable[int]) -> None:
     assert {"ok", "40001", "40P01", "55P03", "57014"} <= outcomes.keys()
 
 
+def test_no_checker_fires_where_all_goes_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in (
+        "kv.lock_grants.BATCH_KEYS_MIN",
+        "kv.holders.BULK_KEYS",
+        "kv.locks.BULK_KEYS",
+        "txn.leader_locks.BATCH_KEYS_MIN",
+        "txn.leader_locks.BULK_KEYS",
+        "txn.part.RANGED_KEYS",
+    ):
+        monkeypatch.setattr(f"nodedb.{name}", 1)
+    assert all(LockingWorld(seed).run().outcomes["ok"] for seed in range(8))
+
+
 @pytest.mark.parametrize("second", ROW_MODES)
 @pytest.mark.parametrize("first", ROW_MODES)
 def test_an_overtaken_unlock_leaves_only_what_was_asked_for_since(first: int, second: int) -> None:

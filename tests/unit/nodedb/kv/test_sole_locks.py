@@ -40,7 +40,7 @@ def test_a_waiter_gets_its_row_when_the_batch_is_released(order: int) -> None:
 
 @pytest.mark.parametrize("seed", range(40))
 def test_batches_agree_with_single_locks(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(locks, "_BULK_KEYS", 2)
+    monkeypatch.setattr(locks, "BULK_KEYS", 2)
     chance, table, model = random.Random(seed), LockTable(), LockTable()
     sweeps: list[Iterator[None]] = []
     table.run_later = sweeps.append

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.txn import large_buffer, sliced_sort, transaction
+from nodedb.txn import large_buffer, ranged_dict, transaction
 from nodedb.txn.large_buffer import PAYLOAD, VSHARD, LargeBuffer, used_up
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
@@ -55,8 +55,7 @@ def random_history(seed: int) -> tuple[Transaction, list[Any]]:
 @pytest.fixture
 def _short_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(large_buffer, "RUN_KEYS_MIN", 4)
-    monkeypatch.setattr(sliced_sort, "RUN_KEYS", 100)
-    monkeypatch.setattr(sliced_sort, "PIECE_KEYS", 256)
+    monkeypatch.setattr(ranged_dict, "TABLE_KEYS_MAX", 20)
 
 
 @pytest.mark.usefixtures("_short_runs")
@@ -70,7 +69,9 @@ def test_it_is_as_one_dictionary(seed: int, monkeypatch: pytest.MonkeyPatch) -> 
     assert large.writes.run_key_count
     assert seen == expected, seed
 
-    batches = list(used_up(large.writes))
+    batches = list(large.writes.in_order(takes_out=False))
+    assert dict(large.writes.items()) == small.writes
+    assert list(filter(any, used_up(large.writes))) == list(filter(any, batches))
     assert all(list(batch.keys) == sorted(batch.keys) for batch in batches)
     taken = sorted(write for batch in batches for write in zip(*batch, strict=True))
     assert taken == sorted((k, each[PAYLOAD], each[VSHARD]) for k, each in small.writes.items())
@@ -82,7 +83,7 @@ def test_no_dictionary_holds_much_of_it() -> None:
     writer = SimulatedNode().begin()
     writer.put_all(keys, [b"x"] * len(keys), [0] * len(keys))
     assert isinstance(writer.writes, LargeBuffer)
-    assert max(map(len, writer.writes._tables)) < len(keys) / 50
+    assert max(map(len, writer.writes._others.tables)) <= ranged_dict.TABLE_KEYS_MAX
 
 
 @pytest.mark.usefixtures("_short_runs")

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from nodedb.kv import disposal
 from nodedb.kv.effects import decode_slice
-from nodedb.txn import disposal, log_commit, manager, prepared_rows, row_locks, sliced_sort, store
+from nodedb.txn import log_commit, manager, prepared_rows, row_locks, sliced_sort, store
 from nodedb.txn.sliced_sort import in_sorted_pieces
 from nodedb.txn.transaction import SORTED_AT_ONCE
 from sql.errors import DiskFull, QueryCanceled, SerializationFailure, UniqueViolation

@@ -19,7 +19,7 @@ _END: Final = object()
 
 
 class Disposal:
-    """One node's. Nobody waits for it: what it is given means nothing any more."""
+    """Nobody waits for it: what it is given means nothing any more."""
 
     def __init__(self, schedule: Schedule) -> None:
         self._schedule = schedule
