@@ -46,6 +46,19 @@ BULK_SHARE: Final = 4
 """Amid that the engine commits so many times as often: each page is written once all the same."""
 
 
+class _Sliced:
+    """A long entry, who waits for it, and up to which index its group is committed."""
+
+    def __init__(
+        self, slices: Iterator[int], replica: Replica, index: int, waiter: Waiter[int] | None
+    ) -> None:
+        self.slices = slices
+        self.replica = replica
+        self.index = index
+        self.waiter = waiter
+        self.upto = index
+
+
 class Applier:
     """Applies the committed entries of all groups of a node, and wakes those who proposed them."""
 
@@ -76,10 +89,11 @@ class Applier:
         self._fail = on_failure
         self._on_slices_end = on_slices_end
         self.committed: deque[tuple[Replica, int]] = deque()
-        """What is to be applied, up to which index; behind the entry that is amid its slices."""
-        self.slices: Iterator[int] | None = None
-        self._sliced: tuple[Replica, int, Waiter[int] | None] | None = None
-        """The entry that is being applied in slices: its group, index, and who waits for it."""
+        """What is to be applied, up to which index."""
+        self._sliced: dict[int, _Sliced] = {}
+        """The entries that are amid their slices, by group; the first one gets the turns."""
+        self.are_groups_apart = False
+        """Whether a long entry holds up its own group only."""
         self._uncommitted_bytes = 0
         self._commit_is_scheduled = False
         self._stopped = False
@@ -93,7 +107,7 @@ class Applier:
 
     def is_amid_entry(self, group_id: int) -> bool:
         """Tell whether one of the group's entries is being applied in slices."""
-        return self._sliced is not None and self._sliced[0].group_id == group_id
+        return group_id in self._sliced
 
     def forget(self, replica: Replica) -> None:
         """Apply nothing of what waits for a replica."""
@@ -101,31 +115,32 @@ class Applier:
 
     def finish_slices(self) -> None:
         """Apply the rest of long entries at once, as far as there is room."""
-        while self.slices is not None and self._log_room.can_apply():
+        while self._sliced and not self._stopped and self._log_room.can_apply():
             self._go_on()
 
-    def stop(self) -> Waiter[int] | None:
+    def stop(self) -> list[Waiter[int]]:
         """Apply no more slices and commit no more; return who waits for an entry amid them."""
         self._stopped = True
-        return None if self._sliced is None else self._sliced[2]
+        return [each.waiter for each in self._sliced.values() if each.waiter is not None]
 
     # Applying
 
     def apply_committed(self, done: list[tuple[Waiter[int], int]]) -> None:
-        """Apply what is committed, in order, until a long entry's slices begin; then wake.
+        """Apply what is committed, in order, unless it stands behind a long entry; then wake.
 
         ``done`` are those who wait for what was applied just before.
         """
         self._is_saved = False
         self._pass(Place.APPLY_BEGIN)
         overwritten: list[Waiter[int]] = []
-        queue, before = self.committed, self._uncommitted_bytes
+        queue, sliced, before = self.committed, self._sliced, self._uncommitted_bytes
         try:
-            while queue and not self._has_slices():
-                replica, upto = queue[0]
-                self._apply_replica(replica, upto, done, overwritten)
-                if not self._has_slices():
-                    queue.popleft()
+            while queue and (not sliced or self.are_groups_apart):
+                replica, upto = queue.popleft()
+                if replica.group_id not in sliced:
+                    self._apply_replica(replica, upto, done, overwritten)
+                if sliced and (long := sliced.get(replica.group_id)) is not None:
+                    long.upto = max(long.upto, upto)
         except Exception as error:
             if self._fail_apply(error, [*(waiter for waiter, _ in done), *overwritten]):
                 return
@@ -136,9 +151,9 @@ class Applier:
             waiter.set_result(index)
         surely_not_applied(overwritten)
 
-    def _has_slices(self) -> bool:
-        """Ask by a method, so that mypyc takes no earlier answer for granted (ADR 0063)."""
-        return self.slices is not None
+    def is_due(self) -> bool:
+        """Tell whether ``apply_committed`` has something to do."""
+        return bool(self.committed) and (not self._sliced or self.are_groups_apart)
 
     def _apply_replica(
         self,
@@ -232,8 +247,9 @@ class Applier:
         return False
 
     # Long entries: a slice in each turn of the loop. Whatever is committed meanwhile waits behind
-    # them, because entries take effect in the log's order. The engine may commit between slices:
-    # after a crash the entry is applied once more, over what is there of it.
+    # them, because entries take effect in the log's order; with ``are_groups_apart`` only that of
+    # their own group. The engine may commit between slices: after a crash the entry is applied once
+    # more, over what is there of it.
 
     def _begin_slices(self, slices: Iterator[int], replica: Replica, index: int) -> None:
         """Have an entry applied in the turns to come."""
@@ -244,23 +260,23 @@ class Applier:
         if replica.proposed and replica.proposed[0].at == index:
             # Its value goes slice by slice, and is no longer in flight for anybody else.
             waiter = replica.proposed.popleft().waiter
-        self.slices = slices
-        self._sliced = replica, index, waiter
-        self._schedule.soon(self._go_on)
+        if not self._sliced:
+            self._schedule.soon(self._go_on)
+        self._sliced[replica.group_id] = _Sliced(slices, replica, index, waiter)
 
     def _go_on(self) -> None:
         """Apply one more slice; after the last one all that waited behind it."""
-        slices, sliced = self.slices, self._sliced
-        if slices is None or sliced is None or self._stopped:
+        if not self._sliced or self._stopped:
             return
+        sliced = next(iter(self._sliced.values()))
         if not self._log_room.can_apply():
             self._schedule.later(DISK_RETRY_SECONDS, self._go_on)
             return
         self._is_saved = False
         try:
-            byte_count = next(slices, None)
+            byte_count = next(sliced.slices, None)
         except Exception as error:
-            if self._fail_apply(error, [] if sliced[2] is None else [sliced[2]]):
+            if self._fail_apply(error, [] if sliced.waiter is None else [sliced.waiter]):
                 return
             raise
         if byte_count is not None:
@@ -269,8 +285,11 @@ class Applier:
             self._commit_soon(is_bulk=True)
             self._schedule.soon(self._go_on)
             return
-        replica, index, waiter = sliced
-        self.slices = self._sliced = None
+        replica, index, waiter = sliced.replica, sliced.index, sliced.waiter
+        del self._sliced[replica.group_id]
+        if self._sliced:
+            self._schedule.soon(self._go_on)
+        self.committed.appendleft((replica, sliced.upto))
         replica.applied_index = index
         term = self._wal.term_at(replica.group_id, index)
         assert term is not None, (replica.group_id, index)
@@ -310,7 +329,7 @@ class Applier:
             return
         self._commit_is_scheduled = False
         if self._uncommitted_bytes and not self._stopped:
-            self.commit(is_bulk=self._has_slices())
+            self.commit(is_bulk=bool(self._sliced))
 
     def commit(self, *, is_bulk: bool = False) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""

@@ -188,6 +188,9 @@ class Replicator:
         if group_id > FIRST_DATA_GROUP:
             # Strong reads ask the leaders now, so a follower may apply rows a little later.
             self._has_several_groups = True
+            # Peers learn of the groups' commits in any order, so nothing can rely on one. Timestamps
+            # and leases must not wait for the rows of a long transaction.
+            self._applier.are_groups_apart = self._has_peers
             for replica in self.replicas.values():
                 replica.core.tells_commit_sparingly = replica.group_id != METADATA_GROUP
         self._applier.note_unsaved()
@@ -568,7 +571,7 @@ class Replicator:
             for group_id, index in turn.committed:
                 if not replicas[group_id].is_installing:
                     applier.committed.append((replicas[group_id], index))
-        if applier.committed and applier.slices is None:
+        if applier.is_due():
             applier.apply_committed([])
         self._tell_peers_side()
 
@@ -639,9 +642,7 @@ class Replicator:
             reads += [waiter for _, waiter in replica.reads]
             replica.reads.clear()
         # Completed twice is ignored: some are in both.
-        if amid_slices is not None:
-            lost.append(amid_slices)
-        leave_unknown([*lost, *more], f"it may be in the write-ahead log: {error}")
+        leave_unknown([*lost, *amid_slices, *more], f"it may be in the write-ahead log: {error}")
         for read in reads:
             read.set_result(False)
 

@@ -19,7 +19,7 @@ from nodedb.kv.effects import (
     long_writes,
 )
 from nodedb.kv.fault_points import Place
-from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.group import APPLY_SLICE_ROWS, DataGroup
 from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
 from nodedb.txn.log_commit import LONG_ROWS
 from sql.executor.store import TableAccess
@@ -150,6 +150,31 @@ def test_what_follows_is_durable_at_once_and_takes_effect_in_order() -> None:
     assert another.done
     assert node.group.newest(key_of(NEW_ROWS + 1)) == b"long too"
     check_counters(node)
+
+
+@pytest.mark.parametrize("are_apart", [True, False])
+def test_other_groups_pass_a_long_entry_where_groups_are_apart(*, are_apart: bool) -> None:
+    node = filled()
+    second = DataGroup(FIRST_DATA_GROUP + 1, node.engine)
+    node.replicator.start_group(second.group_id, second)
+    node.replicator._applier.are_groups_apart = are_apart
+
+    def propose_there(writes: list[Write]) -> Waiter[int]:
+        effects = RowWrites(node.transactions.allocate_timestamp(), 1, writes)
+        return node.replicator.propose(second.group_id, encode_effects(effects), effects)
+
+    long = propose(node, changes())
+    node.schedule.turn()
+    behind, short = propose(node, [write(1, b"later")]), propose_there([write(1, b"short")])
+    rest = [propose_there(changes()), propose_there([write(2, b"last")])]
+    node.schedule.turn()
+    assert (long.done, behind.done, short.done) == (False, False, are_apart)
+    assert not any(waiter.done for waiter in rest)
+    node.schedule.run()
+    assert all(waiter.done and not waiter.error for waiter in (long, behind, short, *rest))
+    assert seen(node) == AFTER | {key_of(1): b"later"}
+    found, _ = second.scan(PREFIX, END, second.last_timestamp, 1 << 20)
+    assert dict(found) == AFTER | {key_of(2): b"last"}
 
 
 def long_index(node: SimulatedNode) -> int:
