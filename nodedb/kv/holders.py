@@ -167,12 +167,12 @@ class Holders:
             if is_apart or keys.isdisjoint(batch.keys):
                 continue
             del holder.batches[batch]
-            self.locks.break_up(holder, batch)
             for key in batch.keys:
                 holder.modes[key] = max(batch.mode, holder.modes.get(key, 0))
                 holder.numbers[key, batch.mode] = max(
                     number, holder.numbers.get((key, batch.mode), 0)
                 )
+            self.locks.break_up(holder, batch)
 
     def against(self, key: bytes, mode: int) -> list[Holder]:
         """Return who has a key in a mode that conflicts with this one."""

@@ -55,7 +55,7 @@ from nodedb.kv.lock_queue import (
     QueuedLock,
 )
 from nodedb.kv.lock_waits import deadlock_error
-from nodedb.kv.sole_locks import NO_ROW, OrderedBatches, RowBatch, SoleRowLock, alone, is_stale
+from nodedb.kv.sole_locks import NO_ROW, RowBatch, RowBatches, SoleRowLock, alone
 from nodedb.waiter import Waiter
 from sql.errors import QueryCanceled
 
@@ -118,7 +118,7 @@ class LockTable:
 
     def __init__(self) -> None:
         self._locks: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = {}
-        self._ordered = OrderedBatches()
+        self._batches = RowBatches()
         """Looked at for a row that has no entry."""
         self._row_lock = NO_ROW
         """The newest one."""
@@ -131,9 +131,7 @@ class LockTable:
         self.on_wait: Callable[[], None] | None = None
         """Told that somebody has begun to wait, in place of a search for cycles in this table."""
         self.run_later: Callable[[Iterator[None]], object] = list
-        """Is given the steps in which the entries of released batches go."""
-        self._stale_count = 0
-        """So many entries stand for batches that were released."""
+        """Is given the steps in which released batches are freed."""
 
     @property
     def has_waiters(self) -> bool:
@@ -145,7 +143,7 @@ class LockTable:
         locks = self._locks
         current = locks.get(resource)
         if current is None and (
-            not self._ordered.batches or (current := self._ordered.find(resource)) is None
+            not self._batches.held or (current := self._batches.find(resource)) is None
         ):
             if mode == ROW_UPDATE:
                 locks[resource] = owner
@@ -165,10 +163,6 @@ class LockTable:
             lock = current
         elif isinstance(current, SoleRowLock) and current.includes(owner, mode):
             return True
-        elif isinstance(current, RowBatch) and current.owner is None:
-            del locks[resource]
-            self._stale_count -= 1
-            return self.try_acquire(owner, resource, mode)
         else:
             lock = self._inflate(resource, current)
         held = lock.holders.get(owner, 0)
@@ -192,7 +186,7 @@ class LockTable:
         """
         current = self._locks.get(resource)
         if current is None:
-            return not self._ordered.batches or self._ordered.find(resource) is None
+            return not self._batches.held or self._batches.find(resource) is None
         if isinstance(current, SoleRowLock):
             return not current.mode & CONFLICTS[mode]
         return (
@@ -207,7 +201,7 @@ class LockTable:
         The shortest way for keys nobody has locked.
         """
         locks = self._locks
-        if key not in locks and not self._ordered.batches:
+        if key not in locks and not self._batches.held:
             locks[key] = owner
             owner.held.append(key)
             return True
@@ -219,27 +213,20 @@ class LockTable:
         False, and none is taken, when one is locked or comes twice.
         """
         locks = self._locks
-        entry: LockOwner | SoleRowLock = owner
-        if self._ordered.has_any(keys):
+        if self._batches.has_any(keys) or not locks.keys().isdisjoint(keys):
             return False
         if len(owner.held) >= BULK_KEYS:
-            entry = RowBatch(owner, mode, keys)
-            if locks.keys().isdisjoint(keys) and self._ordered.add(entry):
-                owner.held.append(entry)
-                return True
-        elif mode != ROW_UPDATE:
-            entry = SoleRowLock(owner, mode)
-        before = len(locks)
-        found = list(map(locks.setdefault, keys, repeat(entry)))
-        if len(locks) - before < len(keys):
-            stale_count = sum(map(is_stale, found)) if self._stale_count else 0
-            if len(locks) - before + stale_count < len(keys) or len(set(keys)) < len(keys):
-                while len(locks) > before:
-                    locks.popitem()  # The newest first.
+            batch = RowBatch(owner, mode, keys)
+            if not self._batches.add(batch):
                 return False
-            self._stale_count -= stale_count
-            locks.update(zip(keys, repeat(entry)))
-        owner.held += (entry,) if isinstance(entry, RowBatch) else keys
+            owner.held.append(batch)
+        elif len(set(keys)) < len(keys):
+            return False
+        else:
+            locks.update(
+                zip(keys, repeat(owner if mode == ROW_UPDATE else SoleRowLock(owner, mode)))
+            )
+            owner.held += keys
         return True
 
     def holds(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
@@ -249,7 +236,7 @@ class LockTable:
 
     def holds_all(self, owner: LockOwner, keys: Sequence[bytes], mode: int) -> bool:
         """Tell whether the owner has rows alone, in this mode or the strongest."""
-        batch = self._ordered.find(keys[0])
+        batch = self._batches.find(keys[0])
         is_batch = batch is not None and batch.keys == tuple(keys)
         return all(
             entry is owner or (isinstance(entry, SoleRowLock) and entry.includes(owner, mode))
@@ -260,8 +247,8 @@ class LockTable:
         """Return what stands for a resource, None if nobody has it."""
         current = self._locks.get(resource)
         if current is None:
-            return self._ordered.find(resource) if self._ordered.batches else None
-        return None if self._stale_count and is_stale(current) else current
+            return self._batches.find(resource) if self._batches.held else None
+        return current
 
     def modes_of(self, owner: LockOwner, resource: Hashable) -> int:
         """Return the modes (bits) in which the owner holds a resource."""
@@ -284,7 +271,7 @@ class LockTable:
 
     def is_taken(self, keys: Iterable[bytes], mode: int, owner: LockOwner | None) -> bool:
         """Tell whether anybody but ``owner`` has a row locked in a mode that conflicts."""
-        find = self._entry if self._stale_count or self._ordered.batches else self._locks.get
+        find = self._entry if self._batches.held else self._locks.get
         conflicting = CONFLICTS[mode]
         for key in keys:
             current = find(key)
@@ -452,31 +439,14 @@ class LockTable:
                     del locks[resource]
             elif resource.__class__ is RowBatch:
                 batches.append(resource)
-                if resource.is_ordered:
-                    self._ordered.remove(resource)
-                else:
-                    self._stale_count += len(resource.keys) - len(resource.singled)
+                self._batches.remove(resource)
                 held += resource.release()
         if batches:
-            self.run_later(self._sweep(batches))
-        elif is_bulk:
+            self.run_later(self._batches.sweep(batches))
+        if is_bulk:
             self._shrink()
         for lock in contended:
             self._grant_waiters(lock)
-
-    def _sweep(self, batches: list[RowBatch]) -> Iterator[None]:
-        """Remove the entries of released batches, but for those that others have taken since."""
-        while batches:
-            batch, locks = batches.pop(), self._locks
-            keys, batch.keys = () if batch.is_ordered else batch.keys, ()
-            found = list(map(locks.pop, keys, repeat(None)))
-            count = found.count(batch)
-            self._stale_count -= count
-            if count < len(keys):
-                pairs = zip(keys, found, strict=True)
-                locks.update((k, v) for k, v in pairs if v is not None and v is not batch)
-            yield
-        self._shrink()
 
     def _shrink(self) -> None:
         if getsizeof(self._locks) > _SPARSE_BYTES * (len(self._locks) + BULK_KEYS):
@@ -534,11 +504,11 @@ class LockTable:
         """Have an owner hold the rows of a batch one by one, so that each can be released."""
         locks, mode = self._locks, batch.mode
         entry = owner if mode == ROW_UPDATE else SoleRowLock(owner, mode)
-        locks.update([(key, entry) for key in batch.keys if locks.get(key, batch) is batch])
-        if batch.is_ordered:
-            self._ordered.remove(batch)
+        locks.update([(key, entry) for key in batch.keys if key not in locks])
+        self._batches.remove(batch)
         at = owner.held.index(batch)
         owner.held[at : at + 1] = batch.keys
+        self.run_later(self._batches.sweep([batch]))
 
     def weaken_row(self, owner: LockOwner, key: bytes, mode: int) -> None:
         """Leave an owner a row in one mode, which is no stronger than one that it has."""
@@ -576,14 +546,13 @@ class LockTable:
         """Yield (resource, owner, mode bits, granted) of all that is held or waited for."""
         for resource, current in self._locks.items():
             if not isinstance(current, QueuedLock):
-                if not is_stale(current):
-                    yield resource, *alone(current), True
+                yield resource, *alone(current), True
                 continue
             for holder, mode in current.holders.items():
                 yield resource, holder, mode, True
             for request in current.queue:
                 yield resource, request.owner, request.mode, False
-        for batch in self._ordered.batches:
+        for batch in self._batches.held:
             yield from ((key, *alone(batch), True) for key in batch.keys if key not in self._locks)
 
     def waiting(self) -> list[LockRequest]:
@@ -600,7 +569,7 @@ class LockTable:
 
     def __len__(self) -> int:
         """Return the number of resources that somebody holds or waits for."""
-        return len(self._locks) - self._stale_count + self._ordered.count()
+        return len(self._locks) + self._batches.count()
 
     def _inflate(self, resource: Hashable, compact: LockOwner | SoleRowLock) -> QueuedLock:
         """Turn the compact form of a row lock that somebody has alone into a Lock."""

@@ -188,7 +188,7 @@ class Replicator:
         if group_id > FIRST_DATA_GROUP:
             # Strong reads ask the leaders now, so a follower may apply rows a little later.
             self._has_several_groups = True
-            # Peers learn of the groups' commits in any order, so nothing can rely on one. Timestamps
+            # Peers learn of the groups' commits in any order, so nothing relies on one. Timestamps
             # and leases must not wait for the rows of a long transaction.
             self._applier.are_groups_apart = self._has_peers
             for replica in self.replicas.values():

@@ -30,6 +30,7 @@ from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import widen_spans
 from nodedb.kv.locks import ROW_UPDATE
+from nodedb.kv.ranged_dict import RangedDict, tables_in
 from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.txn.leader_requests import (
     COMMIT_SECONDS,
@@ -38,7 +39,6 @@ from nodedb.txn.leader_requests import (
     REQUEST_SECONDS,
     LeaderRequests,
 )
-from nodedb.txn.ranged_dict import RangedDict, tables_in
 from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
 from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces

@@ -16,7 +16,7 @@ from operator import itemgetter, lt
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.kv.disposal import FREED_AT_ONCE
-from nodedb.txn.ranged_dict import RangedDict
+from nodedb.kv.ranged_dict import RangedDict
 from nodedb.txn.sliced_sort import in_sorted_pieces
 
 if TYPE_CHECKING:

@@ -20,11 +20,11 @@ from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks import BULK_KEYS
+from nodedb.kv.ranged_dict import get_all
 from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, TakeLocks
 from nodedb.txn.distributed import Version, keys_by_group
 from nodedb.txn.leader_requests import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.part import FreshLocks, RowWait, StrongerLock, interruptible
-from nodedb.txn.ranged_dict import get_all
 from nodedb.txn.refusals import refusal_error, unreachable
 from sql.errors import LockNotAvailable, SqlError
 

@@ -19,6 +19,7 @@ from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.locks import ROW_MODES
+from nodedb.kv.ranged_dict import RangedDict, set_all
 from nodedb.kv.request_locks import (
     Granted,
     Inspected,
@@ -38,7 +39,6 @@ from nodedb.txn.distributed import (
     refusal_error,
 )
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove, net_moves
-from nodedb.txn.ranged_dict import RangedDict, set_all
 from nodedb.waiter import Runner, Waiter
 from sql.errors import ConfigurationLimitExceeded, SqlError
 

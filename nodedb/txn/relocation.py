@@ -38,11 +38,11 @@ from nodedb.kv import request as r
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.move_requests import PinVshards
+from nodedb.kv.ranged_dict import get_all
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
 from nodedb.txn.large_buffer import VSHARD
 from nodedb.txn.part import TAKEN_AT_ONCE, Part
-from nodedb.txn.ranged_dict import get_all
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError

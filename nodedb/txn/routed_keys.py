@@ -21,6 +21,7 @@ from nodedb.errors import SurelyNotCommitted
 from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of, vshards_of_keys
 from nodedb.kv.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
+from nodedb.kv.ranged_dict import get_all
 from nodedb.lives.calls import started
 from nodedb.txn.distributed import Version, gather, keys_by_group
 from nodedb.txn.large_buffer import PAYLOAD
@@ -28,7 +29,6 @@ from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.moves import follow
 from nodedb.txn.part import RowWait, interruptible
-from nodedb.txn.ranged_dict import get_all
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
 from nodedb.txn.transaction import Transaction
 

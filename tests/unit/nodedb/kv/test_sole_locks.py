@@ -27,7 +27,7 @@ def test_a_waiter_gets_its_row_when_the_batch_is_released(order: int) -> None:
     for start in range(0, len(keys), 1024):
         assert table.claim_all(one, keys[start : start + 1024])
     assert len(one.held) == 1024 + 4
-    assert len(table._locks) == (1024 if order == 1 else 5120)
+    assert len(table._locks) == 1024
     assert len(list(table.entries())) == 5120
     assert not table.try_acquire(two, keys[3000], ROW_UPDATE)
     waiter = table.enqueue(two, keys[3000], ROW_UPDATE)
@@ -35,6 +35,7 @@ def test_a_waiter_gets_its_row_when_the_batch_is_released(order: int) -> None:
     assert waiter.done
     assert list(table.entries()) == [(keys[3000], two, ROW_UPDATE, True)]
     assert len(list(sweeps.pop())) == 4
+    assert not len(table._batches._loose)
     assert list(table._locks) == [keys[3000]]
 
 
@@ -87,4 +88,4 @@ def test_batches_agree_with_single_locks(seed: int, monkeypatch: pytest.MonkeyPa
         table.release_all(ours)
     for sweep in sweeps:
         list(sweep)
-    assert (table._locks, len(table)) == ({}, 0), seed
+    assert (table._locks, len(table._batches._loose), len(table)) == ({}, 0, 0), seed

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.txn import large_buffer, ranged_dict, transaction
+from nodedb.kv import ranged_dict
+from nodedb.txn import large_buffer, transaction
 from nodedb.txn.large_buffer import PAYLOAD, VSHARD, LargeBuffer, used_up
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 

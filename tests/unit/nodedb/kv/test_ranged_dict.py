@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from nodedb.txn import ranged_dict
-from nodedb.txn.ranged_dict import RangedDict
+from nodedb.kv import ranged_dict
+from nodedb.kv.ranged_dict import RangedDict
 
 KEYS = [b"%04d" % number for number in range(2000)]
 TABLE_KEYS = 12
