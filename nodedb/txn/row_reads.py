@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from functools import partial
 from itertools import pairwise
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn.routed_scan import LockedScan, RoutedAggregate, RoutedScan, only_key, vshards_of
@@ -42,6 +42,9 @@ if TYPE_CHECKING:
         TableAccess,
     )
     from sql.types.base import Row
+
+ROWS_AT_ONCE: Final = 2048
+"""Of keys that have many: others run after so many."""
 
 
 class RowReads(RowLocks):
@@ -202,6 +205,7 @@ class RowReads(RowLocks):
         index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
         space = codec.rows if index is None else index.entries
         entries: list[Item] = []
+        rows: list[Row] = []
         ends = [0]
         for key in keys:
             if None not in key:
@@ -209,11 +213,22 @@ class RowReads(RowLocks):
                 ranges = [(start, prefix_end(start))]
                 found, rest = self._first_items(ranges, None)
                 entries += found
-                while rest is not None and (found := await rest.next_batch()):
+                while True:
+                    if len(entries) >= ROWS_AT_ONCE:
+                        rows += self._rows_of(codec, index, entries, columns)
+                        entries = []
+                        await self._give_way()
+                    if rest is None or not (found := await rest.next_batch()):
+                        break
                     entries += found
-            ends.append(len(entries))
-        rows = self._rows_of(codec, index, entries, columns) if entries else []
+            ends.append(len(rows) + len(entries))
+        if entries:
+            rows += self._rows_of(codec, index, entries, columns)
         return [rows[start:end] for start, end in pairwise(ends)]
+
+    async def _give_way(self) -> None:
+        await self._manager.give_way()
+        self._transaction.interrupts.check()
 
     def first_rows(
         self,
@@ -257,6 +272,8 @@ class RowReads(RowLocks):
             if not items and not source.is_done:
                 return found, source
             found += items
+            if count is None and len(found) >= ROWS_AT_ONCE:
+                return found, source
         return found[:count], None
 
     def _rows_of(

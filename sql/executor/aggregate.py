@@ -24,6 +24,7 @@ from sql.executor.partition import LEVELS_MAX, Partitions, put_aside
 from sql.executor.scan import TableScanNode
 from sql.executor.spill import SpillFile
 from sql.executor.store import NotPushedDown
+from sql.functions.long_calls import self_contained
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
@@ -117,7 +118,8 @@ class AggregateSlot:
             keys = [entry[self._args :] for entry in slot]
             return self._aggregate.finish(_place_of(direct, keys, self._specs))
         if self.collects:
-            slot = self._replay(list(slot.values()) if self._distinct else slot, context)
+            entries = list(slot.values()) if self._distinct else slot
+            slot = self_contained(self._replay, entries, context)
         return self._aggregate.finish(slot, *direct)
 
     def finish_all(self, slots: Sequence[Any], context: ExecutionContext) -> Sequence[Any]:

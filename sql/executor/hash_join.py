@@ -8,7 +8,7 @@ joined one after the other (``sql.executor.partition``).
 from __future__ import annotations
 
 from dataclasses import dataclass
-from itertools import chain, repeat
+from itertools import chain, islice, repeat
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.executor.external_sort import Renumbering
@@ -160,9 +160,10 @@ class HashJoinNode(JoinNode):
                 keys = self._make_keys()
                 if keys is not None:
                     parts = Partitions(file, context, level)
-                    for held in chunks(
-                        everything or [row for rows in table.values() for row in rows]
-                    ):
+                    entered = (
+                        iter(everything) if everything else chain.from_iterable(table.values())
+                    )
+                    while held := list(islice(entered, BATCH_ROWS)):
                         parts.add(await run_code(keys.right, held, context), held)
                         await context.checkpoint()
                     table.clear()

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv.locks import ACCESS_EXCLUSIVE
+from nodedb.txn.row_reads import ROWS_AT_ONCE
 from nodedb.txn.scan import BATCH_BYTES, FIRST_BATCH_ROWS
 from nodedb.txn.table_codec import codec_of
 from sql.catalog.descriptor import Index, IndexKey, Table
@@ -590,6 +591,20 @@ def test_no_row_has_a_key_that_is_null() -> None:
     assert finish(store.get_many(UNIQUE, [(None,), (None,)])) == [None, None]
     assert finish(store.get_many(UNIQUE, [(None,), (2,)])) == [None, (2, 20, "b")]
     assert finish(store.get_by_index(session.access, 3, [(None,), ("b",)])) == [[], [(2, 20, "b")]]
+
+
+def test_others_run_while_the_many_rows_of_a_key_are_read() -> None:
+    session = Session(SimulatedNode())
+    rows = [(n, n, "ab"[n > 2]) for n in range(3 * ROWS_AT_ONCE)]
+    session.node.finish(session.insert(*rows))
+    session.node.finish(session.commit())
+    reading = session.node.start(session.store().get_by_index(session.access, 3, [("b",), ("a",)]))
+    turns = 0
+    while not reading.done:
+        session.node.schedule.turn()
+        turns += 1
+    assert reading.result() == [rows[3:], rows[:3]]
+    assert turns >= 2
 
 
 def test_an_index_that_has_what_is_wanted_is_read_alone() -> None:
