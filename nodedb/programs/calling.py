@@ -6,6 +6,7 @@ Source: PostgreSQL docs, "CREATE FUNCTION", "CALL", "DO".
 from __future__ import annotations
 
 from contextlib import ExitStack, contextmanager, nullcontext
+from functools import partial
 from itertools import repeat
 from typing import TYPE_CHECKING, Any
 
@@ -23,7 +24,7 @@ from sql.errors import (
     QueryCanceled,
     SqlError,
 )
-from sql.functions.long_calls import TakesLong
+from sql.functions.long_calls import TakesLong, self_contained
 from sql.programs import sql_language
 from sql.programs.source import block_source, place_in_query, routine_source
 
@@ -204,12 +205,12 @@ class SessionPrograms:
         source = routine_source(session.catalog(), routine)
         check_body = session.settings.get("check_function_bodies") == "on"
         with self._clauses(routine, as_definer=False) if check_body else nullcontext():
-            self._read_body(routine.source, lambda: check(source, host, check_body=check_body))
+            self._read_body(routine.source, partial(check, source, host, check_body=check_body))
 
     def validate_block(self, body: str) -> None:
         """Check a block of PL/pgSQL without running it."""
         check = self._cache.language("plpgsql").validate
-        self._read_body(body, lambda: check(block_source(body), self.host, check_body=True))
+        self._read_body(body, partial(check, block_source(body), self.host, check_body=True))
 
     def _read_body(self, body: str, read: Callable[[], Any]) -> Any:
         """Have a language read a body; what it reports gets its place in the client's text."""
@@ -217,7 +218,7 @@ class SessionPrograms:
         host.refresh()
         query = "" if host.activations else session.query_text
         try:
-            return host.run(Activation(host.context, is_volatile=True), read, ())
+            return host.run(Activation(host.context, is_volatile=True), self_contained, (read,))
         except SqlError as error:
             place_in_query(error, body, query)
             if (error.position or error.internal_position) and error.where.startswith(
@@ -239,7 +240,7 @@ class SessionPrograms:
             )
         require_language(session.catalog(), statement.language)
         language, source = self._cache.language(statement.language), block_source(statement.source)
-        block = self._read_body(source.body, lambda: language.compile_routine(source, host))
+        block = self._read_body(source.body, partial(language.compile_routine, source, host))
         activation = Activation(host.context, is_volatile=True)
         activation.may_commit = may_commit
         host.run(activation, block, ())

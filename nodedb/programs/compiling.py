@@ -9,6 +9,7 @@ from nodedb.plpython.language import PythonLanguage
 from nodedb.waiter import Waiter
 from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import FeatureNotSupported, InternalError, UndefinedFunction
+from sql.functions.long_calls import self_contained
 from sql.functions.programs import RoutineCall, TriggerCall
 from sql.plpgsql import language as plpgsql
 from sql.programs import sql_language
@@ -131,16 +132,16 @@ class ProgramCache:
     ) -> Callable[..., Datum]:
         host = self._host
         if routine.language == "sql":
-            return sql_language.compile_routine(source, host)
+            return self_contained(sql_language.compile_routine, source, host)
         language = self.language(routine.language)
         frame_count = len(host.frames)
         function: Callable[..., Datum]
         if isinstance(call, TriggerCall):
-            function = language.compile_trigger(source, call, host)
+            function = self_contained(language.compile_trigger, source, call, host)
         elif isinstance(call, EventCall):
-            function = language.compile_event_trigger(source, host)
+            function = self_contained(language.compile_event_trigger, source, host)
         else:
-            function = language.compile_routine(source, host)
+            function = self_contained(language.compile_routine, source, host)
         del host.frames[frame_count:]
         return partial(self._whole_set, function) if routine.returns_set else function
 
