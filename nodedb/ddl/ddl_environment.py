@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import PendingBuild
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
+    from nodedb.gateway.plan_cache import PreparedPlan
     from sql.ast.ddl import OptionValue
     from sql.ast.query import Expression, Query
     from sql.binder.bound import OutputColumn
@@ -318,7 +319,7 @@ class SessionDdlEnvironment:
         assert transaction is not None
         transaction.cleared.append(prefix)
 
-    def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+    async def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
         """Return the columns of the statement's query, which may use a program's variables."""
         plan = preparing.defining_query(self._session, query).prepared.plan
         assert plan is not None
@@ -331,12 +332,19 @@ class SessionDdlEnvironment:
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created."""
         with admission.working_on(self._session, table):
-            return await schema_rows.run_query_into(self._session, query, table)
+            return await schema_rows.run_query_into(
+                self._session, query, table, self._check_sources
+            )
 
     async def fill_view(self, view: Table) -> int:
         """Run a materialized view's query into its empty storage."""
         with admission.working_on(self._session, view):
-            return await materialized.fill(self._session, view)
+            return await materialized.fill(self._session, view, self._check_sources)
+
+    def _check_sources(self, plan: PreparedPlan) -> None:
+        """Raise ``LookAgain`` if a query may no longer have the columns that were made for it."""
+        if not plan.is_good_in(self._session.node.metadata.catalog, self._seen):
+            raise LookAgain
 
     async def change_view(self, view: Table) -> None:
         """Change those rows of a materialized view that its query no longer yields so."""

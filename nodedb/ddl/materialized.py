@@ -20,6 +20,7 @@ from sql.types.record import record_out
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
+    from nodedb.ddl.schema_rows import PlanCheck
     from sql.catalog.descriptor import Table
     from sql.types.base import Row
 
@@ -28,12 +29,12 @@ _ROW_BYTES: Final = 120
 """What counting a row takes besides its stored form."""
 
 
-async def fill(session: SessionContext, view: Table) -> int:
+async def fill(session: SessionContext, view: Table, check: PlanCheck) -> int:
     """Put the rows of a view's query into its empty storage; returns how many."""
     assert view.stored_query is not None, view.id
     with acting_as(session, view.owner):
         try:
-            return await run_query_into(session, view.stored_query.query, view)
+            return await run_query_into(session, view.stored_query.query, view, check)
         except UniqueViolation as error:
             raise duplicated_key(session, error, view) from error
 

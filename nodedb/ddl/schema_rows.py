@@ -32,8 +32,11 @@ from sql.types.io import text_output
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
+    from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.txn.store import StatementStore
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
+
+    PlanCheck = Callable[[PreparedPlan], None]
 
 
 async def missing_value(session: SessionContext, column: Column) -> bytes | None:
@@ -336,15 +339,29 @@ def _table_ref(session: SessionContext, table: Table, alias: str = "") -> q.Tabl
     return q.TableRef(name, alias=q.Alias(alias) if alias else None, relation_id=table.id)
 
 
-async def open_query(session: SessionContext, query: q.Query) -> Any:
-    """Begin to run a query that a definition holds; the caller closes the execution."""
+async def open_query(
+    session: SessionContext, query: q.Query, check: PlanCheck | None = None
+) -> Any:
+    """Begin to run a query that a definition holds; the caller closes the execution.
+
+    ``check`` may refuse its plan, whose tables are locked by then.
+    """
     session.end_command()
     portal = preparing.defining_query(session, query)
     await planned.open_portal(session, portal)
-    return portal.execution
+    execution: Any = portal.execution
+    if check is not None and portal.prepared.plan is not None:
+        try:
+            check(portal.prepared.plan)
+        except BaseException:
+            execution.close()
+            raise
+    return execution
 
 
-async def run_query_into(session: SessionContext, query: q.Query, table: Table) -> int:
+async def run_query_into(
+    session: SessionContext, query: q.Query, table: Table, check: PlanCheck
+) -> int:
     """Insert a query's rows into an empty table with its columns; returns how many.
 
     Not by INSERT: nobody needs that privilege to make a table.
@@ -353,7 +370,7 @@ async def run_query_into(session: SessionContext, query: q.Query, table: Table) 
     access = table_access(session.catalog(), table)
     hidden = (None,) * (len(table.columns) - len(table.visible_columns))
     count = 0
-    execution = await open_query(session, query)
+    execution = await open_query(session, query, check)
     try:
         store = (await admission.new_context(session, (), None)).store
         while batch := await execution.next_batch():

@@ -91,6 +91,6 @@ def bind_stored(
     return strip_spans(stored), depends_on
 
 
-def query_columns(env: DdlEnvironment, query: Query) -> tuple[ViewColumn, ...]:
+async def query_columns(env: DdlEnvironment, query: Query) -> tuple[ViewColumn, ...]:
     """Bind a query and return its output columns."""
-    return _columns(env, env.output_columns(query))
+    return _columns(env, await env.output_columns(query))

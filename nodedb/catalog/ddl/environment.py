@@ -179,7 +179,7 @@ class DdlEnvironment(Protocol):
     async def drop_index_entries(self, table: Table, index: Index) -> None:
         """Drop an index's entries when the transaction commits."""
 
-    def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+    async def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
         """Return the columns of the statement's query, which may use a program's variables."""
 
     async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:

@@ -418,7 +418,7 @@ async def create_table_as(env: DdlEnvironment, statement: CreateTableAs) -> str:
     if statement.on_commit and not is_temporary(env, schema_id):
         raise InvalidTableDefinition("ON COMMIT can only be used on temporary tables")
     editor = new_table(env, name.name, schema_id, statement.options, on_commit=statement.on_commit)
-    editor.change(columns=result_columns(statement, query_columns(env, statement.query)))
+    editor.change(columns=result_columns(statement, await query_columns(env, statement.query)))
     table = await finish_new(editor)
     if not statement.with_data:
         return "CREATE TABLE AS"

@@ -21,6 +21,7 @@ from sql.binder import literal, statement
 from sql.errors import QueryCanceled
 from sql.parser import cursor
 from sql.planner import variants
+from sql.plpgsql import language
 from sql.types import array
 from tests.unit.nodedb.session.session_world import Sessions, User
 
@@ -136,6 +137,37 @@ def test_parsing_can_be_cancelled(world: World) -> None:
     world.tick_in(cursor, "tokenize")
     assert world.run("SELECT n FROM t", world.cancel) == "57014"
     assert world.run(world.user._prepare("SELECT id FROM t", ""), world.cancel) == "57014"
+
+
+@pytest.mark.parametrize("text", ["DO 'BEGIN PERFORM 1; END'", "SELECT f()"])
+def test_reading_a_program_can_be_cancelled(world: World, text: str) -> None:
+    world.other.run("CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'")
+    world.tick_in(language, "analyze")
+    assert world.run(text, world.cancel) == "57014"
+    assert world.run("SELECT f()") == [(1,)]
+
+
+@pytest.mark.parametrize(("kind", "pauses"), [("TABLE", 0), ("TABLE", 1), ("MATERIALIZED VIEW", 0)])
+def test_a_table_has_the_columns_of_the_rows_that_fill_it(
+    world: World, kind: str, pauses: int
+) -> None:
+    world.tick_in(*BINDING)
+    meanwhile = [*["SELECT 1"] * pauses, "ALTER TABLE t ALTER n TYPE text"]
+    world.run(f"CREATE {kind} made AS SELECT * FROM t", *meanwhile)
+    assert world.user.run("SELECT n, pg_typeof(n)::text FROM made") == [("10", "text")]
+
+
+@pytest.mark.parametrize("kind", ["TABLE", "MATERIALIZED VIEW"])
+def test_it_has_them_after_a_wait_for_its_source_too(kind: str) -> None:
+    sessions = Sessions()
+    user, other = sessions.user(), sessions.user()
+    other.run("CREATE TABLE t (n int); INSERT INTO t VALUES (10)")
+    other.run("BEGIN; ALTER TABLE t ALTER n TYPE text")
+    making = user.start(f"CREATE {kind} made AS SELECT * FROM t")
+    other.run("COMMIT")
+    user.pass_time(1)
+    making.result()
+    assert user.run("SELECT n, pg_typeof(n)::text FROM made") == [("10", "text")]
 
 
 def test_reading_parameters_can_be_cancelled(world: World) -> None:

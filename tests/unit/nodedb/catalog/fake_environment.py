@@ -140,7 +140,7 @@ class FakeEnvironment:
     async def drop_index_entries(self, table, index):
         self.calls.append(("drop index", index.name))
 
-    def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+    async def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
         return bind_statement(query, self.catalog).columns
 
     async def fire_truncate(self, tables: object, timing: str) -> None:
