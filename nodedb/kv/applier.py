@@ -40,8 +40,10 @@ COMMIT_INTERVAL_SECONDS: Final = 2.0
 BUSY_INTERVAL_SECONDS: Final = 0.5
 """With peers, who wait for heartbeats meanwhile, once ``LogRoom.busy_bytes`` are applied."""
 DISK_RETRY_SECONDS: Final = 0.2
-BULK_BYTES: Final = 256 * 1024
-"""A turn that applies so much is part of large work."""
+FILL_STEPS: Final = 4
+FILL_SECONDS: Final = 0.1
+BULK_BYTES: Final = 16 * 1024
+"""An entry of so many is part of large work."""
 BULK_SHARE: Final = 4
 """Amid that the engine commits so many times as often: each page is written once all the same."""
 
@@ -146,7 +148,7 @@ class Applier:
                 return
             raise
         self._pass(Place.APPLY_END)
-        self._commit_soon(is_bulk=self._uncommitted_bytes - before >= BULK_BYTES)
+        self._commit_soon(is_bulk=self._uncommitted_bytes - before >= BULK_BYTES * (len(done) or 1))
         for waiter, index in done:
             waiter.set_result(index)
         surely_not_applied(overwritten)
@@ -304,7 +306,7 @@ class Applier:
         count, room = self._uncommitted_bytes, self._log_room
         limit = room.commit_bytes // BULK_SHARE if is_bulk else room.commit_bytes
         if count >= limit and room.is_commit_due(count):
-            self.commit(is_bulk=is_bulk)
+            self.commit()
         elif not self._commit_is_scheduled:
             self._commit_is_scheduled = True
             self._wait_for_commit(COMMIT_INTERVAL_SECONDS)
@@ -329,9 +331,20 @@ class Applier:
             return
         self._commit_is_scheduled = False
         if self._uncommitted_bytes and not self._stopped:
-            self.commit(is_bulk=bool(self._sliced))
+            self.commit()
+            self._fill_log(FILL_STEPS)
 
-    def commit(self, *, is_bulk: bool = False) -> None:
+    def _fill_log(self, step_count: int) -> None:
+        """Get a new segment ready for short flushes, in turns of their own."""
+        if not step_count or self._stopped or self._sliced:
+            return
+        try:
+            if self._wal.fill_spare():
+                self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count - 1))
+        except StorageError as error:
+            self._fail(error, ())
+
+    def commit(self) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""
         if self._stopped:
             return
@@ -343,7 +356,7 @@ class Applier:
             self._pass(Place.COMMIT_END)
             self._log_room.compact(self._replicas.values())
             self._pass(Place.RECYCLE_BEGIN)
-            self._log_room.recycle(fills=not is_bulk)
+            self._log_room.recycle()
         except StorageError as error:
             self._fail(error, ())
         except Exception as error:

@@ -113,13 +113,13 @@ class LogRoom:
             if upto > 0:
                 self._wal.compact(group_id, upto)
 
-    def recycle(self, *, fills: bool = True) -> None:
+    def recycle(self) -> None:
         """Free segments that are mostly dead.
 
         On a full disk the oldest one cannot be rewritten: the log stays long until there is room.
         """
         with contextlib.suppress(StorageFull):
-            self._wal.recycle(fills=fills)
+            self._wal.recycle()
         self.limit_flushes()
 
     def limit_flushes(self) -> None:

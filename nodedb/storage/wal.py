@@ -57,8 +57,8 @@ SEGMENT_BYTES_DEFAULT: Final = 64 * 1024 * 1024
 CACHE_BYTES_MAX_DEFAULT: Final = 16 * 1024 * 1024
 # A segment is rewritten when at most this part of it is still needed.
 _REWRITE_DIVISOR: Final = 4
-# Zeros written ahead per call of ``recycle``: 2 ms here, so a new segment is ready after 1.6 s.
-_FILL_BYTES: Final = 4 * 1024 * 1024
+# Zeros written ahead in one step, for which the loop stands still.
+_FILL_BYTES: Final = 1024 * 1024
 # At least the bytes of a group's hard state and base, which a rewritten segment may hold.
 _GROUP_RECORDS_BYTES: Final = 64
 
@@ -375,13 +375,12 @@ class Wal:
         """Keep at most so many free segments from now on; the next ``recycle`` removes others."""
         self._segments.spare_max = count
 
-    def recycle(self, *, fills: bool = True) -> int:
+    def recycle(self) -> int:
         """Free the oldest segments that are mostly dead, and keep a spare one; return the count.
 
         What is still needed in them is written again in the same batch that moves the log's start
         (rule 58). Raises as ``flush`` does: StorageFull before anything was collected for that
         batch, so that flushes that fit go on. Call it after each commit of the engine.
-        ``fills``: write zeros into a part of a new spare one, for the sake of short flushes.
         """
         if self._failure is not None:
             raise self._failure
@@ -402,12 +401,20 @@ class Wal:
         try:
             self._segments.remove_spares()
             self.has_spare = self._segments.ensure_spare()
-            if fills:
-                self._segments.fill_spare(_FILL_BYTES)
         except StorageError as error:
             self._failure = error
             raise
         return freed
+
+    def fill_spare(self) -> bool:
+        """Write zeros into a part of a new spare segment; False if none lacks any."""
+        if self._failure is not None:
+            raise self._failure
+        try:
+            return self._segments.fill_spare(_FILL_BYTES)
+        except StorageError as error:
+            self._failure = error
+            raise
 
     def segments(self) -> list[SegmentInfo]:
         """Return the segment files that hold the log, oldest first."""

@@ -141,10 +141,11 @@ class SegmentSet:
                 return False
         return True
 
-    def fill_spare(self, byte_count: int) -> None:
+    def fill_spare(self, byte_count: int) -> bool:
         """Write zeros into free segments that were never written, at most ``byte_count`` bytes.
 
         The first write to an allocated block costs the file system a journal entry per fsync.
+        Returns whether there was anything to write.
         """
         for segment in self.free:
             length = min(byte_count, segment.size - segment.written_bytes)
@@ -156,7 +157,8 @@ class SegmentSet:
                     message = f'cannot write log segment "{segment.file.name}": {error}'
                     raise StorageError(message) from error
                 segment.written_bytes += length
-                return
+                return True
+        return False
 
     def release_oldest(self) -> None:
         """Free the oldest live segment; a durable batch already says that the log starts later."""

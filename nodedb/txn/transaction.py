@@ -261,7 +261,6 @@ class Transaction:
     def _enlarge(self) -> LargeBuffer:
         if isinstance(self.writes, dict):
             self.writes = LargeBuffer(self.writes)
-            gc.collect(1)  # By itself it would come to buffer and undo log at a million keys.
         return self.writes
 
     def enter_nested(self) -> None:
@@ -297,7 +296,10 @@ class Transaction:
                 hint='Commit in smaller pieces, or have a superuser raise "max_transaction_bytes".',
             )
         key_count = len(self.writes)
-        in_runs = self._enlarge().run_key_count if key_count >= LARGE_KEYS else 0
+        in_runs = 0
+        if key_count >= LARGE_KEYS:
+            in_runs = self._enlarge().run_key_count
+            gc.collect(1)  # Runs count as a few objects: by itself it would meet millions of keys.
         spread = key_count - in_runs
         # COMMIT makes copies of it all while it lets go of what was buffered.
         for_commit = max(COMMIT_COPIES * count - BUFFERED_BYTES * spread - RUN_BYTES * in_runs, 0)

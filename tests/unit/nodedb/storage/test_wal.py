@@ -362,8 +362,9 @@ class TestRecycling:
         assert wal._segments.free[0].written_bytes == SEGMENT
         append(wal, 1, 1)
         wal.flush()
-        for written in (SEGMENT // 2, SEGMENT, SEGMENT):
+        for written, was_lacking in ((SEGMENT // 2, True), (SEGMENT, True), (SEGMENT, False)):
             wal.recycle()
+            assert wal.fill_spare() == was_lacking
             assert wal._segments.free[0].written_bytes == written
 
     def test_full_disk_keeps_the_pending_entries(self):
