@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.kv.keys import HEADER_BYTES, PREFIX, vshard_of
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
-from nodedb.txn.row_batches import enter_all
+from nodedb.txn.row_batches import BatchWriter
 from nodedb.txn.table_codec import codec_of, index_values
 from nodedb.txn.violations import entry_violation
 from sql.errors import UniqueViolation
@@ -88,7 +88,9 @@ async def fill_rows(
     values = group.read_values(keys, group.last_timestamp)
     if values is not None and manager.locks.claim_all(transaction, keys, ROW_SHARE_LOCK):
         rows = codec.batch_decoder(frozenset(index.positions))(values, HEADER_BYTES)
-        if enter_all(manager, transaction, codec, index, rows):
+        if index.columns is not None and BatchWriter(manager, transaction, codec, {}).enter(
+            index, rows
+        ):
             return BackfillBatch(len(keys), None)
         manager.locks.release_since(transaction, mark)
     items = [(key, payload) for key in keys if (payload := group.newest(key)) is not None]

@@ -102,6 +102,7 @@ async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
 
 async def rollback_to(session: SessionContext, statement: u.RollbackToSavepoint) -> Result:
     """ROLLBACK TO SAVEPOINT."""
+    await session.block.undo_in_turns(statement.name)
     session.block.rollback_to(statement.name)
     if (part := session.block.part) is not None:
         await part.unlocked()

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 SETTLE_SECONDS: Final = 0.001
 RUNS_FREED_AT_ONCE: Final = 8
+UNDONE_AT_ONCE: Final = 2048
 KEPT_COST: Final = 4
 """Putting a write into a new buffer takes as long as undoing so many."""
 
@@ -237,6 +238,12 @@ class TransactionManager(RunningTransactions):
             if self.router is not None:
                 self.router.unlock_rows(transaction, released)
                 self.table_locks.follow(transaction)
+
+    async def undo_in_turns(self, transaction: Transaction, mark: Mark) -> None:
+        """Do ahead of ``rollback_to`` what would take it long; that has to follow."""
+        while mark.undo > UNDONE_AT_ONCE and len(transaction.undo) - mark.undo > UNDONE_AT_ONCE:
+            transaction.undo_to(mark._replace(undo=len(transaction.undo) - UNDONE_AT_ONCE))
+            await self.give_way()
 
     def _undo(self, transaction: Transaction, mark: Mark) -> None:
         """Restore the write buffer by the shorter way: from what stays, or from what goes."""

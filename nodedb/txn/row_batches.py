@@ -1,9 +1,9 @@
 """Many rows are written without a step for each, where nothing about them is out of the ordinary.
 
-Each function does for a batch what ``nodedb.txn.store.StatementStore`` does for row after row, or
+Each method does for a batch what ``nodedb.txn.store.StatementStore`` does for row after row, or
 returns False with nothing written and nothing locked: a key is taken or locked, a row's key
-changes, an index is on an expression, partial, deferrable or being built. The caller then goes row
-by row, which finds out who is waited for, and which row is at fault.
+changes, an index's expression fails, an index is deferrable or being built. The caller then goes
+row by row, which finds out who is waited for, and which row is at fault.
 
 With ``routed`` the rows are in several data groups, and the caller has asked their leaders for the
 locks of the unique keys. Without, all are in the first one.
@@ -13,22 +13,26 @@ from __future__ import annotations
 
 from itertools import compress
 from operator import itemgetter, ne
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from nodedb.kv.keys import vshards_of_keys
+from nodedb.kv.keys import vshard_of, vshards_of_keys
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_UPDATE
+from nodedb.txn.table_codec import index_values
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.txn.routed_keys import RoutedKeys
     from nodedb.txn.running import RunningTransactions
-    from nodedb.txn.table_codec import IndexCodec, TableCodec
+    from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
     from nodedb.txn.transaction import Transaction
     from sql.types.base import Row
 
 BATCH_ROWS_MIN: Final = 8
 """Fewer rows are as quick one by one."""
+_NO_ROWS_FAULT: Final = ("40", "53", "55", "57")
+"""Classes of errors that another try would not raise again: deadlocks, limits, cancellations."""
 
 
 class _Writes(NamedTuple):
@@ -40,138 +44,162 @@ class _Writes(NamedTuple):
     is_unique: bool
 
 
-def insert_all(
-    manager: RunningTransactions,
-    transaction: Transaction,
-    codec: TableCodec,
-    rows: Sequence[Row],
-    routed: RoutedKeys | None,
-) -> bool:
-    """Insert rows whose keys, and unique entries, are free and were not written before."""
-    if not codec.has_plain_indexes:
-        return False
-    keys = codec.keys_of(rows)
-    vshards = codec.vshards_of(keys, rows)
-    entries = [_entries(codec, index, rows, vshards) for index in codec.indexes]
-    come = [_Writes(keys, list(map(codec.encode, rows)), vshards, is_unique=True), *entries]
-    # Where nobody else may read the table, nobody locks its rows: a table just emptied or
-    # rewritten is filled without a million locks.
-    is_alone = manager.locks.holds(transaction, codec.table.id, ACCESS_EXCLUSIVE)
-    return _write(manager, transaction, [], come, routed, is_alone=is_alone)
+class BatchWriter:
+    """Writes rows of one table for one transaction; ``makers`` as in ``index_values``."""
 
+    __slots__ = ("_codec", "_makers", "_manager", "_routed", "_transaction")
 
-def enter_all(
-    manager: RunningTransactions,
-    transaction: Transaction,
-    codec: TableCodec,
-    index: IndexCodec,
-    rows: Sequence[Row],
-    *,
-    is_alone: bool = False,
-) -> bool:
-    """Write one index's entries of rows that nobody changes; ``is_alone``: nor any other row."""
-    if index.columns is None or index.is_deferrable:
-        return False
-    entries = _entries(codec, index, rows, codec.vshards_of(codec.keys_of(rows), rows))
-    return _write(manager, transaction, [], [entries], None, is_alone=is_alone)
+    def __init__(
+        self,
+        manager: RunningTransactions,
+        transaction: Transaction,
+        codec: TableCodec,
+        makers: dict[int, Any],
+        routed: RoutedKeys | None = None,
+    ) -> None:
+        self._manager = manager
+        self._transaction = transaction
+        self._codec = codec
+        self._makers = makers
+        self._routed = routed
 
-
-def update_all(
-    manager: RunningTransactions,
-    transaction: Transaction,
-    codec: TableCodec,
-    olds: Sequence[Row],
-    news: Sequence[Row],
-    routed: RoutedKeys | None,
-) -> bool:
-    """Replace locked rows that keep their keys."""
-    if not codec.has_plain_indexes:
-        return False
-    keys = codec.keys_of(news)
-    if keys != codec.keys_of(olds):
-        return False
-    vshards = codec.vshards_of(keys, news)
-    gone: list[_Writes | None] = []
-    come: list[_Writes | None] = [
-        _Writes(keys, list(map(codec.encode, news)), vshards, is_unique=False)
-    ]
-    for index in codec.indexes:
-        assert index.columns is not None
-        changed = list(map(ne, map(index.columns, olds), map(index.columns, news)))
-        if any(changed):
-            theirs = list(compress(vshards, changed))
-            gone.append(_entries(codec, index, list(compress(olds, changed)), theirs, go=True))
-            come.append(_entries(codec, index, list(compress(news, changed)), theirs))
-    return _write(manager, transaction, gone, come, routed)
-
-
-def delete_all(
-    manager: RunningTransactions,
-    transaction: Transaction,
-    codec: TableCodec,
-    rows: Sequence[Row],
-    routed: RoutedKeys | None,
-) -> bool:
-    """Delete rows that are locked for it already."""
-    keys = codec.keys_of(rows)
-    if not codec.has_plain_indexes or not (
-        manager.locks.holds_all(transaction, keys, ROW_UPDATE)
-        if routed is None
-        else routed.holds_all(keys, ROW_UPDATE)
-    ):
-        return False
-    vshards = codec.vshards_of(keys, rows)
-    gone = [_entries(codec, index, rows, vshards, go=True) for index in codec.indexes]
-    gone.append(_Writes(keys, [b""] * len(keys), vshards, is_unique=False))
-    return _write(manager, transaction, gone, [], routed)
-
-
-def _entries(
-    codec: TableCodec,
-    index: IndexCodec,
-    rows: Sequence[Row],
-    vshards: list[int],
-    *,
-    go: bool = False,
-) -> _Writes | None:
-    """Return the entries of rows in these vshards; None if they are not all of one form."""
-    keys = index.keys_of(rows)
-    if keys is None:
-        return None
-    payloads = [b""] * len(keys) if go else codec.pointers_of(rows)
-    if index.is_unique:
-        vshards = vshards_of_keys(keys)
-    return _Writes(keys, payloads, vshards, index.is_unique)
-
-
-def _write(
-    manager: RunningTransactions,
-    transaction: Transaction,
-    gone: Sequence[_Writes | None],
-    come: Sequence[_Writes | None],
-    routed: RoutedKeys | None,
-    *,
-    is_alone: bool = False,
-) -> bool:
-    """Lock the unique keys, see that those that come are free, and buffer all."""
-    everything = [each for each in (*gone, *come) if each is not None]
-    if len(everything) < len(gone) + len(come):
-        return False
-    locks, mark = manager.locks, len(transaction.held)
-    for keys, payloads, _, is_unique in everything:
-        if not is_unique:
-            continue
-        if routed is not None:
-            if not _are_at_hand(routed, keys, to_insert=bool(payloads[0])):
-                return False
-            continue
-        is_ours = len(set(keys)) == len(keys) if is_alone else locks.claim_all(transaction, keys)
-        if not is_ours or (payloads[0] and not _are_free(manager, transaction, keys)):
-            locks.release_since(transaction, mark)
+    def insert(self, rows: Sequence[Row]) -> bool:
+        """Insert rows whose keys, and unique entries, are free and were not written before."""
+        codec = self._codec
+        if not codec.has_settled_indexes:
             return False
-    for keys, payloads, vshards, is_unique in everything:
-        transaction.put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
-    return True
+        keys = codec.keys_of(rows)
+        vshards = codec.vshards_of(keys, rows)
+        entries = self._all_entries(codec.indexes, rows, vshards)
+        if entries is None:
+            return False
+        come = [_Writes(keys, list(map(codec.encode, rows)), vshards, is_unique=True), *entries]
+        # Where nobody else may read the table, nobody locks its rows: a table just emptied or
+        # rewritten is filled without a million locks.
+        is_alone = self._manager.locks.holds(self._transaction, codec.table.id, ACCESS_EXCLUSIVE)
+        return self._write(come, is_alone=is_alone)
+
+    def enter(self, index: IndexCodec, rows: Sequence[Row], *, is_alone: bool = False) -> bool:
+        """Write one index's entries of rows that nobody changes; ``is_alone``: nor any other."""
+        if index.is_deferrable:
+            return False
+        vshards = self._codec.vshards_of(self._codec.keys_of(rows), rows)
+        entries = self._all_entries((index,), rows, vshards)
+        return entries is not None and self._write(entries, is_alone=is_alone)
+
+    def update(self, olds: Sequence[Row], news: Sequence[Row]) -> bool:
+        """Replace locked rows that keep their keys."""
+        codec = self._codec
+        if not codec.has_settled_indexes:
+            return False
+        keys = codec.keys_of(news)
+        if keys != codec.keys_of(olds):
+            return False
+        vshards = codec.vshards_of(keys, news)
+        gone: list[_Writes] = []
+        come = [_Writes(keys, list(map(codec.encode, news)), vshards, is_unique=False)]
+        for index in codec.indexes:
+            before = self._values(index, olds)
+            if before is None or (after := self._values(index, news)) is None:
+                return False
+            changed = list(map(ne, before, after))
+            if any(changed):
+                theirs = list(compress(vshards, changed))
+                for rows, values, found in ((olds, before, gone), (news, after, come)):
+                    chosen = list(compress(rows, changed)), list(compress(values, changed))
+                    found.extend(self._entries(index, *chosen, theirs, go=found is gone))
+        return self._write([*gone, *come])
+
+    def delete(self, rows: Sequence[Row]) -> bool:
+        """Delete rows that are locked for it already."""
+        codec, routed = self._codec, self._routed
+        keys = codec.keys_of(rows)
+        if not codec.has_settled_indexes or not (
+            self._manager.locks.holds_all(self._transaction, keys, ROW_UPDATE)
+            if routed is None
+            else routed.holds_all(keys, ROW_UPDATE)
+        ):
+            return False
+        vshards = codec.vshards_of(keys, rows)
+        entries = self._all_entries(codec.indexes, rows, vshards, go=True)
+        tombstones = _Writes(keys, [b""] * len(keys), vshards, is_unique=False)
+        return entries is not None and self._write([*entries, tombstones])
+
+    def _values(self, index: IndexCodec, rows: Sequence[Row]) -> list[Values | None] | None:
+        """Return what ``index_values`` does for each row; None if it fails for one."""
+        if index.columns is not None:
+            return list(map(index.columns, rows))
+        try:
+            return [index_values(index, self._makers, row) for row in rows]
+        except SqlError as error:
+            if error.sqlstate[:2] in _NO_ROWS_FAULT:
+                raise
+            return None
+
+    def _all_entries(
+        self,
+        indexes: Sequence[IndexCodec],
+        rows: Sequence[Row],
+        vshards: list[int],
+        *,
+        go: bool = False,
+    ) -> list[_Writes] | None:
+        found: list[_Writes] = []
+        for index in indexes:
+            values = None
+            if index.columns is None and (values := self._values(index, rows)) is None:
+                return None
+            found += self._entries(index, rows, values, vshards, go=go)
+        return found
+
+    def _entries(
+        self,
+        index: IndexCodec,
+        rows: Sequence[Row],
+        values: list[Values | None] | None,
+        vshards: list[int],
+        *,
+        go: bool,
+    ) -> list[_Writes]:
+        """Return the entries of rows in these vshards; ``values`` may be left to plain indexes."""
+        codec = self._codec
+        payloads = [b""] * len(rows) if go else codec.pointers_of(rows)
+        if index.columns is not None:
+            if (keys := index.keys_of(rows)) is not None:
+                theirs = vshards_of_keys(keys) if index.is_unique else vshards
+                return [_Writes(keys, payloads, theirs, index.is_unique)]
+            values = self._values(index, rows)
+        assert values is not None
+        shared, unique = (_Writes([], [], [], is_unique) for is_unique in (False, True))
+        for row, own, payload, vshard in zip(rows, values, payloads, vshards, strict=True):
+            if own is not None:
+                key, is_unique = index.entry_key(own, codec.clustering_of(row))
+                kind = unique if is_unique else shared
+                kind.keys.append(key)
+                kind.payloads.append(payload)
+                kind.vshards.append(vshard_of(key[6:]) if is_unique else vshard)
+        return [each for each in (shared, unique) if each.keys]
+
+    def _write(self, everything: Sequence[_Writes], *, is_alone: bool = False) -> bool:
+        """Lock the unique keys, see that those that come are free, and buffer all."""
+        manager, transaction, routed = self._manager, self._transaction, self._routed
+        locks, mark = manager.locks, len(transaction.held)
+        for keys, payloads, _, is_unique in everything:
+            if not is_unique:
+                continue
+            if routed is not None:
+                if not _are_at_hand(routed, keys, to_insert=bool(payloads[0])):
+                    return False
+                continue
+            is_ours = (
+                len(set(keys)) == len(keys) if is_alone else locks.claim_all(transaction, keys)
+            )
+            if not is_ours or (payloads[0] and not _are_free(manager, transaction, keys)):
+                locks.release_since(transaction, mark)
+                return False
+        for keys, payloads, vshards, is_unique in everything:
+            transaction.put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
+        return True
 
 
 def _are_at_hand(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:

@@ -21,7 +21,7 @@ from nodedb.txn.deferred import count_holders
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.routed_keys import RoutedKeys
-from nodedb.txn.row_batches import BATCH_ROWS_MIN, delete_all, enter_all, insert_all, update_all
+from nodedb.txn.row_batches import BATCH_ROWS_MIN, BatchWriter
 from nodedb.txn.row_locks import STRENGTHS
 from nodedb.txn.row_reads import RowReads
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, index_values
@@ -143,9 +143,7 @@ class StatementStore(RowReads):
             if await self._insert_alone(codec, rows):
                 return
             await self._routed.lock_to_write(codec, makers, (), rows)
-        if self._is_batch(rows) and insert_all(
-            self._manager, self._transaction, codec, rows, self._routed
-        ):
+        if self._is_batch(rows) and self._batches(codec, makers).insert(rows):
             return
         at = 0
         while (at := self._insert_from(codec, makers, rows, at)) < len(rows):
@@ -156,6 +154,9 @@ class StatementStore(RowReads):
     def _is_batch(self, rows: Sequence[Row]) -> bool:
         """Tell whether rows are worth a try of ``nodedb.txn.row_batches``."""
         return len(rows) >= BATCH_ROWS_MIN and (self._routed is None or self._manager.has_lives)
+
+    def _batches(self, codec: TableCodec, makers: dict[int, Any]) -> BatchWriter:
+        return BatchWriter(self._manager, self._transaction, codec, makers, self._routed)
 
     async def _insert_alone(self, codec: TableCodec, rows: Sequence[Row]) -> bool:
         """Insert rows without locks, if the table is this transaction's and has none among them."""
@@ -384,14 +385,13 @@ class StatementStore(RowReads):
         their own.
         """
         codec = codec_of(access.table)
-        index = codec.index_by_id[index_id]
+        index, makers = codec.index_by_id[index_id], dict(access.makers)
         if (
             len(rows) >= BATCH_ROWS_MIN
             and self._routed is None
-            and enter_all(self._manager, self._transaction, codec, index, rows, is_alone=True)
+            and self._batches(codec, makers).enter(index, rows, is_alone=True)
         ):
             return
-        makers = dict(access.makers)
         put = self._transaction.put
         for row in rows:
             values = index_values(index, makers, row)
@@ -483,9 +483,7 @@ class StatementStore(RowReads):
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, old_rows, new_rows)
-        if self._is_batch(old_rows) and update_all(
-            self._manager, self._transaction, codec, old_rows, new_rows, self._routed
-        ):
+        if self._is_batch(old_rows) and self._batches(codec, makers).update(old_rows, new_rows):
             return
         for old, new in zip(old_rows, new_rows, strict=True):
             while not self.update_row(codec, makers, old, new):
@@ -602,9 +600,7 @@ class StatementStore(RowReads):
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, rows, ())
-        if self._is_batch(rows) and delete_all(
-            self._manager, self._transaction, codec, rows, self._routed
-        ):
+        if self._is_batch(rows) and self._batches(codec, makers).delete(rows):
             return
         for row in rows:
             while not self.delete_row(codec, makers, row):

@@ -278,7 +278,7 @@ class TableCodec:
         "encode_clustering",
         "filled_indexes",
         "has_numbers",
-        "has_plain_indexes",
+        "has_settled_indexes",
         "index_by_id",
         "indexes",
         "rowid_position",
@@ -311,11 +311,10 @@ class TableCodec:
         self.decode_clusterings = key_codec.batch_decoder(None)
         self.indexes = tuple(IndexCodec(table, index) for index in table.indexes)
         self.filled_indexes = tuple(index for index in self.indexes if index.is_filled)
-        self.has_plain_indexes = all(
-            index.columns is not None and index.is_public and not index.is_deferrable
-            for index in self.indexes
+        self.has_settled_indexes = all(
+            index.is_public and not index.is_deferrable for index in self.indexes
         )
-        """Each has an entry of columns for each row, and needs no check later."""
+        """None is being built, or needs a check later."""
         self.index_by_id = {index.index_id: index for index in self.indexes}
         hidden = [column.position for column in clustering if column.hidden]
         self.rowid_position = hidden[0] if hidden else -1

@@ -13,11 +13,18 @@ from nodedb.kv.effects import decode_slice
 from nodedb.txn import log_commit, manager, prepared_rows, row_locks, sliced_sort, store
 from nodedb.txn.sliced_sort import in_sorted_pieces
 from nodedb.txn.transaction import SORTED_AT_ONCE
-from sql.errors import DiskFull, QueryCanceled, SerializationFailure, UniqueViolation
+from sql.errors import (
+    DiskFull,
+    DivisionByZero,
+    QueryCanceled,
+    SerializationFailure,
+    UniqueViolation,
+)
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
-from tests.unit.nodedb.txn.test_store import PLAIN, UNIQUE, Session, read_all
+from tests.unit.nodedb.txn.test_store import PLAIN, UNIQUE, Session, read_all, unique_table
 
 if TYPE_CHECKING:
+    from sql.catalog.descriptor import Table
     from sql.types.base import Row
 
 
@@ -51,7 +58,7 @@ async def random_statement(session: Session, chance: random.Random) -> None:
     def value(number: int | None) -> int | None:
         return chance.choice((None, chance.randrange(600))) if chance.random() < 0.03 else number
 
-    present = await read_all(session.store().scan(UNIQUE))
+    present = await read_all(session.store().scan(session.table))
     olds = chance.sample(present, min(len(present), 12))
     match chance.randrange(7):
         case 0:
@@ -67,17 +74,26 @@ async def random_statement(session: Session, chance: random.Random) -> None:
             await session.insert(*[(n, value(n), chance.choice(("a", None))) for n in fresh])
 
 
-def random_history(seed: int) -> list[Any]:
+def partial_key(row: Row) -> tuple[Any, ...] | None:
+    if row[0] % 199 == 0:
+        raise DivisionByZero("division by zero")
+    return None if row[2] == "b" else (row[1] and -row[1],)
+
+
+COMPUTED = unique_table(predicate="v <> 'b'"), ((2, partial_key),)
+
+
+def random_history(seed: int, table: Table, makers: Any) -> list[Any]:
     """Return the buffer, the locks and the error after each of some statements."""
     chance, node = random.Random(seed), SimulatedNode()
-    session, seen = Session(node, UNIQUE), []
+    session, seen = Session(node, table, makers), []
     for _ in range(25):
         transaction, error = session.transaction, ""
         mark = transaction.mark()
         try:
             node.finish(random_statement(session, chance))
-        except UniqueViolation as violation:
-            error = violation.detail
+        except (UniqueViolation, DivisionByZero) as fault:
+            error = f"{fault} {fault.detail}"
             node.transactions.rollback_to(transaction, mark, release_locks=True)
         locked = {key for key, *_ in node.transactions.locks.entries()}
         seen.append((dict(transaction.writes), transaction.byte_count, locked, error))
@@ -87,11 +103,14 @@ def random_history(seed: int) -> list[Any]:
 
 
 @pytest.mark.parametrize("seed", range(15))
-def test_batches_do_what_single_rows_do(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    in_batches = random_history(seed)
+@pytest.mark.parametrize("target", [(UNIQUE, ()), COMPUTED], ids=["plain", "computed"])
+def test_batches_do_what_single_rows_do(
+    seed: int, target: tuple[Table, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    in_batches = random_history(seed, *target)
     monkeypatch.setattr(store, "BATCH_ROWS_MIN", 1000)
     monkeypatch.setattr(row_locks, "BATCH_ROWS_MIN", 1000)
-    assert in_batches == random_history(seed), seed
+    assert in_batches == random_history(seed, *target), seed
 
 
 def test_a_batch_that_has_to_wait_holds_no_later_key() -> None:
@@ -188,6 +207,21 @@ def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) ->
     node.schedule.run()
     assert (transaction.writes, transaction.byte_count, discarded) == (writes, byte_count, {})
     assert session.rows() == [(1, 1, "second"), (2, 2, "x")]
+
+
+def test_writes_since_a_savepoint_are_taken_back_in_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(manager, "UNDONE_AT_ONCE", 10)
+    node = SimulatedNode()
+    session = Session(node)
+    node.finish(session.insert(*rows_of(range(20))))
+    transaction = session.transaction
+    mark, writes, byte_count = transaction.mark(), dict(transaction.writes), transaction.byte_count
+    node.finish(change_all(session, rows_of(range(15)), None))
+    node.finish(session.insert(*rows_of(range(10)), *rows_of(range(30, 50))))
+    assert turns_of(node, Task(node.transactions.undo_in_turns(transaction, mark))) > 10
+    node.transactions.rollback_to(transaction, mark, release_locks=True)
+    assert (transaction.writes, transaction.byte_count) == (writes, byte_count)
+    assert session.rows() == rows_of(range(20))
 
 
 def test_own_writes_are_sorted_in_turns_and_only_for_later_statements() -> None:
