@@ -31,15 +31,15 @@ RUN_KEYS_MIN: Final = 64
 """Shorter runs would be too many for a sorted list."""
 
 
-class Batch(NamedTuple):
-    """Different keys in ascending order, and what they get."""
+class KeyBatch(NamedTuple):
+    """Different keys, and what they get."""
 
     keys: Sequence[bytes]
     payloads: Sequence[bytes]
     vshards: Sequence[int]
 
 
-NOTHING: Final = Batch((), (), ())
+NOTHING: Final = KeyBatch((), (), ())
 
 
 class _Run:
@@ -47,7 +47,7 @@ class _Run:
 
     __slots__ = ("command", "count", "keys", "payloads", "rewritten_count", "vshards")
 
-    def __init__(self, command: int, batch: Batch) -> None:
+    def __init__(self, command: int, batch: KeyBatch) -> None:
         self.command = command
         # The collector stops looking at such tuples.
         self.keys = tuple(batch.keys)
@@ -56,9 +56,9 @@ class _Run:
         self.count = len(self.keys)
         self.rewritten_count = 0
 
-    def batch(self) -> Batch:
+    def batch(self) -> KeyBatch:
         count = self.count
-        return Batch(self.keys[:count], self.payloads[:count], self.vshards[:count])
+        return KeyBatch(self.keys[:count], self.payloads[:count], self.vshards[:count])
 
     def items(self) -> Iterator[tuple[bytes, BufferedWrite]]:
         writes = zip(repeat(self.command), self.payloads, self.vshards, repeat(None))
@@ -152,7 +152,7 @@ class LargeBuffer:
             return True
         return self._place(min(keys), max(keys)) is None and any(map(self._find, keys))
 
-    def add_all(self, command: int, batch: Batch) -> None:
+    def add_all(self, command: int, batch: KeyBatch) -> None:
         """Take different keys, in any order, none of which was written before."""
         keys = batch.keys
         self._count += len(keys)
@@ -166,14 +166,14 @@ class LargeBuffer:
                 keys, zip(repeat(command), batch.payloads, batch.vshards, repeat(None))
             )
 
-    def take_run(self, last: bytes, count_max: int) -> Batch:
+    def take_run(self, last: bytes, count_max: int) -> KeyBatch:
         """Remove the run that the newest write of all ends, if it is one and is no longer."""
         found = self._find(last)
         if found is None or (run := found[0]).rewritten_count or run.count > count_max:
             return NOTHING
         return self._remove(bisect_left(self._firsts, run.keys[0]))
 
-    def in_order(self, *, takes_out: bool) -> Iterator[Batch]:
+    def in_order(self, *, takes_out: bool) -> Iterator[KeyBatch]:
         """Yield all newest writes in short steps, some of which yield nothing.
 
         They come in the order of their keys, but for those that lie amid a run. Nothing may be
@@ -215,13 +215,13 @@ class LargeBuffer:
 
     def _batch_of(
         self, table: dict[bytes, BufferedWrite], keys: list[bytes], *, takes_out: bool
-    ) -> Batch:
+    ) -> KeyBatch:
         if not takes_out:
             return _batch_of(keys, list(map(table.__getitem__, keys)))
         self._count -= len(keys)
         return _batch_of(keys, list(map(table.pop, keys)))
 
-    def _remove(self, at: int) -> Batch:
+    def _remove(self, at: int) -> KeyBatch:
         run = self._runs.pop(at)
         del self._firsts[at]
         self._count -= run.count
@@ -252,14 +252,14 @@ class LargeBuffer:
         return at
 
 
-def used_up(writes: dict[bytes, BufferedWrite] | LargeBuffer) -> Iterator[Batch]:
+def used_up(writes: dict[bytes, BufferedWrite] | LargeBuffer) -> Iterator[KeyBatch]:
     """Take all out of a buffer of either kind, as ``LargeBuffer.in_order`` does."""
     if isinstance(writes, LargeBuffer):
         return writes.in_order(takes_out=True)
     return (_batch_of(keys, list(map(writes.pop, keys))) for keys in in_sorted_pieces(writes))
 
 
-def _batch_of(keys: list[bytes], writes: list[BufferedWrite]) -> Batch:
-    return Batch(
+def _batch_of(keys: list[bytes], writes: list[BufferedWrite]) -> KeyBatch:
+    return KeyBatch(
         keys, list(map(itemgetter(PAYLOAD), writes)), list(map(itemgetter(VSHARD), writes))
     )

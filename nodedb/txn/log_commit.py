@@ -35,7 +35,7 @@ from nodedb.kv.effects import (
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import PREFIX, widen_spans
 from nodedb.txn.catalog_commit import commit_with_catalog
-from nodedb.txn.large_buffer import Batch, used_up
+from nodedb.txn.large_buffer import KeyBatch, used_up
 from nodedb.txn.prepared_rows import (
     LONG_BYTES,
     PIECE_BYTES,
@@ -157,7 +157,7 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
     running.memory.ensure(2 * sum(map(len, transaction.encoded)))
 
 
-def _encode_slice(transaction: Transaction, batch: Batch, start: int) -> int:
+def _encode_slice(transaction: Transaction, batch: KeyBatch, start: int) -> int:
     """Make a slice of the writes from ``start`` on; returns where it ends."""
     payloads = batch.payloads[start : start + APPLY_SLICE_ROWS]
     if sum(map(len, payloads)) > PIECE_BYTES:

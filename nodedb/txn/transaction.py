@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
 
 from nodedb.memory import STEP_BYTES, UNLIMITED, NodeMemory
-from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, Batch, BufferedWrite, LargeBuffer
+from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, BufferedWrite, KeyBatch, LargeBuffer
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove
 from nodedb.waiter import Interrupts
 from sql.errors import OutOfMemory
@@ -243,7 +243,7 @@ class Transaction:
         if isinstance(writes, dict):
             writes.update(zip(keys, made, strict=True))
         elif are_new or (len(set(keys)) == len(keys) and not self.has_written(keys)):
-            writes.add_all(self.command, Batch(keys, payloads, vshards))
+            writes.add_all(self.command, KeyBatch(keys, payloads, vshards))
         else:
             for key, write in zip(keys, made, strict=True):
                 writes[key] = write
@@ -363,7 +363,7 @@ class Transaction:
         deferred = self.deferred.copy() if self.deferred else None
         return Mark(len(self.undo), len(self.held), len(self.cleared), unchecked, deferred)
 
-    def undo_to(self, mark: Mark) -> list[Batch]:
+    def undo_to(self, mark: Mark) -> list[KeyBatch]:
         """Restore the write buffer as it was at the mark; locks are the caller's.
 
         Returns the runs that went as a whole, for the caller to free.
@@ -375,7 +375,7 @@ class Transaction:
         while self.moves and self.moves[-1].undo >= mark.undo:
             self.moves.pop()
         large = writes if isinstance(writes, LargeBuffer) else None
-        runs: list[Batch] = []
+        runs: list[KeyBatch] = []
         while len(undo) > mark.undo:
             if large is not None and (run := large.take_run(undo[-1], len(undo) - mark.undo)).keys:
                 del undo[-len(run.keys) :]

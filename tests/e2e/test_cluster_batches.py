@@ -7,13 +7,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.e2e import test_remote_rows
 from tests.e2e.cluster_process import ClusterProcess, query, wait_for
-from tests.e2e.test_remote_rows import cluster, outcome  # noqa: F401  a fixture
+from tests.e2e.test_remote_rows import outcome
 
 if TYPE_CHECKING:
     import psycopg
 
 ROWS = 12_000
+cluster = test_remote_rows.cluster
 
 
 def filled(nodes: ClusterProcess, table: str) -> psycopg.Connection:
@@ -25,7 +27,7 @@ def filled(nodes: ClusterProcess, table: str) -> psycopg.Connection:
 
 
 @pytest.mark.parametrize("level", ["read committed", "serializable"])
-def test_rows_and_indexes_agree(cluster: ClusterProcess, level: str) -> None:  # noqa: F811
+def test_rows_and_indexes_agree(cluster: ClusterProcess, level: str) -> None:
     table = level.replace(" ", "_")
     connection = filled(cluster, table)
     rows = {g: (-g, 0) for g in range(1, ROWS + 1)}
@@ -50,7 +52,7 @@ def test_rows_and_indexes_agree(cluster: ClusterProcess, level: str) -> None:  #
         assert sorted(indexed) == sorted((row[at], g) for g, row in rows.items())
 
 
-def test_a_savepoint_frees_its_rows_and_no_others(cluster: ClusterProcess) -> None:  # noqa: F811
+def test_a_savepoint_frees_its_rows_and_no_others(cluster: ClusterProcess) -> None:
     connection, other = filled(cluster, "kept"), cluster.nodes[1].connect()
     free = "SELECT count(*), min(id) FROM (SELECT id FROM kept FOR SHARE SKIP LOCKED) rows"
     connection.execute("BEGIN; UPDATE kept SET n = 1 WHERE id <= 5000")
@@ -64,7 +66,7 @@ def test_a_savepoint_frees_its_rows_and_no_others(cluster: ClusterProcess) -> No
     assert outcome(other, "SELECT FROM kept FOR UPDATE NOWAIT")[0] == f"SELECT {ROWS}"
 
 
-def test_a_row_that_was_changed_meanwhile_is_read_again(cluster: ClusterProcess) -> None:  # noqa: F811
+def test_a_row_that_was_changed_meanwhile_is_read_again(cluster: ClusterProcess) -> None:
     connection, other = filled(cluster, "met"), cluster.nodes[1].connect()
     other.execute("BEGIN; UPDATE met SET n = 100 WHERE id = 6000")
     with ThreadPoolExecutor(1) as pool:

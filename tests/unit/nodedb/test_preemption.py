@@ -270,7 +270,9 @@ def test_nothing_is_suspended_inside_the_garbage_collector(world: World) -> None
 
 
 def test_young_objects_are_collected_early_and_all_only_when_it_is_quiet() -> None:
-    watch, thresholds = Watch(), gc.get_threshold()
+    watch, before = Watch(), gc.get_threshold()
+    gc.set_threshold(50_000, 25, 100)
+    thresholds = gc.get_threshold()
     gc.disable()
     try:
         made: list[list[int]] = [[] for _ in range(2 * YOUNG_OBJECTS_MAX)]
@@ -281,5 +283,5 @@ def test_young_objects_are_collected_early_and_all_only_when_it_is_quiet() -> No
             watch.on_tick(0, sys._getframe())
         assert gc.get_threshold() == thresholds
     finally:
-        gc.set_threshold(*thresholds)
+        gc.set_threshold(*before)
         gc.enable()
