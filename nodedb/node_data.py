@@ -25,6 +25,7 @@ from nodedb.member.tuning import agreed_config, raft_config
 from nodedb.memory import (
     node_memory,
 )
+from nodedb.storage.long_values import LONG_VALUES_VERSION
 from nodedb.txn.checks import ALL_CHECKS, checks_of
 from nodedb.txn.manager import TransactionManager
 from nodedb.variables.settings import node_setting
@@ -113,6 +114,7 @@ class NodeData:
             snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
             outcome_of=None if started is None else self.metadata.refusal,
         )
+        self.transactions.may_write_chunks = self._has_long_values
         self.line_clock = LineClock(clock)
         self.transactions.timestamps.follow(self.line_clock)
         ttl_seconds = config.gc_ttl_seconds
@@ -185,6 +187,10 @@ class NodeData:
         )
         self.collections.append(collection)
         collection.schedule_rounds()
+
+    def _has_long_values(self) -> bool:
+        cluster = self.metadata.cluster
+        return not cluster.cluster_id or cluster.cluster_version >= LONG_VALUES_VERSION
 
     def _line_at(self, clock_ms: int) -> int:
         return self.line_clock.line.at(clock_ms)

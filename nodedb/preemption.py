@@ -29,7 +29,14 @@ from typing import TYPE_CHECKING, Final
 from greenlet import getcurrent
 
 from nodedb.fibers import Fiber
-from sql.functions.long_calls import GIVING_UP, SUSPENDABLE, Interrupted, TakesLong, self_contained
+from sql.functions.long_calls import (
+    GIVING_UP,
+    ON_TICK,
+    SUSPENDABLE,
+    Interrupted,
+    TakesLong,
+    self_contained,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -64,7 +71,12 @@ _SESSION_FOLDERS: Final = (
 """Their coroutines work for one session, and may wait wherever they call ``sql``."""
 _VALUE_FILES: Final = ("executor/ordering.py", "planner/spans.py")
 """They compute from values alone, as functions do."""
-_PREPARING_FILES: Final = ("gateway/plan_cache.py", "gateway/placement.py", "context/prepared.py")
+_PREPARING_FILES: Final = (
+    "gateway/plan_cache.py",
+    "gateway/placement.py",
+    "context/prepared.py",
+    "context/long_parameters.py",
+)
 """They stand around self-contained calls and inside them, and keep only finished results."""
 _PATHS: Final = (
     (str(_ROOT / "sql" / "functions" / "long_calls.py"), _SQL),
@@ -218,6 +230,7 @@ def start() -> None:
     """Begin to look; in the main thread, once per process."""
     watch = Watch(_hurry)
     gc.callbacks.append(watch.on_collection)
+    ON_TICK[:] = [watch.on_tick]
     signal.signal(signal.SIGVTALRM, watch.on_tick)
     signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  its second argument has no name
     signal.setitimer(signal.ITIMER_VIRTUAL, TICK_SECONDS, TICK_SECONDS)
@@ -233,3 +246,4 @@ def _hurry() -> None:
 def stop() -> None:
     """Look no more."""
     signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+    ON_TICK.clear()

@@ -114,7 +114,7 @@ class ColumnWorker:
             copy = await self._prepare(link, read, loaded, context)
             if unfit := copy.unfit & read.positions:
                 name = table.columns[min(unfit)].name
-                raise NotByColumns(f'column "{name}" has NaN, minus zero or a very long numeric')
+                raise NotByColumns(f'column "{name}" has NaN, minus zero or a very long value')
             if copy.last_cut != read.versions.last_cut:
                 raise NotByColumns(_MOVED)
             copy.idle_looks = 0

@@ -273,7 +273,7 @@ class FrontEndSession(Protocol):
         self,
         portal: str,
         statement: str,
-        parameters: Sequence[bytes | None],
+        parameters: Sequence[bytes | memoryview | None],
         parameter_formats: Sequence[int],
         result_formats: Sequence[int],
     ) -> None:

@@ -29,8 +29,9 @@ from nodedb.copy.backup_message import (
 from nodedb.ddl.ddl import change_catalog
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_EXCLUSIVE
+from nodedb.storage.long_values import LONG_LENGTH
 from nodedb.transaction_control import committing
-from nodedb.txn.loading import put_stored
+from nodedb.txn.loading import put_long, put_stored
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.row_types import row_type
 from sql.errors import (
@@ -131,12 +132,18 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         if manager.locks.holds(transaction, table.id, ACCESS_EXCLUSIVE):
             break
         await manager.table_locks.take(transaction, table.id, ACCESS_EXCLUSIVE)
-    await admission.new_context(session, (), None)  # In a turn in which this node may serve.
+    # In a turn in which this node may serve.
+    context = await admission.new_context(session, (), None)
     access = table_access(session.catalog(), table)
     try:
         rows = split_rows(request.rows)
     except ValueError as error:
         raise BadCopyFileFormat(str(error)) from error
+    if len(request.rows) > LONG_LENGTH and manager.may_write_chunks():
+        for row in rows:
+            if len(row) > LONG_LENGTH:
+                await put_long(context.store, transaction, access, row)
+        rows = [row for row in rows if len(row) <= LONG_LENGTH]
     for start in range(0, len(rows), ROWS_PER_SLICE):
         put_stored(transaction, access, rows[start : start + ROWS_PER_SLICE])
         await session.checkpoint()

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.effects import decode_slice
+from nodedb.kv.effects import decode_slice, encode_slice
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 _COUNT: Final = b"long/"
 _SLICE: Final = b"slice/"
+_NO_ROWS: Final = encode_slice([])
 
 
 def _count_key(transaction_id: int) -> bytes:
@@ -59,11 +60,17 @@ class RowPieces:
         return self._meta.get(_slice_key(transaction_id, 0)) is not None
 
     def slices(self, transaction_id: int) -> Iterator[list[Write]]:
-        """Read a transaction's rows, in the order in which they came."""
+        """Take a transaction's rows to apply them, in the order in which they came.
+
+        A slice is emptied once the next is asked for, or freeing them all would stop the loop. The
+        engine commits that with the slice's versions, so after a crash just the rest is applied.
+        """
         for number in range(self.counts[transaction_id]):
-            rows = self._meta.get(_slice_key(transaction_id, number))
+            key = _slice_key(transaction_id, number)
+            rows = self._meta.get(key)
             assert rows is not None, (transaction_id, number)
             yield decode_slice(rows)
+            self._meta.put(key, _NO_ROWS)
 
     def forget(self, transaction_id: int) -> None:
         """Drop a transaction's rows, if there are any: they are in effect, or never will be."""

@@ -50,8 +50,8 @@ class Filtering:
 
     @gives_up(PUSHDOWN_TICKS)
     def _passing(self, items: list[Item]) -> list[Item]:
-        rows = self._pushdown.rows_of(items)
         try:
+            rows = self._pushdown.rows_of(items)
             found: list[Item] = self._pushdown.compiled.filter_rows(items, rows, self._arguments)
         except (SqlError, ArithmeticError):
             self._first = 0  # Whether that row counts is not for this node to say.
@@ -81,8 +81,8 @@ class PartialAggregation:
     def add(self, items: list[Item]) -> int:
         """Add rows; returns how many groups there are. Raises PushdownFailed."""
         pushdown = self._pushdown
-        rows = pushdown.rows_of(items)
         try:
+            rows = pushdown.rows_of(items)
             pushdown.compiled.accumulate(rows, self._arguments, self._groups)
         except (SqlError, ArithmeticError) as error:
             raise PushdownFailed from error
@@ -104,7 +104,10 @@ class RowPushdown:
         self._decode = row_codec(types, missing).batch_decoder(self.compiled.positions)
 
     def rows_of(self, items: list[Item]) -> list[Row]:
-        """Return rows, of which only the columns that the pushdown looks at are there."""
+        """Return rows, of which only the columns that the pushdown looks at are there.
+
+        Raises HasLongValues, an SqlError: those are left to the statement.
+        """
         return self._decode([payload for _, payload in items], 0)
 
     def filtering(self, values: bytes, first: int = 0) -> Filtering:

@@ -13,6 +13,7 @@ from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX, prefix_range
 from nodedb.lives.calls import in_background
 from nodedb.schema_change.records import RECORDS, all_clears
+from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
@@ -24,6 +25,15 @@ SWEEP_SECONDS: Final = 10.0
 SEEKS_AT_ONCE: Final = 500
 _Index = tuple[int, int]
 """(storage id, index id)."""
+
+
+def defined_indexes(metadata: MetadataState) -> set[_Index]:
+    """Return all under which the catalog's tables may store keys."""
+    return {
+        (table.storage_id, index_id)
+        for table in metadata.catalog.all(Table)
+        for index_id in (CHUNKS_INDEX_ID, PRIMARY_INDEX_ID, *(i.index_id for i in table.indexes))
+    }
 
 
 class LeftStorage:
@@ -48,7 +58,7 @@ class LeftStorage:
                 state = self._metadata.catalog.schema_version, leader.group.last_timestamp
                 if not leader.is_leading or self._clean_at.get(group_id) == state:
                     continue
-                if left := await self._stored(leader) - self._defined():
+                if left := await self._stored(leader) - defined_indexes(self._metadata):
                     await self._clear(group_id, left)
                 elif leader.is_leading:
                     self._clean_at[group_id] = state
@@ -68,18 +78,11 @@ class LeftStorage:
                 await self._router.coordinator.pause(0.0)
         return found
 
-    def _defined(self) -> set[_Index]:
-        return {
-            (table.storage_id, index_id)
-            for table in self._metadata.catalog.all(Table)
-            for index_id in (PRIMARY_INDEX_ID, *(index.index_id for index in table.indexes))
-        }
-
     async def _clear(self, group_id: int, left: set[_Index]) -> None:
         router = self._router
         await router.settle(*RECORDS)  # Which also brings the catalog up to date.
         # An index with a record may have writers still, and is cleared when they have ended.
-        left = left - self._defined() - all_clears(router.running.group).keys()
+        left = left - defined_indexes(self._metadata) - all_clears(router.running.group).keys()
         next_id = self._metadata.catalog.next_id
         if prefixes := tuple(PREFIX.pack(*index) for index in sorted(left) if index[0] < next_id):
             await router.coordinator.tell(group_id, r.Clear(prefixes))

@@ -16,11 +16,12 @@ import functools
 import struct
 from collections.abc import Callable
 from io import BytesIO
-from typing import Final
+from typing import Any, Final
 
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import FatalError, framing_lost
 from sql.errors import ProgramLimitExceeded, ProtocolViolation, SqlError
+from sql.functions.long_text import AT_ONCE_LENGTH
 from sql.types.encoding import Encoding
 from sql.types.scalar_text import decode_utf8
 
@@ -69,7 +70,8 @@ def _formats(data: bytes, offset: int, end: int) -> tuple[tuple[int, ...], int]:
     return struct.unpack_from(f"!{count}h", data, offset), offset + 2 * count
 
 
-def _decode_bind(data: bytes, start: int, end: int) -> m.Bind:
+def _decode_bind(data: bytes, start: int, end: int, view: Any = None) -> m.Bind:
+    """With a ``view`` of the data the parameters are parts of that, not copies."""
     portal, offset = _string(data, start, end)
     statement, offset = _string(data, offset, end)
     formats, offset = _formats(data, offset, end)
@@ -89,7 +91,7 @@ def _decode_bind(data: bytes, start: int, end: int) -> m.Bind:
         length = _int32(data, offset)[0]
         offset += _LENGTH_BYTES
         if length >= 0:
-            value = data[offset : offset + length]
+            value = (view or data)[offset : offset + length]
             offset += length
             if offset > end:
                 raise ProtocolViolation("insufficient data left in message")
@@ -101,6 +103,16 @@ def _decode_bind(data: bytes, start: int, end: int) -> m.Bind:
     result_formats, offset = _formats(data, offset, end)
     _expect_end(offset, end)
     return m.Bind(portal, statement, formats, parameters, result_formats)
+
+
+def _decode_long_bind(data: bytes, start: int, end: int) -> m.LongBind:
+    bind = _decode_bind(data, start, end, memoryview(data))
+    views = [None if value is None else memoryview(value) for value in bind.parameters]
+    long = {at: view for at, view in enumerate(views) if view and len(view) > KEPT_BYTES_MAX}
+    short = [None if view is None or at in long else bytes(view) for at, view in enumerate(views)]
+    return m.LongBind(
+        bind.portal, bind.statement, bind.parameter_formats, short, bind.result_formats, long
+    )
 
 
 def _decode_execute(data: bytes, start: int, end: int) -> m.Execute:
@@ -483,8 +495,11 @@ class FrontendDecoder:
         if body <= end <= size and tag in self._decoders and length <= self.message_bytes_max:
             self.last_tag = tag
             self._offset = end
-            if length > KEPT_BYTES_MAX and self._mark < 0:
-                self._data, self._offset = data[end:], 0  # Not kept while its statement runs.
+            if length > KEPT_BYTES_MAX:
+                if self._mark < 0:
+                    self._data, self._offset = data[end:], 0  # Not kept while its statement runs.
+                if length > AT_ONCE_LENGTH and self._decoders[tag] is _decode_bind:
+                    return _decode_long_bind(data, body, end)
             return self._decoders[tag](data, body, end)
         self._check_header(tag, length)
         self._start_collecting(data, start, end)

@@ -21,6 +21,12 @@ class EncodedBind(Bind, gc=False):
     """A Bind whose parameters have text in an encoding other than UTF-8."""
 
 
+class LongBind(Bind, gc=False):
+    """A Bind of many megabytes: those in ``long`` stand for None in ``parameters``, uncopied."""
+
+    long: dict[int, memoryview] = msgspec.field(default_factory=dict)
+
+
 class Execute(msgspec.Struct, gc=False):
     """Run a portal; ``row_limit`` 0 means all rows."""
 

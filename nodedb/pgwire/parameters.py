@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.context.long_parameters import parameter_place
 from nodedb.pgwire import message as m
 from nodedb.pgwire.binary_texts import Convert, binary_converter
 from nodedb.pgwire.rows import BINARY_FORMAT, FORMAT_CODES, TEXT_FORMAT
@@ -45,7 +46,7 @@ def _check_parameters_one_by_one(message: m.Bind) -> None:
             if value is not None and code == TEXT_FORMAT:
                 decode_utf8(value)
         except SqlError as error:
-            error.where = _place(message, number)
+            error.where = parameter_place(message.portal, number)
             raise
 
 
@@ -78,7 +79,7 @@ def converted(message: m.EncodedBind, encoding: Encoding, types: Sequence[SqlTyp
         try:
             parameters[index] = convert(value)
         except SqlError as error:
-            error.where = _place(message, index + 1)
+            error.where = parameter_place(message.portal, index + 1)
             raise
     return m.Bind(
         message.portal,
@@ -95,9 +96,3 @@ def _with_formats(message: m.Bind) -> zip[tuple[bytes | None, int]]:
     if len(codes) <= 1:
         codes = (codes or (TEXT_FORMAT,)) * len(message.parameters)
     return zip(message.parameters, codes, strict=True)
-
-
-def _place(message: m.Bind, number: int) -> str:
-    """Return how an error says which parameter it is about."""
-    portal = f'portal "{message.portal}"' if message.portal else "unnamed portal"
-    return f"{portal} parameter ${number}"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, framing_lost
+from nodedb.pgwire.parameters import check_text_parameters
 from sql.errors import FeatureNotSupported
 from sql.functions.long_calls import suspendable
 
@@ -25,6 +26,17 @@ def statements_of(session: FrontEndSession, message: m.Query) -> list[Any]:
 async def _parse(session: FrontEndSession, message: m.Parse, out: bytearray) -> None:
     await session.parse(message.statement, message.text, message.parameter_oids)
     out += backend.PARSE_COMPLETE
+
+
+async def _bind_long(session: FrontEndSession, message: m.LongBind, out: bytearray) -> None:
+    check_text_parameters(message)
+    # The message itself is kept until the next one comes; what it views is not.
+    long, message.long = message.long, {}
+    values = [long.get(index, short) for index, short in enumerate(message.parameters)]
+    await session.bind(
+        message.portal, message.statement, values, message.parameter_formats, message.result_formats
+    )
+    out += backend.BIND_COMPLETE
 
 
 async def _describe(session: FrontEndSession, message: m.DescribeStatement, out: bytearray) -> None:
@@ -72,6 +84,7 @@ async def _ignore(_session: FrontEndSession, _message: object, _out: bytearray) 
 
 HANDLERS: Final[dict[type, Callable[[FrontEndSession, Any, bytearray], Awaitable[None]]]] = {
     m.Parse: _parse,
+    m.LongBind: _bind_long,
     m.DescribeStatement: _describe,
     m.CloseStatement: _close_statement,
     m.ClosePortal: _close_portal,

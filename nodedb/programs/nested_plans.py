@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.execution import constraints, point, preparing
 from nodedb.kv.locks import ACCESS_SHARE
+from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import codec_of
 from sql.binder.bound import OneRow, ProjectPlan, SubqueryExpr
@@ -84,11 +85,11 @@ class NestedPlan:
         try:
             store = manager.point_store(transaction)
             payload = store.read_now(codec, codec.rows.key(key), key)
-        except NotAtHand:
+            row = codec.decode(payload) if payload else None
+        except (NotAtHand, HasLongValues):
             return None
-        if not payload:
+        if row is None:
             return ()
-        row = codec.decode(payload)
         is_wanted = plan.condition is None or plan.condition(row, context)
         return (plan.project(row, context),) if is_wanted else ()
 

@@ -16,10 +16,14 @@ that are on their way, which are a matter of moments.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
+
+from msgspec.msgpack import Ext
 
 from nodedb.kv.keys import HEADER_BYTES, PREFIX, vshard_of
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.row_batches import BatchWriter
 from nodedb.txn.table_codec import codec_of, index_values
 from nodedb.txn.violations import entry_violation
@@ -87,11 +91,11 @@ async def fill_rows(
     index = codec.index_by_id[index_id]
     values = group.read_values(keys, group.last_timestamp)
     if values is not None and manager.locks.claim_all(transaction, keys, ROW_SHARE_LOCK):
-        rows = codec.batch_decoder(frozenset(index.positions))(values, HEADER_BYTES)
-        if index.columns is not None and BatchWriter(manager, transaction, codec, {}).enter(
-            index, rows
-        ):
-            return BackfillBatch(len(keys), None)
+        with suppress(HasLongValues):
+            rows = codec.batch_decoder(frozenset(index.positions))(values, HEADER_BYTES)
+            writer = BatchWriter(manager, transaction, codec, {})
+            if index.columns is not None and writer.enter(index, rows):
+                return BackfillBatch(len(keys), None)
         manager.locks.release_since(transaction, mark)
     items = [(key, payload) for key in keys if (payload := group.newest(key)) is not None]
     store = manager.statement_store(transaction)
@@ -109,7 +113,7 @@ async def _fill_items(
     codec = codec_of(access.table)
     index = codec.index_by_id[index_id]
     makers = dict(access.makers)
-    rows = [codec.decode(payload) for _, payload in items]
+    rows = [codec.decode_unfetched(payload) for _, payload in items]
     places = [
         (key, codec.vshard(key, codec.clustering_of(row)))
         for (key, _), row in zip(items, rows, strict=True)
@@ -120,7 +124,13 @@ async def _fill_items(
         newest = store.newest_payload(key)
         if newest is None:
             continue  # It has gone since it was read.
-        row = rows[number] if newest == payload else codec.decode(newest)
+        row = rows[number] if newest == payload else codec.decode_unfetched(newest)
+        if MARK in newest and Ext in map(
+            type, row if index.columns is None else index.columns(row)
+        ):
+            fetched = await store.fetch_newest(codec, row)
+            assert fetched is not None, "it is locked"
+            row = fetched
         values = index_values(index, makers, row)
         if values is not None:
             clustering = codec.clustering_of(row)

@@ -12,6 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from nodedb.memory import STEP_BYTES
+from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.scan import BATCH_BYTES
 from nodedb.txn.sliced_sort import in_sorted_pieces, untracked
 
@@ -57,9 +58,11 @@ class OrderedStretch:
         if not items:
             return False
         payloads = [payload for _, payload in items]
-        entries = index.entries.keys_of(
-            codec.batch_decoder(frozenset(index.positions))(payloads, 0), index.positions
-        )
+        try:
+            rows = codec.batch_decoder(frozenset(index.positions))(payloads, 0)
+        except HasLongValues as long:
+            rows = await store.fetching(codec.table, long.rows).all()
+        entries = index.entries.keys_of(rows, index.positions)
         read = [
             entry + key + len(key).to_bytes(_LENGTH_BYTES, "big")
             for entry, (key, _) in zip(entries, items, strict=True)

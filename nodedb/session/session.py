@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.context import roles
 from nodedb.context.api import Notice, Notification, Result, ResultColumn, StatementDescription
 from nodedb.context.leftovers import LONG_TEXT_CHARACTERS, free_gradually
+from nodedb.context.long_parameters import decode_long
 from nodedb.context.portals import close_execution, rewind
 from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_type
 from nodedb.ddl.temporary import drop_temporary, try_to_drop_temporary
@@ -320,7 +321,7 @@ class Session:
         self,
         portal: str,
         statement: str,
-        parameters: Sequence[bytes | None],
+        parameters: Sequence[bytes | memoryview | None],
         parameter_formats: Sequence[int],
         result_formats: Sequence[int],
     ) -> None:
@@ -341,9 +342,10 @@ class Session:
         if prepared.plan is not None:
             while await admission.has_waited_for(session, preparing.plan(session, prepared)):
                 pass
-        values = self_contained(
-            prepared.decode, parameters, parameter_formats, self._settings.format
-        )
+        decode: Callable[..., tuple[Datum, ...]] = prepared.decode
+        if memoryview in map(type, parameters):
+            decode = partial(decode_long, prepared, portal)
+        values = self_contained(decode, parameters, parameter_formats, self._settings.format)
         if prepared.plan is None:
             prepared.columns = columns_of(session, prepared)
         made = Portal(portal, prepared, values, _spread(result_formats, prepared.columns))

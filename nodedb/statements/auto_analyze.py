@@ -24,6 +24,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
+from msgspec.msgpack import Ext
 
 from nodedb.catalog.changes import Author, CatalogOverlay
 from nodedb.catalog.claims import object_resource
@@ -36,6 +37,7 @@ from nodedb.kv.keys import HEADER_BYTES, index_prefix, prefix_range, storage_pre
 from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change.lockers import pause_for
 from nodedb.statements.upkeep import REST_SECONDS, STEP_SECONDS, sample_table
+from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.table_locks import Taken
 from nodedb.txn.transaction import Transaction
@@ -59,6 +61,7 @@ if TYPE_CHECKING:
 
     from nodedb.context.context import NodeContext
     from nodedb.schedule import Timer
+    from nodedb.storage.row_codec import BatchDecoder
     from nodedb.txn.written_rows import Written
     from sql.types.base import Row
 
@@ -245,7 +248,7 @@ class AutoAnalyze:
             decode = codec.batch_decoder(frozenset((column.position,)))
             rows: list[Row] = []
             for at in range(0, len(values), DECODED_ROWS):
-                rows += decode(values[at : at + DECODED_ROWS], HEADER_BYTES)
+                rows += _sampled(decode, values[at : at + DECODED_ROWS])
                 await self._let_others_run()
             columns.append(await column_statistics(column, rows, count, self._let_others_run))
         objects = await self._look_together(table, values, count)
@@ -273,7 +276,7 @@ class AutoAnalyze:
             decode = codec.batch_decoder(frozenset(positions))
             rows: list[Row] = []
             for at in range(0, len(values), DECODED_ROWS):
-                rows += decode(values[at : at + DECODED_ROWS], HEADER_BYTES)
+                rows += _sampled(decode, values[at : at + DECODED_ROWS])
                 await self._let_others_run()
             try:
                 found = await analyzed_object(table, each, make, rows, count, self._let_others_run)
@@ -349,3 +352,11 @@ class AutoAnalyze:
 def _is_on(word: str) -> bool:
     """Read a boolean as storage parameters have them: any beginning of true, yes or on."""
     return word.lower()[:1] in ("t", "y", "1") or word.lower() == "on"
+
+
+def _sampled(decode: BatchDecoder, values: list[bytes]) -> list[Row]:
+    """Decode rows, but for those with a long value in a wanted column: it is not worth fetching."""
+    try:
+        return decode(values, HEADER_BYTES)
+    except HasLongValues as long:
+        return [row for row in long.rows if Ext not in map(type, row)]

@@ -15,16 +15,21 @@ arrays             ``[elements, dims, lower bounds]``, elements in stored form
 A row that was stored before a column was added is shorter; decoding appends the column's default.
 A row of a newer version is longer; what this version does not know is left out. Rows of columns
 without a stored form of their own go through one msgspec call.
+
+A long value may lie outside its row (``nodedb.storage.long_values``). Decoders raise
+``HasLongValues`` where such a one is wanted, so that nobody takes its reference for it.
 """
 
 import struct
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from operator import itemgetter
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, NoReturn
 
 import msgspec
+from msgspec.msgpack import Ext
 
+from nodedb.storage.long_values import MARK, HasLongValues
 from sql.errors import DatatypeMismatch
 from sql.types import catalog
 from sql.types.array import ArrayValue
@@ -32,9 +37,18 @@ from sql.types.base import Datum, Row, SqlType
 from sql.types.record import RecordValue
 from sql.types.stored import StoredRowType
 
+
+def _refuse_reference(_code: int, _data: memoryview) -> NoReturn:
+    raise HasLongValues
+
+
 _encode: Final = msgspec.msgpack.Encoder().encode
 # An untyped tuple keeps exactly what MessagePack says: int is int, float is float.
-_decode: Final = msgspec.msgpack.Decoder(tuple).decode
+_decode: Final = msgspec.msgpack.Decoder(tuple, ext_hook=_refuse_reference).decode
+_decode_many: Final = msgspec.msgpack.Decoder(list[tuple[Any, ...]]).decode
+decode_stored: Final[Callable[[bytes], Row]] = msgspec.msgpack.Decoder(tuple).decode
+"""A row as it was written: values in their stored forms, references as ``Ext``."""
+encode_stored: Final[Callable[[Row], bytes]] = _encode
 
 
 class _Conversion(NamedTuple):
@@ -80,14 +94,14 @@ def row_codec(types: Sequence[SqlType], defaults: Sequence[Datum]) -> RowCodec:
         _to_stored(conversion, datum)
         for conversion, datum in zip(conversions, defaults, strict=True)
     ]
-    decode_stored = _stored_decoder(stored_defaults)
+    decode_whole = _stored_decoder(stored_defaults)
 
     def batch_decoder(columns: frozenset[int] | None) -> BatchDecoder:
         wanted = range(len(types)) if columns is None else columns
         return _batch_decoder(types, conversions, stored_defaults, frozenset(wanted))
 
     if not any(conversions):
-        return RowCodec(_encode, decode_stored, batch_decoder)
+        return RowCodec(_encode, decode_whole, batch_decoder)
     # MessagePack's encoder writes a numeric as its text by itself.
     encoded = [None if t is catalog.NUMERIC else c for t, c in zip(types, conversions, strict=True)]
     to_stored = _row_function([conversion and conversion.to_stored for conversion in encoded])
@@ -99,7 +113,7 @@ def row_codec(types: Sequence[SqlType], defaults: Sequence[Datum]) -> RowCodec:
         return _encode(to_stored(row))
 
     def decode(data: bytes) -> Row:
-        return from_stored(decode_stored(data))
+        return from_stored(decode_whole(data))
 
     return RowCodec(encode if any(encoded) else _encode, decode, batch_decoder)
 
@@ -151,7 +165,6 @@ def _batch_decoder(
         if sql_type is catalog.NUMERIC and position in columns:
             kind = Decimal  # From its text: here a row need not be made a second time for it.
         expected.append(kind if kind is Any else kind | None)
-    plain = msgspec.msgpack.Decoder(list[tuple[Any, ...]]).decode
     wanted = [conversion if n in columns else None for n, conversion in enumerate(conversions)]
     convert = _rows_function([one and one.from_stored for one in wanted])
     rest = [None if types[n] is catalog.NUMERIC else one for n, one in enumerate(wanted)]
@@ -166,7 +179,7 @@ def _batch_decoder(
         shape = tuple[tuple(expected)]  # type: ignore[misc]
         if any(rest):
             convert_rest = _rows_function([one and one.from_stored for one in rest])
-    fast = msgspec.msgpack.Decoder(list[shape]).decode
+    fast = msgspec.msgpack.Decoder(list[shape], ext_hook=_refuse_reference).decode
 
     def decode(values: Sequence[bytes], skip: int) -> list[Row]:
         payloads = map(itemgetter(slice(skip, None)), values) if skip else values
@@ -174,15 +187,29 @@ def _batch_decoder(
         rows: Any
         try:
             rows = fast(data)
-        except msgspec.ValidationError:
-            # Rows of another version of the table, or a datum in a form of its own.
+        except (msgspec.ValidationError, HasLongValues):
+            # Rows of another version of the table, a datum in a form of its own, or a reference.
             rows = [
-                row + filler[len(row) :] if len(row) < count else row[:count] for row in plain(data)
+                row + filler[len(row) :] if len(row) < count else row[:count]
+                for row in _decode_many(data)
             ]
-            return convert(rows)
+            return _without_references(convert(rows), columns) if MARK in data else convert(rows)
         return rows if convert_rest is None else convert_rest(rows)
 
     return decode
+
+
+def _without_references(rows: list[Row], columns: frozenset[int]) -> list[Row]:
+    """Put NULL in place of those that nobody wants. Raises HasLongValues if there are others."""
+    rows = [
+        tuple([None if type(v) is Ext and at not in columns else v for at, v in enumerate(row)])
+        if Ext in map(type, row)
+        else row
+        for row in rows
+    ]
+    if any(Ext in map(type, row) for row in rows):
+        raise HasLongValues(rows)
+    return rows
 
 
 def _stored_decoder(stored_defaults: Sequence[Any]) -> Callable[[bytes], Row]:

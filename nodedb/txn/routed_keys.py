@@ -23,6 +23,7 @@ from nodedb.kv.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.kv.ranged_dict import get_all
 from nodedb.lives.calls import started
+from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.distributed import Version, gather, keys_by_group
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.leader_locks import LeaderLocks
@@ -338,7 +339,10 @@ class RoutedKeys:
         reads = self.part.reads_in(self.part.places[key])
         if reads is not None:
             reads.add_key(key)  # The lock may go with a savepoint.
-        return codec.decode(payload)
+        try:
+            return codec.decode(payload)
+        except HasLongValues:
+            return None
 
     async def lock_keys(
         self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy = "wait"

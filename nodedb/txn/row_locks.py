@@ -19,6 +19,7 @@ from nodedb.fibers import own_fiber
 from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
 from nodedb.lives.calls import started
+from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.moves import follow, follow_own
 from nodedb.txn.row_batches import BATCH_ROWS_MIN
@@ -279,10 +280,24 @@ class RowLocks:
             elif moves and self.where_now(key, purpose) != key:
                 locked.append(await self._lock_moved(table, key, mode, wait, purpose))
             else:
-                locked.append(self._relook(codec, key, row, mode, purpose))
+                try:
+                    locked.append(self._relook(codec, key, row, mode, purpose))
+                except HasLongValues:
+                    locked.append(LockedRow(await self.fetch_newest(codec, row), changed=True))
         if routed and routed.at_leaders and not self._transaction.is_snapshot:
             await routed.check_followed(places)
         return locked
+
+    async def fetch_newest(self, codec: TableCodec, row: Row) -> Row | None:
+        """Read the locked row with the key of ``row`` as it is now, with its long values."""
+        raise NotImplementedError
+
+    async def _whole(self, codec: TableCodec, payload: bytes) -> Row | None:
+        """Return the row of a locked key's newest payload."""
+        try:
+            return codec.decode(payload)
+        except HasLongValues:
+            return await self.fetch_newest(codec, codec.decode_unfetched(payload))
 
     def _lock_unchanged(self, codec: TableCodec, rows: Sequence[Row], mode: int) -> bool:
         """Lock rows without a step for each, if all are free and as this statement has read them.
@@ -369,7 +384,7 @@ class RowLocks:
             return None if current is None else key
         payload = self.newest_payload(current)
         if payload is not None:
-            return codec.clustering_of(codec.decode(payload))
+            return codec.clustering_of(codec.decode_unfetched(payload))
         # The row is in another group: its key tells, unless it has a numeric or the like.
         return codec.clustering_in(current)
 
@@ -393,7 +408,9 @@ class RowLocks:
                 return gone
         assert current is not None
         payload = self.newest_payload(current)
-        return gone if payload is None else LockedRow(codec_of(table).decode(payload), changed=True)
+        if payload is None:
+            return gone
+        return LockedRow(await self._whole(codec_of(table), payload), changed=True)
 
     def _relook(
         self, codec: TableCodec, key: bytes, row: Row, mode: int, purpose: str
@@ -507,7 +524,10 @@ class RowLocks:
             reads.add_key(key)
         payload = self.newest_payload(key)
         assert payload is not None, "an index entry without its row"
-        return codec.decode(payload)
+        # Of a row that is not locked nothing is wanted but that it is there.
+        return (
+            codec.decode_unfetched(payload) if mode is None else await self._whole(codec, payload)
+        )
 
 
 def _on_own_fiber(work: Coroutine[Any, None, bytes | None]) -> bytes | None:
@@ -542,5 +562,5 @@ def _has_same_keys(codec: TableCodec, row: Row, payload: bytes | None) -> bool:
     """Tell whether a row's newest version has the keys that foreign keys may refer to."""
     if payload is None:
         return False
-    newest = codec.decode(payload)
+    newest = codec.decode_unfetched(payload)
     return all(row[p] == newest[p] for p in key_positions(codec.table))

@@ -5,11 +5,17 @@ The reading half of ``nodedb.txn.store.StatementStore``.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, cast
 
+from msgspec.msgpack import Ext
+
 from nodedb.storage.key_codec import prefix_end
+from nodedb.storage.long_values import MARK, HasLongValues, ValueReference, chunks_prefix
+from nodedb.storage.row_codec import decode_stored, encode_stored
+from nodedb.txn.long_reads import LongRows, fetch
 from nodedb.txn.routed_scan import LockedScan, RoutedAggregate, RoutedScan, only_key, vshards_of
 from nodedb.txn.row_locks import STRENGTHS, RowLocks
 from nodedb.txn.rows_by_key import rows_by_key
@@ -23,9 +29,10 @@ from nodedb.txn.scan import (
     RowScan,
     StoredScan,
 )
-from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, decoded
+from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of
 from nodedb.txn.table_versions import RoutedVersions, TableVersions
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
+from sql.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -43,6 +50,7 @@ if TYPE_CHECKING:
     )
     from sql.types.base import Row
 
+CHUNKS_AT_ONCE: Final = 256
 ROWS_AT_ONCE: Final = 2048
 """Of keys that have many: others run after so many."""
 
@@ -60,7 +68,10 @@ class RowReads(RowLocks):
             return (await self.get_many(table, (key,)))[0]
         codec = codec_of(table)
         payload = self.read_payload(codec.rows.key(key))
-        return None if payload is None else codec.decode(payload)
+        try:
+            return None if payload is None else codec.decode(payload)
+        except HasLongValues:
+            return (await self.get_many(table, (key,)))[0]
 
     async def get_many(
         self, table: Table, keys: Sequence[Values], columns: frozenset[int] | None = None
@@ -69,7 +80,12 @@ class RowReads(RowLocks):
         codec = codec_of(table)
         whole = [key for key in keys if None not in key]
         payloads, skipped = await self._read_rows(codec, whole)
-        rows = decoded(codec, payloads, skipped, columns)
+        present = [payload for payload in payloads if payload is not None]
+        try:
+            made = iter(codec.batch_decoder(columns)(present, skipped) if present else ())
+        except HasLongValues as long:
+            made = iter(await self.fetching(table, long.rows, columns).all())
+        rows = [None if payload is None else next(made) for payload in payloads]
         if len(whole) < len(keys):
             found = iter(rows)
             rows = [None if None in key else next(found) for key in keys]
@@ -106,24 +122,56 @@ class RowReads(RowLocks):
                 asked.pushdown = (
                     message._replace(first=0) if self._has_written_in(ranges) else message
                 )
-            rows = RowScan(asked, codec, columns)
+            rows = RowScan(asked, codec, columns, self.fetching)
             if lock is not None and (key := only_key(codec, spans)) is not None:
                 return LockedScan(routed, codec, key, STRENGTHS[lock], rows)
             return rows
         keys = None if spans is None else codec.rows.whole_keys(spans)
         if keys is not None:
             keys.sort(reverse=reverse)
-            return KeyScan(keys, codec, self.read_payloads, columns, limit=limit)
+            return KeyScan(keys, codec, self.read_payloads, columns, self.fetching, limit=limit)
         source = self.scan_keys(codec.rows.ranges(spans), reverse=reverse, limit=limit)
-        cursor = RowScan(source, codec, columns)
-        if spans is None and limit is None and not reverse:
+        cursor = RowScan(source, codec, columns, self.fetching)
+        if spans is None and limit is None and not reverse and not self.may_meet_chunks(codec):
             # Whoever only counts rows keeps less of them than others would.
             is_counting = columns is not None and not columns
             kept = self._kept(codec.rows.prefix, (codec, is_counting))
             if kept is not None:
-                whole = cursor if is_counting else RowScan(source, codec)
+                whole = cursor if is_counting else RowScan(source, codec, None, self.fetching)
                 return KeptRowScan(source, kept, cursor, whole)
         return cursor
+
+    def may_meet_chunks(self, codec: TableCodec) -> bool:
+        """Tell whether any version of a table's rows may refer to values outside it."""
+        if not codec.may_have_references:
+            return False
+        if self._routed is not None or self._transaction.has_chunks:
+            return True
+        prefix = chunks_prefix(codec.table.storage_id)
+        return self._group.has_keys(prefix, prefix + b"\xff" * 32)
+
+    def fetching(
+        self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None
+    ) -> LongRows:
+        """Return what completes rows of this view whose long values are missing."""
+        return LongRows(self, table, rows, columns)
+
+    def scan_chunks(self, keys: tuple[bytes, bytes], vshard: int) -> BufferedScan:
+        """Scan a range of the chunks of one value."""
+        scan = self.scan_keys([keys], limit=CHUNKS_AT_ONCE)
+        if isinstance(scan, RoutedScan):
+            scan.vshards = frozenset((vshard,))
+        return scan
+
+    async def let_others_run(self) -> None:
+        """Pause amid a long value, or many rows. Raises what ends the statement."""
+        with suppress(FeatureNotSupported):  # The answer to a program that cannot wait.
+            await self._manager.give_way()
+        self._transaction.interrupts.check()
+
+    def ensure_memory(self, byte_count: int) -> None:
+        """Raise OutOfMemory (53200) unless the node has room for a value."""
+        self._manager.memory.ensure(byte_count)
 
     def _kept(self, prefix: bytes, form: object) -> KeptScan | None:
         """Return what earlier scans of a whole range have kept for another one."""
@@ -165,7 +213,19 @@ class RowReads(RowLocks):
     def scan_stored(self, table: Table) -> StoredScan:
         """Scan all clustered rows in key order, in the form in which they are stored."""
         ranges = [codec_of(table).rows.whole()]
-        return StoredScan(self.scan_keys(ranges))
+        return StoredScan(self.scan_keys(ranges), partial(self._inline, table))
+
+    async def _inline(self, table: Table, payload: bytes) -> bytes:
+        if MARK not in payload:
+            return payload
+        stored = list(decode_stored(payload))
+        for position, each in enumerate(stored):
+            if type(each) is Ext:
+                is_dropped = table.columns[position].dropped
+                stored[position] = (
+                    None if is_dropped else await fetch(self, table, ValueReference.read(each))
+                )
+        return encode_stored(tuple(stored))
 
     def scan_index(
         self,
@@ -189,7 +249,8 @@ class RowReads(RowLocks):
                 if kept is not None:
                     return KeptRowScan(source, kept, entries, entries)
             return entries
-        return IndexScan(source, codec, partial(self._read_rows, codec), self.read_run, columns)
+        read = partial(self._read_rows, codec)
+        return IndexScan(source, codec, read, self.read_run, columns, self.fetching)
 
     async def get_by_index(
         self,
@@ -215,20 +276,28 @@ class RowReads(RowLocks):
                 entries += found
                 while True:
                     if len(entries) >= ROWS_AT_ONCE:
-                        rows += self._rows_of(codec, index, entries, columns)
+                        rows += await self._whole_rows(codec, index, entries, columns)
                         entries = []
-                        await self._give_way()
+                        await self.let_others_run()
                     if rest is None or not (found := await rest.next_batch()):
                         break
                     entries += found
             ends.append(len(rows) + len(entries))
         if entries:
-            rows += self._rows_of(codec, index, entries, columns)
+            rows += await self._whole_rows(codec, index, entries, columns)
         return [rows[start:end] for start, end in pairwise(ends)]
 
-    async def _give_way(self) -> None:
-        await self._manager.give_way()
-        self._transaction.interrupts.check()
+    async def _whole_rows(
+        self,
+        codec: TableCodec,
+        index: IndexCodec | None,
+        entries: list[Item],
+        columns: frozenset[int] | None,
+    ) -> list[Row]:
+        try:
+            return self._rows_of(codec, index, entries, columns)
+        except HasLongValues as long:
+            return await self.fetching(codec.table, long.rows, columns).all()
 
     def first_rows(
         self,
@@ -249,7 +318,10 @@ class RowReads(RowLocks):
         found, rest = self._first_items(space.ranges(spans), count, reverse=reverse)
         if rest is not None:
             return None
-        return self._rows_of(codec, index, found, columns) if found else []
+        try:
+            return self._rows_of(codec, index, found, columns) if found else []
+        except HasLongValues:
+            return None
 
     def _first_items(
         self, ranges: list[tuple[bytes, bytes]], count: int | None, *, reverse: bool = False

@@ -87,8 +87,9 @@ class RunningTransactions:
         "_active", "_bytes_max", "_clock", "_finished", "_id_step", "_next_id", "_requests",
         "_snapshot_age_seconds_max", "allocate_timestamp", "change_count", "checks", "commit_count",
         "disposal", "finishing_count", "group", "has_lives", "is_replicated", "leader_term", "life",
-        "lock_waits", "locks", "memory", "moves", "needed_snapshots", "outcome_of", "recent_writes",
-        "replicator", "rollback_count", "schedule", "table_locks", "timestamps", "written",
+        "lock_waits", "locks", "may_write_chunks", "memory", "moves", "needed_snapshots",
+        "outcome_of", "recent_writes", "replicator", "rollback_count", "schedule", "table_locks",
+        "timestamps", "written",
     )  # fmt: skip
 
     def __init__(
@@ -136,6 +137,8 @@ class RunningTransactions:
         self._snapshot_age_seconds_max = snapshot_age_seconds_max
         self.needed_snapshots = young_snapshot
         """Returns what a transaction may read at, of what was taken since a monotonic time."""
+        self.may_write_chunks: Callable[[], bool] = lambda: True
+        """Tells whether all who may read this node's rows know of long values outside them."""
         self.moves = Moves()
         self.written = WrittenRows()
         self.commit_count = 0

@@ -9,12 +9,14 @@ time.
 
 from __future__ import annotations
 
-from itertools import islice
-from operator import itemgetter
+from collections import deque
+from itertools import islice, repeat
+from operator import contains, itemgetter
 from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.kept_rows import KeptBatch
 from nodedb.kv.keys import HEADER_BYTES
+from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.large_buffer import PAYLOAD
 
 if TYPE_CHECKING:
@@ -23,9 +25,13 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup, Item
     from nodedb.kv.kept_rows import KeptScan
     from nodedb.kv.recent_writes import ReadSet
+    from nodedb.txn.long_reads import LongRows
     from nodedb.txn.table_codec import EntryReader, TableCodec, Values
     from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
     from sql.types.base import Row
+
+    Fetching = Callable[[Table, Sequence[Row], frozenset[int] | None], LongRows]
 
 BATCH_ROWS: Final = 1024
 BATCH_BYTES: Final = 1 << 20
@@ -295,48 +301,79 @@ def in_order(ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
     return joined
 
 
-class RowScan:
-    """Clustered rows."""
+class _DecodingScan:
+    """Makes rows of what is stored. A batch with long values comes some of its rows at a time."""
 
-    __slots__ = ("_decode", "_source")
+    __slots__ = ("_codec", "_columns", "_decode", "_fetching", "_long")
 
     def __init__(
-        self, source: BufferedScan, codec: TableCodec, columns: frozenset[int] | None = None
+        self, codec: TableCodec, columns: frozenset[int] | None, fetching: Fetching
     ) -> None:
-        self._source = source
+        self._codec = codec
+        self._columns = columns
         self._decode = codec.batch_decoder(columns)
+        self._fetching = fetching
+        self._long: LongRows | None = None
+
+    async def _begin_long(self, rows: Sequence[Row]) -> list[Row]:
+        self._long = self._fetching(self._codec.table, rows, self._columns)
+        return await self._long.next_batch()
+
+
+class RowScan(_DecodingScan):
+    """Clustered rows."""
+
+    __slots__ = ("_source",)
+
+    def __init__(
+        self,
+        source: BufferedScan,
+        codec: TableCodec,
+        columns: frozenset[int] | None,
+        fetching: Fetching,
+    ) -> None:
+        super().__init__(codec, columns, fetching)
+        self._source = source
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end."""
-        values = self._source.next_values()
+        if self._long:
+            return await self._long.next_batch()
+        values, skipped = self._source.next_values(), HEADER_BYTES
         if values is None:
-            return self._decode([payload for _, payload in await self._source.next_batch()], 0)
-        return self._decode(values, HEADER_BYTES) if values else []
+            values, skipped = [payload for _, payload in await self._source.next_batch()], 0
+        try:
+            return self._decode(values, skipped) if values else []
+        except HasLongValues as long:
+            return await self._begin_long(long.rows)
 
 
-class KeyScan:
+class KeyScan(_DecodingScan):
     """Rows of whole clustering keys: each is looked up."""
 
-    __slots__ = ("_at", "_decode", "_keys", "_limit", "_read")
+    __slots__ = ("_at", "_keys", "_limit", "_read")
 
     def __init__(
         self,
         keys: list[bytes],
         codec: TableCodec,
         read: Callable[[list[bytes]], tuple[list[bytes | None], int]],
-        columns: frozenset[int] | None = None,
+        columns: frozenset[int] | None,
+        fetching: Fetching,
         *,
         limit: int | None = None,
     ) -> None:
         """``read`` returns what many keys hold, and how many bytes to skip in each."""
+        super().__init__(codec, columns, fetching)
         self._keys = keys
         self._at = 0
         self._read = read
-        self._decode = codec.batch_decoder(columns)
         self._limit = min(max(limit or FIRST_BATCH_ROWS, 1), BATCH_ROWS)
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end."""
+        if self._long:
+            return await self._long.next_batch()
         while self._at < len(self._keys):
             keys = self._keys[self._at : self._at + self._limit]
             self._at += len(keys)
@@ -346,7 +383,10 @@ class KeyScan:
             fitting = BATCH_BYTES * len(present) // size if size > BATCH_BYTES else BATCH_ROWS
             self._limit = max(1, min(self._limit * 4, fitting, BATCH_ROWS))
             if present:
-                return self._decode(present, skipped)
+                try:
+                    return self._decode(present, skipped)
+                except HasLongValues as long:
+                    return await self._begin_long(long.rows)
         return []
 
 
@@ -384,15 +424,31 @@ class KeptRowScan:
 
 
 class StoredScan:
-    """Clustered rows as they are stored."""
+    """Clustered rows as they are stored, but with all their values inside."""
 
-    __slots__ = ("_source",)
+    __slots__ = ("_inline", "_source", "_waiting")
 
-    def __init__(self, source: BufferedScan) -> None:
+    def __init__(self, source: BufferedScan, inline: Callable[[bytes], Awaitable[bytes]]) -> None:
+        """``inline`` returns a row with the long values inside that lie outside it."""
         self._source = source
+        self._inline = inline
+        self._waiting: deque[bytes] = deque()
 
     async def next_batch(self) -> list[bytes]:
         """Return the next rows, [] at the end."""
+        waiting = self._waiting
+        if not waiting:
+            rows = await self._next_stored()
+            if not any(map(contains, rows, repeat(MARK))):
+                return rows
+            waiting += rows
+        rows, byte_count = [], 0
+        while waiting and byte_count < BATCH_BYTES:
+            rows.append(await self._inline(waiting.popleft()))
+            byte_count += len(rows[-1])
+        return rows
+
+    async def _next_stored(self) -> list[bytes]:
         values = self._source.next_values()
         if values is None:
             return [payload for _, payload in await self._source.next_batch()]
@@ -421,10 +477,10 @@ class IndexOnlyScan:
 LocalCursor = RowScan | IndexOnlyScan
 
 
-class IndexScan:
+class IndexScan(_DecodingScan):
     """Rows through the entries of a secondary index."""
 
-    __slots__ = ("_codec", "_decode", "_read", "_read_run", "_source")
+    __slots__ = ("_read", "_read_run", "_source")
 
     def __init__(
         self,
@@ -432,20 +488,22 @@ class IndexScan:
         codec: TableCodec,
         read: Callable[[Sequence[Values]], Awaitable[tuple[list[bytes | None], int]]],
         read_run: Callable[[bytes, bytes, int], list[bytes] | None],
-        columns: frozenset[int] | None = None,
+        columns: frozenset[int] | None,
+        fetching: Fetching,
     ) -> None:
         """``read`` returns the rows of many clustering keys, and how many bytes to skip in each.
 
         ``read_run`` returns the values between two keys if there are as many as it is told.
         """
+        super().__init__(codec, columns, fetching)
         self._source = source
-        self._codec = codec
         self._read = read
         self._read_run = read_run if codec.has_numbers else None
-        self._decode = codec.batch_decoder(columns)
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end."""
+        if self._long:
+            return await self._long.next_batch()
         codec, skipped = self._codec, HEADER_BYTES
         pointers = self._source.next_values()
         if pointers is None:
@@ -453,13 +511,17 @@ class IndexScan:
         if not pointers:
             return []
         clusterings = codec.decode_clusterings(pointers, skipped)
+        values, skipped = None, HEADER_BYTES
         if self._read_run is not None and len(clusterings) >= _RUN_ROWS_MIN:
             values = self._neighbours(list(map(itemgetter(0), clusterings)))
-            if values is not None:
-                return self._decode(values, HEADER_BYTES)
-        payloads, skipped = await self._read(clusterings)
-        assert None not in payloads, "an index entry without its row"
-        return self._decode(cast("list[bytes]", payloads), skipped)
+        if values is None:
+            payloads, skipped = await self._read(clusterings)
+            assert None not in payloads, "an index entry without its row"
+            values = cast("list[bytes]", payloads)
+        try:
+            return self._decode(values, skipped)
+        except HasLongValues as long:
+            return await self._begin_long(long.rows)
 
     def _neighbours(self, numbers: list[int]) -> list[bytes] | None:
         """Return the values of rows that lie together: times often grow with the rows' numbers.

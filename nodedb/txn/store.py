@@ -17,13 +17,14 @@ from zlib import crc32
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import VSHARDS, vshard_of
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.storage.long_values import NAME_BYTES
 from nodedb.txn.deferred import count_holders
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.long_writes import ChunkWrites, has_long_values, has_references
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_batches import BATCH_ROWS_MIN, BatchWriter
+from nodedb.txn.row_ids import RowIds
 from nodedb.txn.row_locks import STRENGTHS
-from nodedb.txn.row_reads import RowReads
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, index_values
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP, UniqueCheck
 from nodedb.txn.violations import entry_violation, primary_violation, reads_have_changed
@@ -46,23 +47,15 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _NO_MAKERS: Final[dict[int, Any]] = {}
-_ROWID_TRIES: Final = 16
 
 
-class StatementStore(RowReads):
+class StatementStore(RowIds):
     """Rows as one statement sees them.
 
     Committed at or below ``timestamp``, or written by earlier commands.
     """
 
     __slots__ = ()
-
-    async def catch_up(self) -> None:
-        """Have the views below show all that is committed by now. 57P03."""
-        if self._routed is not None and self._manager.has_lives:
-            router = self._routed.router
-            await router.catch_up(self._transaction.interrupts)
-            self._routed.part.checked_at = router.fresh_timestamp()
 
     def newest(self) -> StatementStore:
         """Return a view of the newest rows, whatever the transaction's snapshot; not validated.
@@ -115,7 +108,20 @@ class StatementStore(RowReads):
             routed = RoutedKeys(routed.router, transaction, timestamp, before_command)
         return StatementStore(self._manager, transaction, timestamp, before_command, None, routed)
 
+    async def fetch_newest(self, codec: TableCodec, row: Row) -> Row | None:
+        """Read the locked row with the key of ``row`` as it is now, with its long values."""
+        await self.catch_up()
+        return await self.current().get(codec.table, codec.clustering_of(row))
+
     # Writing
+
+    def _long_writes(self, codec: TableCodec) -> ChunkWrites:
+        name_of = self._fresh_name if self._manager.may_write_chunks() else None
+        return ChunkWrites(self, self._transaction, codec, name_of)
+
+    async def _fresh_name(self, _key: bytes, _position: int) -> bytes:
+        """Return a name for a long value. Names grow, so chunks fill the engine's pages in turn."""
+        return (await self._rowids(1)).to_bytes(NAME_BYTES, "big")
 
     def presume(self, keys: PresumedKeys) -> None:
         """Write one row without locks, which keeps its key; no index is deferrable or in work."""
@@ -132,13 +138,25 @@ class StatementStore(RowReads):
         self._manager.written.of(access.table.id)["insert"] += len(rows)
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         position = codec.rowid_position
+        is_fresh = False
         if rows and position >= 0:
             is_fresh = all(row[position] is None for row in rows)
             rows = await self._with_rowids(codec, rows)
-            if is_fresh and not codec.filled_indexes:
-                # Nobody else can know fresh row ids: there is nothing to lock or to look up.
-                self._put_fresh(codec, codec.keys_of(rows), rows)
-                return
+        if not has_long_values(codec, rows):
+            await self._insert(codec, makers, rows, is_fresh=is_fresh)
+            return
+        long = self._long_writes(codec)
+        for row in rows:
+            await long.come(row)
+        await long.write(self._insert(long.codec, makers, rows, is_fresh=is_fresh))
+
+    async def _insert(
+        self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row], *, is_fresh: bool
+    ) -> None:
+        if is_fresh and not codec.filled_indexes:
+            # Nobody else can know fresh row ids: there is nothing to lock or to look up.
+            self._put_fresh(codec, codec.keys_of(rows), rows)
+            return
         if self._routed is not None:
             if await self._insert_alone(codec, rows):
                 return
@@ -217,37 +235,6 @@ class StatementStore(RowReads):
             and self.newest_payload(row_key) is None
             and self._claim_all(entry_key)
         )
-
-    def _take_rowids(self, count: int) -> int:
-        """Return the first of so many row ids, which grow. Raises NotAtHand."""
-        if self._routed is None:
-            return self._manager.allocate_timestamp(count)
-        return self._routed.router.take_rowids(count)
-
-    def _rowid_nearby(self, codec: TableCodec) -> int:
-        """Return a row id; if it can be, one that adds no group to the commit. Raises NotAtHand."""
-        assert self._routed is not None
-        router, groups = self._routed.router, self._routed.part.lock_leases
-        if not groups or len(codec.table.clustering_key) > 1:
-            return router.take_rowids(1)
-        first = router.take_rowids(_ROWID_TRIES)
-        for rowid in range(first, first + _ROWID_TRIES):
-            if router.routing.group_at(vshard_of(codec.rows.key((rowid,))[6:])) in groups:
-                return rowid
-        return first
-
-    async def _with_rowids(self, codec: TableCodec, rows: Sequence[Row]) -> list[Row]:
-        position = codec.rowid_position
-        following = 0
-        while not following:
-            try:
-                following = self._take_rowids(len(rows))
-            except NotAtHand:
-                await self.catch_up()
-        return [
-            (*row[:position], rowid, *row[position + 1 :]) if row[position] is None else row
-            for rowid, row in enumerate(rows, following)
-        ]
 
     def _insert_from(
         self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row], at: int
@@ -481,6 +468,21 @@ class StatementStore(RowReads):
         codec = codec_of(access.table)
         self._manager.written.of(access.table.id)["update"] += len(old_rows)
         makers = dict(access.makers) if access.makers else _NO_MAKERS
+        if not has_long_values(codec, new_rows) and not has_references(self, codec, old_rows):
+            await self._update(codec, makers, old_rows, new_rows)
+            return
+        long = self._long_writes(codec)
+        for old, new in zip(old_rows, new_rows, strict=True):
+            await long.come(new, old)
+        await long.write(self._update(long.codec, makers, old_rows, new_rows))
+
+    async def _update(
+        self,
+        codec: TableCodec,
+        makers: dict[int, Any],
+        old_rows: Sequence[Row],
+        new_rows: Sequence[Row],
+    ) -> None:
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, old_rows, new_rows)
         if self._is_batch(old_rows) and self._batches(codec, makers).update(old_rows, new_rows):
@@ -598,6 +600,15 @@ class StatementStore(RowReads):
         codec = codec_of(access.table)
         self._manager.written.of(access.table.id)["delete"] += len(rows)
         makers = dict(access.makers) if access.makers else _NO_MAKERS
+        if not has_references(self, codec, rows):
+            await self._delete(codec, makers, rows)
+            return
+        long = self._long_writes(codec)
+        for row in rows:
+            long.go(row)
+        await long.write(self._delete(codec, makers, rows))
+
+    async def _delete(self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row]) -> None:
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, rows, ())
         if self._is_batch(rows) and self._batches(codec, makers).delete(rows):

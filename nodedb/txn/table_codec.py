@@ -32,11 +32,12 @@ from nodedb.storage.key_codec import (
     prefix_end,
     prefix_measure,
 )
+from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
-from sql.types.catalog import BOOL, type_by_oid
+from sql.types.catalog import BOOL, LONG_TYPES, type_by_oid
 from sql.types.compare import has_one_form
 from sql.types.stored import stored_type
 
@@ -281,6 +282,8 @@ class TableCodec:
         "has_settled_indexes",
         "index_by_id",
         "indexes",
+        "long_positions",
+        "may_have_references",
         "rowid_position",
         "rows",
         "table",
@@ -294,6 +297,16 @@ class TableCodec:
         self.encode = codec.encode
         self.decode = codec.decode
         self._row_codec = codec
+        self.long_positions = tuple(
+            position
+            for position, kind in enumerate(types)
+            if kind in LONG_TYPES and position not in table.clustering_key
+        )
+        """Of the columns whose values may lie outside the row."""
+        self.may_have_references = any(
+            kind in LONG_TYPES or column.dropped
+            for kind, column in zip(types, table.columns, strict=True)
+        )
         self._batch_decoders: dict[frozenset[int] | None, BatchDecoder] = {}
         clustering = [table.columns[p] for p in table.clustering_key]
         self.rows = KeySpace(
@@ -336,6 +349,15 @@ class TableCodec:
             found = self._batch_decoders[columns] = self._row_codec.batch_decoder(columns)
         return found
 
+    def decode_unfetched(self, payload: bytes) -> Row:
+        """Return a row with an ``Ext`` for each value that lies outside it."""
+        try:
+            if MARK not in payload:
+                return self.decode(payload)
+            return self.batch_decoder(None)((payload,), 0)[0]
+        except HasLongValues as long:
+            return long.rows[0]
+
     def key_of(self, row: Row) -> bytes:
         """Return the storage key of a row."""
         return self.rows.key(self.clustering_of(row))
@@ -373,21 +395,6 @@ class TableCodec:
         if unique_key is not None:
             return vshard_of(unique_key[6:])
         return self.vshard(self.rows.key(clustering), clustering)
-
-
-def decoded(
-    codec: TableCodec,
-    payloads: Sequence[bytes | None],
-    skipped: int,
-    columns: frozenset[int] | None,
-) -> list[Row | None]:
-    """Return the rows of payloads behind so many bytes each, None for None.
-
-    ``columns`` are those of ``batch_decoder``.
-    """
-    present = [payload for payload in payloads if payload is not None]
-    rows = iter(codec.batch_decoder(columns)(present, skipped) if present else ())
-    return [None if payload is None else next(rows) for payload in payloads]
 
 
 def _missing(column: Any) -> Datum:

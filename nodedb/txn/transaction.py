@@ -126,6 +126,7 @@ class Transaction:
         "encoded",
         "encoded_counts",
         "encoded_spans",
+        "has_chunks",
         "has_lost_locks",
         "has_other_effects",
         "held",
@@ -202,6 +203,8 @@ class Transaction:
         self.is_validated = False
         self.has_other_effects = False
         self.has_lost_locks = False
+        self.has_chunks = False
+        """It has written long values outside their rows."""
         self.reads: ReadSet | None = None
         self.snapshot = 0
         self.began = began

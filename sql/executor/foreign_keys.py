@@ -24,6 +24,7 @@ from itertools import chain, groupby, islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
+from sql.catalog.keys import key_positions
 from sql.errors import ForeignKeyViolation
 from sql.executor.after_queue import AFTER
 from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
@@ -577,7 +578,7 @@ async def parent_rows(
     *,
     for_child: bool = False,
 ) -> dict[Key, Row]:
-    """Return the parent row of each key that has one, as it is now.
+    """Return the parent row of each key that has one, as it is now; only its keys count.
 
     ``for_child``: as new child rows see it, which REPEATABLE READ keeps at the snapshot.
     """
@@ -592,7 +593,7 @@ async def parent_rows(
     await context.store.catch_up()
     store = context.store.parents() if for_child else context.store.current()
     if index_id == PRIMARY_INDEX_ID:
-        rows = await store.get_many(parent, looked_up)
+        rows = await store.get_many(parent, looked_up, frozenset(key_positions(parent)))
         return {key: row for key, row in zip(whole, rows, strict=True) if row is not None}
     groups = await store.get_by_index(TableAccess(parent), index_id, looked_up)
     return {key: group[0] for key, group in zip(whole, groups, strict=True) if group}

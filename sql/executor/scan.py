@@ -26,7 +26,7 @@ from sql.executor.node import (
     chunks,
     row_bytes,
 )
-from sql.executor.store import OrderedSpans
+from sql.executor.store import ColumnUse, OrderedSpans
 from sql.types.array import ArrayValue
 from sql.types.catalog import TEXT, VARCHAR
 
@@ -251,11 +251,16 @@ class TableScanNode(StagedNode):
             spans,
             reverse=self.reverse,
             limit=limit,
-            columns=self.columns,
+            columns=self.columns_for(context),
             pushdown=pushdown,
             lock=None if self.filters else self.lock,
         )
         return result
+
+    def columns_for(self, context: ExecutionContext) -> frozenset[int] | None:
+        """Return ``columns`` for one execution."""
+        columns = self.columns
+        return columns.given(context.parameters) if type(columns) is ColumnUse else columns
 
     async def find_spans(self, context: ExecutionContext) -> list[KeySpan] | None:
         """Return the ranges to scan: None for all keys, [] for none."""
@@ -353,7 +358,7 @@ class IndexScanNode(TableScanNode):
             spans,
             reverse=self.reverse,
             limit=limit,
-            columns=self.columns,
+            columns=self.columns_for(context),
         )
         return result
 

@@ -12,13 +12,16 @@ Errors: UniqueViolation (23505), DeadlockDetected (40P01), LockNotAvailable (55P
 from __future__ import annotations
 
 from collections.abc import Callable
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.types.base import Datum, Row
+
+    KeysOf = Callable[[Sequence[Datum]], set[str] | None]
 
 LockStrength = Literal["key share", "share", "no key update", "update"]
 WaitPolicy = Literal["wait", "nowait", "skip"]
@@ -61,6 +64,30 @@ class OrderedSpans(list[KeySpan]):
     """Spans in the index's order that have no key in common: they may be read some at a time."""
 
     __slots__ = ()
+
+
+class ColumnUse(frozenset[int]):
+    """The ``columns`` of a scan, of some of which less is needed than their values.
+
+    A store may make use of that for long values, or ignore it.
+    """
+
+    handed_on: frozenset[int] = frozenset()
+    """Only tested for NULL, quoted in errors, and given back in place to be written."""
+    members: Mapping[int, KeysOf] = MappingProxyType({})
+    """Of these ``jsonb`` columns only some members are looked at."""
+    parameters: Sequence[Datum] | None = None
+
+    def given(self, parameters: Sequence[Datum]) -> ColumnUse:
+        """Return it for one execution."""
+        use = ColumnUse(self)
+        use.handed_on, use.members, use.parameters = self.handed_on, self.members, parameters
+        return use
+
+    def keys_in(self, position: int) -> set[str] | None:
+        """Return the keys of the members of a column that are looked at; None: maybe any."""
+        keys_of = self.members.get(position)
+        return None if keys_of is None or self.parameters is None else keys_of(self.parameters)
 
 
 class Cursor(Protocol):

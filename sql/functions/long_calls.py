@@ -10,8 +10,9 @@ Parsing and planning share nothing either: they work on a text and on a catalog 
 Who can stand a wait amid them calls them through ``self_contained``.
 """
 
+import sys
 from collections.abc import Callable
-from types import CodeType
+from types import CodeType, FrameType
 from typing import Any, Final, ParamSpec, TypeVar
 
 from sql.errors import StatementTooComplex
@@ -24,6 +25,8 @@ GIVING_UP: Final[dict[CodeType, int]] = {}
 """Functions that handle ``TakesLong``, and after how many ticks they want it."""
 SUSPENDABLE: Final[set[CodeType]] = set()
 """Plain functions of the node in which a value may be computed bit by bit."""
+ON_TICK: Final[list[Callable[[int, FrameType | None], None]]] = []
+"""The handler of the timer, in a process that has one."""
 
 
 class TakesLong(StatementTooComplex):
@@ -52,6 +55,12 @@ def self_contained(
         return function(*args, **kwargs)
     except Interrupted as interrupted:
         raise interrupted.error from None
+
+
+def offer_pause() -> None:
+    """Do as at a tick of the timer, which does not count the time of page faults."""
+    for on_tick in ON_TICK:
+        on_tick(0, sys._getframe(1))  # noqa: SLF001  no other way is quick
 
 
 def gives_up(ticks: int = 2) -> Callable[[FunctionT], FunctionT]:

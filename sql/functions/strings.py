@@ -5,7 +5,6 @@ Case mapping is that of the C.UTF-8 locale: one character to one character.
 Source: PostgreSQL docs, "String Functions and Operators".
 """
 
-import operator
 import re
 import unicodedata
 from collections.abc import Callable, Iterator
@@ -26,6 +25,8 @@ from sql.functions.context import (
     check_buffer,
 )
 from sql.functions.implementation import implements, register
+from sql.functions.inline import inline_global
+from sql.functions.long_text import concatenated, repeated
 from sql.types.array import EMPTY_ARRAY, ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import BOOL, BPCHAR, INET
@@ -84,7 +85,8 @@ register("rtrim(text)", lambda value: value.rstrip(" "), inline="{0}.rstrip(' ')
 register("btrim(text,text)", str.strip)
 register("ltrim(text,text)", str.lstrip)
 register("rtrim(text,text)", str.rstrip)
-register("textcat(text,text)", operator.add, inline="({0} + {1})")
+inline_global("_concatenated", concatenated)
+register("textcat(text,text)", concatenated, inline="_concatenated({0}, {1})")
 register("starts_with(text,text)", str.startswith, inline="{0}.startswith({1})")
 register("reverse(text)", lambda value: value[::-1], inline="{0}[::-1]")
 
@@ -166,7 +168,7 @@ def _repeat(context: ExecutionContext, value: str, count: int) -> str:
     if size > UNCHECKED_CHARACTERS_MAX:
         _length_too_large(size)
         context.memory.check(size)
-    return value * count
+    return repeated(value, count)
 
 
 @implements("replace(text,text,text)", context=True)
@@ -280,14 +282,14 @@ def _as_text(context: ExecutionContext, sql_type: SqlType, value: Datum) -> str:
 def _text_any(
     context: ExecutionContext, left: str, right: Datum, *, types: tuple[SqlType, ...]
 ) -> str:
-    return left + _as_text(context, types[1].base, right)
+    return concatenated(left, _as_text(context, types[1].base, right))
 
 
 @implements("anytextcat(anynonarray,text)", context=True, types=True)
 def _any_text(
     context: ExecutionContext, left: Datum, right: str, *, types: tuple[SqlType, ...]
 ) -> str:
-    return _as_text(context, types[0].base, left) + right
+    return concatenated(_as_text(context, types[0].base, left), right)
 
 
 @implements("concat(any)", context=True, types=True)

@@ -41,6 +41,7 @@ from sql.planner.codegen import (
     seal,
     value_function,
 )
+from sql.planner.column_use import note_handed_on
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.tables import bind_defaults, bind_target, target_access
 from sql.planner.triggers import plan_triggers
@@ -249,8 +250,10 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
     needed |= used_columns(plan.returning) - row_ids if is_update else used_columns(plan.returning)
     produced = {c.id for c in plan.input.columns}
     child = planner.sealed(planner.plan(plan.input, [], needed & produced, NOTHING))
-    make = _instead_node if stands_for_view(plan.target.table) else change_node
-    return make(planner, plan, codes, child)
+    if stands_for_view(plan.target.table):
+        return _instead_node(planner, plan, codes, child)
+    note_handed_on(plan, child)
+    return change_node(planner, plan, codes, child)
 
 
 def _instead_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode) -> ModifyNode:

@@ -23,6 +23,7 @@ from sql.executor.set_operations import (
 from sql.executor.sort import LimitNode, LockRowsNode, SortNode
 from sql.executor.window import WindowNode
 from sql.planner import estimate as est
+from sql.planner.column_use import note_members
 from sql.planner.loops import key_rows_function
 from sql.planner.plan import (
     NOTHING,
@@ -112,6 +113,7 @@ def plan_project(
     child = self.plan(
         plan.input, pushed, used_columns(tuple(expressions)), replace(want, order=tuple(order))
     )
+    note_members(plan, child)
     ids = [e.id if isinstance(e, b.ColumnVar) else -1 for e in expressions]
     if (
         tuple(ids) == child.layout

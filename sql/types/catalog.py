@@ -51,6 +51,8 @@ NUMERIC: Final = SqlType(1700, "numeric", -1, "N")
 UUID: Final = SqlType(2950, "uuid", 16, "U")
 JSONB: Final = SqlType(3802, "jsonb", -1, "U")
 JSONPATH: Final = SqlType(4072, "jsonpath", -1, "U")
+LONG_TYPES: Final = (TEXT, VARCHAR, BPCHAR, JSON, JSONB, BYTEA)
+"""Their datums are one ``str`` or ``bytes`` of any length, which storage may keep apart."""
 RECORD: Final = SqlType(2249, "record", -1, "P", kind="p")
 UNKNOWN: Final = SqlType(705, "unknown", -2, "X", kind="p")
 VOID: Final = SqlType(2278, "void", 4, "P", kind="p")

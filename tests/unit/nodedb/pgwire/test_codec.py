@@ -202,7 +202,7 @@ def test_every_message_class_has_a_decoder_and_a_handler() -> None:
     classes = set(m.FrontendMessage.__args__)
     assert len(classes) == len(_DECODERS) + 2
     inline = {m.Bind, m.Execute, m.DescribePortal, m.Sync, m.Query, m.Flush}
-    assert classes - inline == set(HANDLERS)
+    assert classes - inline | {m.LongBind} == set(HANDLERS)
 
 
 def test_copy_data_comes_out_together() -> None:
