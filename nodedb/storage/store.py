@@ -11,8 +11,9 @@
 The manifest is replaced as a whole (write, fsync, rename, fsync of the directory), so it is always
 one of its versions. A newer format is refused before anything else is touched.
 
-Formats: 1; 2, in which the engine may hold values in pieces (value_pieces). Opening a store of
-format 1 makes it one of 2, and releases that know only 1 refuse it from then on.
+Formats: 1; 2, in which the engine may hold values in pieces (value_pieces); 3, in which rows may
+refer to values outside them (long_values). Each includes those before. Opening a store raises it to
+the newest, and earlier releases refuse it from then on.
 """
 
 import contextlib
@@ -27,7 +28,7 @@ import msgspec
 from nodedb.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.log_file import RealLogDirectory, sync_directory
 
-STORE_FORMAT_VERSION: Final = 2
+STORE_FORMAT_VERSION: Final = 3
 RESERVE_NAME: Final = "reserve"
 RESERVE_BYTES: Final = 128 * 1024
 ENGINE_NAME: Final = "lmdb-0.9"
