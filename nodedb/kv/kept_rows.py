@@ -15,11 +15,12 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from nodedb.kv.disposal import emptying
 from nodedb.kv.keys import PREFIX
 from sql.executor.node import row_bytes
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from nodedb.memory import NodeMemory
 
@@ -27,6 +28,7 @@ KEPT_BYTES_MAX: Final = 256 << 20
 KEPT_SHARE: Final = 16
 """At most one part in so many of the node's memory is for kept rows."""
 _RANGES_MAX: Final = 256
+_BATCHES_FREED: Final = 8
 _KINDS_MAX: Final = 8
 _IDLE_LOOKS: Final = 16
 """The node looks every second at first, later once a minute."""
@@ -75,6 +77,8 @@ class KeptRows:
     def __init__(self) -> None:
         self.ranges: dict[bytes, dict[object, KeptScan]] = {}
         self.byte_count = 0
+        self.run_later: Callable[[Iterator[None]], object] = list
+        """Is given the steps in which many forgotten rows are freed."""
         self._bytes_max = 0
         self._uses = 0
         self._uses_at_looks = deque([0], maxlen=_IDLE_LOOKS)
@@ -153,5 +157,7 @@ class KeptRows:
     def _drop(self, scan: KeptScan) -> None:
         self.byte_count -= scan.byte_count
         scan.byte_count = 0
+        if len(scan.batches) > _BATCHES_FREED:
+            self.run_later(emptying(scan.batches, _BATCHES_FREED))
         scan.batches = {}
         scan.is_growing = False

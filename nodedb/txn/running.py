@@ -114,7 +114,7 @@ class RunningTransactions:
         self.group = group
         self.locks = LockTable()
         self.disposal = Disposal(schedule)
-        self.locks.run_later = self.disposal.add
+        self.locks.run_later = group.kept.run_later = self.disposal.add
         self.lock_waits = LockWaits(self.locks, schedule, clock)
         self.table_locks = TableLocks(
             self.locks, self.lock_waits, schedule, clock, lambda: self.has_lives
@@ -160,8 +160,8 @@ class RunningTransactions:
         """Why the metadata group refused the entry at an index, "" if it did not."""
 
     def _give_up_memory(self) -> None:
-        self.disposal.finish()
         self.group.kept.clear()
+        self.disposal.finish()
 
     @property
     def is_committing(self) -> bool:

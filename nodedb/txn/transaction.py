@@ -251,6 +251,8 @@ class Transaction:
             for key, write in zip(keys, made, strict=True):
                 writes[key] = write
         self.undo += keys
+        if len(self.undo) % LARGE_KEYS < len(keys) < len(self.undo):
+            gc.collect(1)  # It counts a run as a few objects, and what is freed against the rest.
         self.byte_count += sum(map(len, keys)) + sum(map(len, payloads))
         self.check_size()
 
@@ -302,7 +304,7 @@ class Transaction:
         in_runs = 0
         if key_count >= LARGE_KEYS:
             in_runs = self._enlarge().run_key_count
-            gc.collect(1)  # Runs count as a few objects: by itself it would meet millions of keys.
+            gc.collect(1)  # By itself it would come to buffer and undo log at a million keys.
         spread = key_count - in_runs
         # COMMIT makes copies of it all while it lets go of what was buffered.
         for_commit = max(COMMIT_COPIES * count - BUFFERED_BYTES * spread - RUN_BYTES * in_runs, 0)

@@ -10,6 +10,7 @@ import pytest
 
 from nodedb.kv import disposal
 from nodedb.kv.effects import decode_slice
+from nodedb.kv.kept_rows import KeptBatch
 from nodedb.txn import log_commit, manager, prepared_rows, row_locks, sliced_sort, store
 from nodedb.txn.sliced_sort import in_sorted_pieces
 from nodedb.txn.transaction import SORTED_AT_ONCE
@@ -345,3 +346,20 @@ def test_a_disk_with_little_room_gets_one_entry(monkeypatch: pytest.MonkeyPatch)
     task = begin_commit(Session(node, PLAIN))
     assert settled_count(node) == ROWS
     assert (task.error, node.wal.last_index(1)) == (None, before + 1)
+
+
+def test_forgotten_rows_are_freed_in_turns() -> None:
+    node = SimulatedNode()
+    kept, memory = node.group.kept, node.transactions.memory
+    kept.open(b"prefix", None, memory)
+    scan = kept.open(b"prefix", None, memory)
+    assert scan is not None
+    for number in range(100):
+        scan.add(b"%d" % number, KeptBatch([(number,)], None, 1))
+    batches = scan.batches
+    kept.forget(b"prefix")
+    assert (scan.batches, kept.byte_count) == ({}, 0)
+    node.schedule.turn()
+    assert 0 < len(batches) < 100
+    node.schedule.run()
+    assert not batches
