@@ -77,6 +77,7 @@ async def commit(session: SessionContext, statement: u.CommitStatement) -> Resul
         return Result("COMMIT")
     failed = block.state == "failed"
     characteristics = session.settings.characteristics()
+    session.timeouts.stop_statement()  # As in PostgreSQL, COMMIT has no time limit.
     await commit_transaction(session)
     if statement.chain:
         _chain(session, characteristics)

@@ -134,6 +134,8 @@ class DistributedTransaction:
         self._writes: dict[int, dict[bytes, Write]] = {}
         self._sorted_writes: dict[int, list[Write]] = {}
         """Those of a long transaction that came in order; ``_writes`` has only their groups."""
+        self.check_cancel: Callable[[], None] = _go_on
+        """May raise before each piece that is staged, to give the commit up."""
         self.reads: dict[int, ReadSet] = {}
 
     @property
@@ -417,6 +419,7 @@ class DistributedTransaction:
         piece_keys = self._coordinator.piece_keys
         key_count = max(piece_keys // max(len(self._writes), 1), min(piece_keys, PIECE_KEYS_MIN))
         for number, piece in enumerate(_in_pieces(writes, key_count)):
+            self.check_cancel()
             request = r.Stage(self.id, self.lock_leases.get(group_id, 0), number, piece)
             (answer,) = await self._all([(group_id, request)])
             assert isinstance(answer, r.Locked)
@@ -514,6 +517,10 @@ class DistributedTransaction:
         )
         if outcome and all(isinstance(a, r.Ended) and a.outcome == outcome for a, _ in answers):
             await ask(primary, r.Forget((self.id,)), COMMIT_SECONDS)
+
+
+def _go_on() -> None:
+    """Cancel nothing."""
 
 
 def keys_by_group(places: Iterable[Place]) -> dict[int, list[bytes]]:

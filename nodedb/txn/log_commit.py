@@ -138,7 +138,7 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
 
     The buffer is used up by it: after this the transaction can only commit or roll back.
     Without it ``commit`` does all in one turn. Raises OutOfMemory (53200) where there is no
-    room for what it makes.
+    room for what it makes, and QueryCanceled (57014).
     """
     if len(transaction.writes) <= LONG_ROWS and transaction.byte_count <= LONG_BYTES:
         return
@@ -152,6 +152,7 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
             if at < len(batch.keys):
                 await running.give_way()
         await running.give_way()
+        transaction.check_cancel()
     transaction.writes = {}
     # The entry, and the batch of the log that it is in.
     running.memory.ensure(2 * sum(map(len, transaction.encoded)))

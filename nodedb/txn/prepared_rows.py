@@ -57,7 +57,7 @@ async def prepare(
 ) -> None:
     """Keep aside what a transaction does to rows.
 
-    Raises 40001 and 53100: then nothing comes of it.
+    Raises 40001, 53100 and 57014: then nothing comes of it.
     """
     leader_term = manager.leader_term
     try:
@@ -88,13 +88,14 @@ async def send_pieces(
             byte_count += len(slices[-1])
         await propose(manager, RowsPiece(transaction_id, first, tuple(slices)))
         manager.check_life(transaction)  # A later one has dropped what was there.
+        transaction.check_cancel()
         first += len(slices)
 
 
 async def commit_in_pieces(manager: RunningTransactions, transaction: Transaction) -> None:
     """Commit rows that are too many for one entry.
 
-    Raises 40001 and 53100 when surely nothing is committed, 40003 when nobody knows.
+    Raises 40001, 53100 and 57014 when surely nothing is committed, 40003 when nobody knows.
     """
     manager.validate(transaction)
     leader_term = manager.leader_term

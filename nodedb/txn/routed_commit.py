@@ -215,6 +215,7 @@ async def _commit_by_requests(
         router.running.check_life(transaction)
         if part is not None:
             part.declare_locks(transaction.life)
+            part.check_cancel = transaction.check_cancel
         if catalog_change is not None and catalog_change() is not None:
             return await commit_change(router, transaction, catalog_change)
         if part is not None:

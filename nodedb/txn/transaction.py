@@ -21,7 +21,7 @@ from nodedb.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, BufferedWrite, KeyBatch, LargeBuffer
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove
 from nodedb.waiter import Interrupts
-from sql.errors import OutOfMemory
+from sql.errors import OutOfMemory, QueryCanceled
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
@@ -267,6 +267,14 @@ class Transaction:
         if isinstance(self.writes, dict):
             self.writes = LargeBuffer(self.writes)
         return self.writes
+
+    def check_cancel(self) -> None:
+        """Raise 57014 if its statement is cancelled: for a long commit that is not decided yet.
+
+        A client that has gone, or a node that stops, ends no commit.
+        """
+        if isinstance(pending := self.interrupts.pending, QueryCanceled):
+            raise QueryCanceled(pending.message)
 
     def enter_nested(self) -> None:
         """Begin a command that sees what the running statement has written so far."""

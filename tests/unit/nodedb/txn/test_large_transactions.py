@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import itertools
 import random
 from typing import TYPE_CHECKING, Any
 
@@ -321,6 +322,36 @@ def test_others_commit_between_the_pieces_and_are_validated_against() -> None:
     assert not task.done
     assert settled_count(node) == 1
     assert isinstance(task.error, SerializationFailure)
+
+
+@pytest.mark.usefixtures("_small_pieces")
+def test_a_long_commit_is_cancelled_as_a_whole_until_it_is_decided() -> None:
+    outcomes = []
+    for turn_count in itertools.count():
+        node = SimulatedNode()
+        session = Session(node, PLAIN)
+        interrupts = session.transaction.interrupts
+        task = begin_commit(session)
+        for _ in range(turn_count):
+            node.schedule.turn()
+        if task.done:
+            break
+        interrupts.interrupt(QueryCanceled("canceling statement due to user request"))
+        outcomes.append(settled_count(node))
+        assert isinstance(task.error, QueryCanceled) == (outcomes[-1] == 0)
+    assert outcomes == sorted(outcomes)
+    assert set(outcomes) == {0, ROWS}
+    assert outcomes.count(0) > 3
+
+
+@pytest.mark.usefixtures("_small_pieces")
+def test_the_loss_of_its_client_ends_no_long_commit() -> None:
+    node = SimulatedNode()
+    session = Session(node, PLAIN)
+    interrupts = session.transaction.interrupts
+    task = begin_commit(session)
+    interrupts.interrupt(ConnectionError())
+    assert (settled_count(node), task.error) == (ROWS, None)
 
 
 @pytest.mark.usefixtures("_small_pieces")
