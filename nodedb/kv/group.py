@@ -336,7 +336,7 @@ class DataGroup:
         assert isinstance(prepared, PreparedRows), transaction_id
         slices: Iterator[list[Write]] | None = None
         if timestamp and transaction_id in self.pieces.counts:
-            slices = self.pieces.slices(transaction_id)
+            slices = self.pieces.take(transaction_id)
         completion: CompletionRecord | None = None
         for payload in prepared.effects if timestamp else ():
             effects = decode_effects(payload)

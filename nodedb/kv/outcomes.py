@@ -239,7 +239,7 @@ class TransactionRecords:
         # One below the bound was in effect before this intent came, which did so too late.
         if intent is not None and timestamp > intent.bound:
             slices = (
-                self._apply_slices(timestamp, self._pieces.slices(transaction_id))
+                self._apply_slices(timestamp, self._pieces.take(transaction_id))
                 if isinstance(intent, LongIntent)
                 else self._apply_writes(timestamp, intent.writes)
             )

@@ -60,17 +60,21 @@ class RowPieces:
         return self._meta.get(_slice_key(transaction_id, 0)) is not None
 
     def slices(self, transaction_id: int) -> Iterator[list[Write]]:
-        """Take a transaction's rows to apply them, in the order in which they came.
+        """Read a transaction's rows, in the order in which they came."""
+        for number in range(self.counts[transaction_id]):
+            rows = self._meta.get(_slice_key(transaction_id, number))
+            assert rows is not None, (transaction_id, number)
+            yield decode_slice(rows)
+
+    def take(self, transaction_id: int) -> Iterator[list[Write]]:
+        """Do the same to apply them.
 
         A slice is emptied once the next is asked for, or freeing them all would stop the loop. The
         engine commits that with the slice's versions, so after a crash just the rest is applied.
         """
-        for number in range(self.counts[transaction_id]):
-            key = _slice_key(transaction_id, number)
-            rows = self._meta.get(key)
-            assert rows is not None, (transaction_id, number)
-            yield decode_slice(rows)
-            self._meta.put(key, _NO_ROWS)
+        for number, rows in enumerate(self.slices(transaction_id)):
+            yield rows
+            self._meta.put(_slice_key(transaction_id, number), _NO_ROWS)
 
     def forget(self, transaction_id: int) -> None:
         """Drop a transaction's rows, if there are any: they are in effect, or never will be."""
