@@ -57,8 +57,9 @@ def answer(connection: PGconn) -> tuple[str, ...]:
     if result.status != ExecStatus.FATAL_ERROR:
         return ((result.command_status or b"").decode(),)
     fields = [(result.error_field(ord(field)) or b"").decode() for field in "CMDW"]
-    # Process ids and transactions differ from one session to the next.
-    return tuple(re.sub(r"\d{3,}", "N", field) if at else field for at, field in enumerate(fields))
+    # Process ids and transactions differ from one session to the next, tuples from table to table.
+    varying = re.compile(r"\(\d+,\d+\)|\d{3,}")
+    return tuple(varying.sub("N", field) if at else field for at, field in enumerate(fields))
 
 
 def waiter_on(node: NodeProcess, *, short: bool) -> psycopg.Connection:
