@@ -93,7 +93,7 @@ from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
 from nodedb.pgwire.driver import PgWireServer
 from nodedb.pgwire.executor import FAULT_FORWARD, ExecutorHost, forward_to_itself
-from nodedb.pgwire.outbox import Outbox
+from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.pgwire.tls import TlsOffer
 from nodedb.reload import Reloads
 from nodedb.session.manager import SessionManager
@@ -222,7 +222,7 @@ class NodeServer:
     # Start
 
     async def _start(self, schedule: LoopSchedule) -> None:
-        self._outbox = Outbox(schedule.first, self._clock.monotonic)
+        self._outbox = ClientOutbox(schedule.first, self._clock.monotonic)
         config = self._config
         with self._answering_http() as listener:
             self._phases.enter("wal_recovery")

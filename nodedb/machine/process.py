@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from nodedb.machine.seat import Seat
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.driver import _ClientProtocol
-    from nodedb.pgwire.outbox import Outbox
+    from nodedb.pgwire.outbox import ClientOutbox
 
 _LOGGER: Final = logging.getLogger("nodedb.machine")
 
@@ -131,7 +131,7 @@ class _CountedServer(PgWireServer):
         self,
         factory: SessionFactory,
         settings: PgWireSettings,
-        outbox: Outbox,
+        outbox: ClientOutbox,
         census: OwnCensus,
     ) -> None:
         super().__init__(factory, settings, outbox)

@@ -29,7 +29,7 @@ from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.handshake import Door
 from nodedb.pgwire.logins import LoginFailures
-from nodedb.pgwire.outbox import Outbox
+from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.pgwire.tls import TlsChannel, TlsOffer, tls_facts
 from nodedb.waiter import Waiter
 from sql.errors import (
@@ -55,7 +55,9 @@ class PgWireServer:
     A server is started once. ``drain`` lets open transactions end, ``close`` does not.
     """
 
-    def __init__(self, factory: SessionFactory, settings: PgWireSettings, outbox: Outbox) -> None:
+    def __init__(
+        self, factory: SessionFactory, settings: PgWireSettings, outbox: ClientOutbox
+    ) -> None:
         self.factory = factory
         self.outbox = outbox
         self.settings = settings

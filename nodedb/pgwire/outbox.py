@@ -30,7 +30,7 @@ class Addressee(Protocol):
         """Tell whether it takes no more."""
 
 
-class Outbox:
+class ClientOutbox:
     """One server's. ``first(callback)`` calls back before whatever else is due in this turn."""
 
     __slots__ = ("_first", "_last", "_monotonic", "_until", "waiting")

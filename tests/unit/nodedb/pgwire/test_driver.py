@@ -20,7 +20,7 @@ from pgwire_fakes import FakeFactory, describe, query, startup
 from nodedb.config.hba import parse_rule
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.driver import PgWireServer
-from nodedb.pgwire.outbox import Outbox
+from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.supervisor import LoopSchedule
 from sql.errors import AdminShutdown
 
@@ -34,8 +34,8 @@ def run(request: pytest.FixtureRequest) -> Callable[[Coroutine[Any, Any, None]],
     return asyncio.run if request.param == "asyncio" else uvloop.run
 
 
-def outbox_of(loop: asyncio.AbstractEventLoop) -> Outbox:
-    return Outbox(LoopSchedule(loop).first, loop.time)
+def outbox_of(loop: asyncio.AbstractEventLoop) -> ClientOutbox:
+    return ClientOutbox(LoopSchedule(loop).first, loop.time)
 
 
 @asynccontextmanager

@@ -7,7 +7,7 @@ from functools import partial
 import pytest
 import uvloop
 
-from nodedb.pgwire.outbox import SHORT_BYTES_MAX, WAIT_SECONDS_MAX, Outbox
+from nodedb.pgwire.outbox import SHORT_BYTES_MAX, WAIT_SECONDS_MAX, ClientOutbox
 from nodedb.supervisor import LoopSchedule
 
 
@@ -25,7 +25,7 @@ class TwoClients:
         self.now = 0.0
         self.sent: list[bytes] = []
         self.due: list[Callable[[], None]] = []
-        self.outbox = Outbox(self.due.append, lambda: self.now)
+        self.outbox = ClientOutbox(self.due.append, lambda: self.now)
         self.one, self.other = NotingSocket(self.sent), NotingSocket(self.sent)
         self.outbox.write(self.one, b"1")
         self.outbox.write(self.other, b"2")
