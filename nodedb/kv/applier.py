@@ -304,8 +304,9 @@ class Applier:
 
     def _commit_soon(self, *, is_bulk: bool) -> None:
         count, room = self._uncommitted_bytes, self._log_room
-        limit = room.commit_bytes // BULK_SHARE if is_bulk else room.commit_bytes
-        if count >= limit and room.is_commit_due(count):
+        if is_bulk:
+            count *= BULK_SHARE
+        if count >= room.commit_bytes and room.is_commit_due(count):
             self.commit()
         elif not self._commit_is_scheduled:
             self._commit_is_scheduled = True

@@ -14,7 +14,7 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import TimestampWindow, encode_command
 from cluster.raft.message import VoteResponse
 from nodedb.errors import LogCorrupted
-from nodedb.kv.applier import COMMIT_INTERVAL_SECONDS
+from nodedb.kv.applier import BULK_SHARE, COMMIT_INTERVAL_SECONDS
 from nodedb.kv.effects import CollectGarbage, RowWrites, encode_effects
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import DataGroup
@@ -328,6 +328,14 @@ def test_the_engine_commits_after_an_interval_or_many_bytes() -> None:
     propose(node, b"x" * COMMIT_BYTES)
     node.schedule.run()
     assert node.replicator.commit_count == 2
+
+
+def test_large_work_is_committed_in_smaller_parts_on_an_ample_disk_too() -> None:
+    node = SimulatedNode()
+    node.replicator.log_room.is_commit_due = lambda byte_count: byte_count >= COMMIT_BYTES
+    propose(node, b"x" * (COMMIT_BYTES // BULK_SHARE))
+    node.schedule.run()
+    assert node.replicator.commit_count == 1
 
 
 def test_local_changes_are_committed_too() -> None:
