@@ -67,7 +67,7 @@ def forced(request: pytest.FixtureRequest) -> Iterator[Server]:
     "path", [p for p in corpus_files() if p.stem not in _ON_PLANS], ids=lambda path: path.stem
 )
 def test_answers_do_not_depend_on_the_plan(path: Path, forced: Server) -> None:
-    test_answers_as_postgresql(path, forced)
+    _check_answers(path, forced, shows_plans=False)
 
 
 @pytest.fixture(scope="module")
@@ -89,10 +89,16 @@ def test_answers_do_not_depend_on_the_node(path: Path, member: Server) -> None:
 
 @pytest.mark.parametrize("path", corpus_files(), ids=lambda path: path.stem)
 def test_answers_as_postgresql(path: Path, server: Server) -> None:
+    _check_answers(path, server, shows_plans=True)
+
+
+def _check_answers(path: Path, server: Server, *, shows_plans: bool) -> None:
     statements = read_statements(path)
     problems: list[str] = []
     answers = run_file(server, path.stem, statements)
     for statement, expected, actual in zip(statements, _recorded(path), answers, strict=True):
+        if not shows_plans and statement.sql.startswith("explain (costs off)"):
+            continue  # Its answer is the plan that is forced.
         hard, _soft = compare(statement, expected, actual)
         where = f"{path.name}:{statement.line}: {statement.sql}"
         mark = statement.differs or statement.open_defect
