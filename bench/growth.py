@@ -9,7 +9,10 @@ the garbage after both. Reported for each step:
 * the longest that a reader and a writer of one row in another table have waited, as CPU time that
   the server has spent meanwhile: other programs on the machine do not change that.
 
-Usage: ``python -m bench.growth [--rows 100000 1000000] [--groups 3] [--only nodedb]``
+The sizes take turns, and each figure is the median of the rounds: a machine's speed changes by more
+than the target allows from one minute to the next.
+
+Usage: ``python -m bench.growth [--rows 100000 1000000] [--rounds 3] [--groups 3] [--only nodedb]``
 """
 
 import argparse
@@ -17,6 +20,7 @@ import contextlib
 import os
 import re
 import shutil
+import statistics
 import sys
 import tempfile
 import threading
@@ -187,6 +191,14 @@ def measure(name: str, rows: int, groups: int, folder: Path) -> dict[str, Cost]:
         return dict(steps(Bench(server, stack), rows, ttl_seconds))
 
 
+def medians(rounds: list[dict[str, Cost]]) -> dict[str, Cost]:
+    """Return the middle one of each figure."""
+    return {
+        step: Cost(*map(statistics.median_high, zip(*(each[step] for each in rounds), strict=True)))
+        for step in rounds[0]
+    }
+
+
 def print_table(name: str, by_size: dict[int, dict[str, Cost]]) -> None:
     """Print one server's costs; memory and waits are those at the largest size."""
     least, most = min(by_size), max(by_size)
@@ -208,6 +220,7 @@ def parse_arguments() -> argparse.Namespace:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--rows", type=int, nargs="+", default=[100_000, 1_000_000], help="sizes")
+    parser.add_argument("--rounds", type=int, default=3, help="of each size")
     parser.add_argument("--groups", type=int, default=0, help="data groups, in a cluster of one")
     parser.add_argument("--only", choices=("nodedb", "postgresql"), help="one of the servers")
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
@@ -231,7 +244,11 @@ def main() -> int:
         folder = Path(made)
         folder.chmod(0o755)
         for name in names:
-            by_size = {n: measure(name, n, arguments.groups, folder) for n in arguments.rows}
+            rounds = [
+                {n: measure(name, n, arguments.groups, folder) for n in arguments.rows}
+                for _ in range(arguments.rounds)
+            ]
+            by_size = {n: medians([each[n] for each in rounds]) for n in arguments.rows}
             print_table(name, by_size)
             results[name] = {
                 rows: {step: cost._asdict() for step, cost in costs.items()}
