@@ -131,16 +131,17 @@ class EmptyNode(PlanNode):
 
 
 class ValuesNode(StagedNode):
-    """Literal rows; each is a compiled value function."""
+    """Literal rows; each is a compiled value function, or if all are constant the row itself."""
 
     name = "Values Scan"
     batch_rows = BATCH_ROWS
 
     def __init__(
-        self, layout: Sequence[int], rows: Sequence[tuple[Callable[..., Any], bool]], alias: str
+        self, layout: Sequence[int], rows: Sequence[Row], alias: str, *, are_constant: bool
     ) -> None:
         super().__init__(layout)
         self._rows = tuple(rows)
+        self._are_constant = are_constant
         self.alias = alias
 
     def title(self) -> str:
@@ -150,10 +151,9 @@ class ValuesNode(StagedNode):
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows."""
         for start in range(0, len(self._rows), self.batch_rows):
-            batch = []
-            for compute, is_async in self._rows[start : start + self.batch_rows]:
-                row = compute(context)
-                batch.append(await row if is_async else row)
+            batch = list(self._rows[start : start + self.batch_rows])
+            if not self._are_constant:
+                batch = [await f(context) if is_async else f(context) for f, is_async in batch]
             batch = await self.staged(batch, context)
             if batch:
                 yield batch

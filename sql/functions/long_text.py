@@ -8,6 +8,7 @@ Source: Python docs, "Unicode Objects and Codecs", ``PyUnicode_New``.
 
 import codecs
 import ctypes
+import mmap
 from collections.abc import Iterator
 from io import BytesIO
 from types import TracebackType
@@ -29,6 +30,15 @@ _copy: Final = ctypes.PYFUNCTYPE(_Size, _Address, _Size, ctypes.py_object, _Size
     ("PyUnicode_CopyCharacters", ctypes.pythonapi)
 )
 _release: Final = ctypes.PYFUNCTYPE(None, _Address)(("Py_DecRef", ctypes.pythonapi))
+_HUGE_PAGES: Final[int | None] = getattr(mmap, "MADV_HUGEPAGE", None)
+
+
+def _ask_for_huge_pages(address: int, byte_count: int) -> None:
+    """Freeing 200 MB of small pages takes 20 ms that nothing interrupts; a refusal does no harm."""
+    if _HUGE_PAGES is not None and byte_count > AT_ONCE_LENGTH:
+        skipped = -address % mmap.PAGESIZE
+        start, length = _Address(address + skipped), _Size(byte_count - skipped - mmap.PAGESIZE)
+        ctypes.CDLL(None).madvise(start, length, _HUGE_PAGES)
 
 
 def widest_in(text: str) -> int:
@@ -53,6 +63,8 @@ class TextBuilder:
     def __enter__(self) -> Self:
         """Allocate the string, whose pages are not touched yet."""
         self._address = _allocate(self._length, self._widest)
+        width = 1 if self._widest <= _LATIN1 else 2 if self._widest == _BASIC_PLANE else 4
+        _ask_for_huge_pages(self._address, self._length * width)
         return self
 
     def __exit__(
@@ -133,7 +145,9 @@ def copied(data: memoryview) -> bytes:
 
 def bytes_builder(length: int) -> BytesIO:
     """Return what takes so many bytes without growing; ``getvalue`` then copies nothing."""
-    return BytesIO(bytes(length))
+    zeros = bytes(length)
+    _ask_for_huge_pages(id(zeros), length)
+    return BytesIO(zeros)
 
 
 def _widest_in_long(text: str) -> int:

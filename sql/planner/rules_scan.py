@@ -270,6 +270,10 @@ def plan_sequence_scan(
     return self.finish(node, conditions)
 
 
+def _constant(value: Any) -> Callable[[Any], Any]:
+    return lambda _context: value
+
+
 def plan_values(
     self: Planner, plan: b.ValuesPlan, conditions: list[Any], _needed: set[int], _want: Want
 ) -> PlanNode:
@@ -279,12 +283,12 @@ def plan_values(
     constant = all(isinstance(e, b.Const) for row in plan.rows for e in row)
     for row in plan.rows:
         if constant:
-            rows.append((_constant(tuple(e.value for e in row)), False))  # type: ignore[union-attr]
+            rows.append(tuple(e.value for e in row))  # type: ignore[union-attr]
             continue
         compiled = value_function(row, self.plan_subquery)
         rows.append((compiled.call, compiled.is_async))
         sub_plans += compiled.sub_plans
-    node = ValuesNode([c.id for c in plan.columns], rows, plan.alias)
+    node = ValuesNode([c.id for c in plan.columns], rows, plan.alias, are_constant=constant)
     if self.calls.goes_row_by_row(plan.rows):
         node.batch_rows = 1
     node.sub_plans += sub_plans
@@ -293,10 +297,6 @@ def plan_values(
     for column in plan.columns:
         self.names[column.id] = f"{plan.alias or chr(34) + '*VALUES*' + chr(34)}.{column.name}"
     return self.finish(node, conditions)
-
-
-def _constant(value: Any) -> Callable[[Any], Any]:
-    return lambda _context: value
 
 
 def function_call(

@@ -177,10 +177,24 @@ def jsonb_in(text: str) -> str:
     """Return the canonical text of ``jsonb`` input."""
     if not _has_odd_escape(text):
         try:
-            return msgspec.json.format(_encode(_decode_encoded(text)), indent=0).decode()
+            return _spaced(_encode(_decode_encoded(text))).decode()
         except (ValueError, _NotJson, RecursionError):
             pass  # Read again, for the exact error.
     return jsonb_canonical(jsonb_parse(text))
+
+
+def _spaced(compact: bytes | msgspec.Raw, levels: int = _LEVELS_APART_MAX) -> bytes:
+    """Put a blank behind each comma and colon."""
+    if len(compact) <= LONG_CHARACTERS or not levels:
+        return msgspec.json.format(compact, indent=0)
+    try:
+        level = _read_level(compact)
+    except msgspec.ValidationError:  # A long scalar.
+        return bytes(compact)
+    if isinstance(level, list):
+        return b"[%b]" % b", ".join([_spaced(item, levels - 1) for item in level])
+    members = [b"%b: %b" % (_encode(key), _spaced(item, levels - 1)) for key, item in level.items()]
+    return b"{%b}" % b", ".join(members)
 
 
 def quote_json(text: str) -> str:
