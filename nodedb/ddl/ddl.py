@@ -23,10 +23,12 @@ from nodedb.catalog.ddl.event_triggers import is_watched
 from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.catalog.ddl.newer import (
     PROGRAMS_VERSION,
+    SEARCH_VERSION,
     STATISTICS_VERSION,
     TYPES_VERSION,
     newer_feature,
     program_feature,
+    search_feature,
 )
 from nodedb.catalog.ddl.row_changes import follow_row_changes
 from nodedb.context.cluster_version import require_version
@@ -124,6 +126,8 @@ async def change_catalog(
             if await follow_row_changes(environment, changed):
                 changed = overlay.changed_since(before)
             for _, after in changed:
+                if feature := search_feature(after):
+                    require_version(session.node, SEARCH_VERSION, feature)
                 if feature := program_feature(after):
                     require_version(session.node, PROGRAMS_VERSION, feature)
                 if feature := newer_feature(after):

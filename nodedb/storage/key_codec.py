@@ -35,6 +35,7 @@ from nodedb.storage.key_parts import (
 from sql.errors import UndefinedFunction
 from sql.types import catalog
 from sql.types.base import Datum, Row, SqlType
+from sql.types.methods import ExtensionType
 from sql.types.network import INET_BYTES_MAX, inet_bytes
 from sql.types.record import RecordValue
 from sql.types.stored import stored_type
@@ -139,6 +140,8 @@ def is_key_type(sql_type: SqlType) -> bool:
         return is_key_type(sql_type.subtype)
     if sql_type.member is not None:
         return is_key_type(sql_type.member)
+    if isinstance(sql_type, ExtensionType):
+        return sql_type.methods.order is not None
     return sql_type in _FIXED or sql_type in _VARYING or sql_type is catalog.RECORD
 
 
@@ -277,6 +280,8 @@ def _varying_function(sql_type: SqlType) -> Callable[[Any], bytes]:
         encode_range = _varying_function(sql_type.member)
         # 02 before each range and 01 behind the last: the longer of two goes last.
         return lambda value: b"".join([b"\x02" + encode_range(each) for each in value]) + b"\x01"
+    if isinstance(sql_type, ExtensionType) and sql_type.methods.order is not None:
+        return sql_type.methods.order.key_bytes
     function = _row_key if sql_type is catalog.RECORD else _VARYING.get(sql_type)
     assert function is not None, f"{sql_type} cannot stand in a key"
     return function

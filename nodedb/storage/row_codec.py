@@ -34,6 +34,7 @@ from sql.errors import DatatypeMismatch
 from sql.types import catalog
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, Row, SqlType
+from sql.types.methods import ExtensionType
 from sql.types.record import RecordValue
 from sql.types.stored import StoredRowType
 
@@ -246,7 +247,10 @@ def _conversion(sql_type: SqlType) -> _Conversion | None:
         return _Conversion(
             lambda value: tuple(map(into, value)), lambda stored: tuple(map(out_of, stored))
         )
-    return _CONVERSIONS.get(sql_type.base)
+    base = sql_type.base
+    if isinstance(base, ExtensionType) and base.methods.storage is not None:
+        return _Conversion(*base.methods.storage)
+    return _CONVERSIONS.get(base)
 
 
 def _composite_conversion(row: StoredRowType) -> _Conversion:

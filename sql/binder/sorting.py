@@ -11,6 +11,7 @@ from sql.errors import UndefinedFunction
 from sql.functions.registry import Operator
 from sql.span import NO_SPAN, Span
 from sql.types.catalog import ACLITEM, CID, UNKNOWN, XID, is_row
+from sql.types.methods import ExtensionType
 
 if TYPE_CHECKING:
     from sql.binder.state import BindState
@@ -35,6 +36,8 @@ def is_orderable(state: BindState, sql_type: SqlType) -> bool:
         return True
     if sql_type.element is not None:
         return is_orderable(state, sql_type.element)
+    if isinstance(sql_type.base, ExtensionType):
+        return sql_type.base.methods.order is not None
     found = _comparison(state, sql_type, "<")
     return found is not None and found.comparison == "<"
 
@@ -47,6 +50,8 @@ def has_equality(state: BindState, sql_type: SqlType) -> bool:
         return True
     if sql_type.element is not None:
         return has_equality(state, sql_type.element)
+    if isinstance(sql_type.base, ExtensionType):
+        return sql_type.base.methods.order is not None
     if sql_type.base in _HASHED_ONLY:
         return True
     found = _comparison(state, sql_type, "=")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import lru_cache
+from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from sql.binder.bound import BoundExpr, CallExpr, CastExpr, Const
@@ -15,6 +16,7 @@ from sql.binder.resolve import Resolver
 from sql.binder.tree import called_function
 from sql.catalog.base import SchemaObject
 from sql.catalog.descriptor import PG_CATALOG_ID
+from sql.catalog.modules import load_module
 from sql.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -152,6 +154,16 @@ def _function(routine: Routine, schema: str, call: RoutineCall) -> Function:
         cost=routine.cost,
         rows=routine.rows,
     )
+    if routine.library:
+        code, needs_context, needs_types = load_module(routine.library).find(routine.source)
+        return replace(
+            function,
+            implementation=code,
+            needs_context=needs_context,
+            needs_types=needs_types,
+            is_async=iscoroutinefunction(code),
+            call=None,
+        )
     if not routine.builtin_oid:
         return function
     builtin = _builtin(routine.builtin_oid)

@@ -38,7 +38,15 @@ from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, User
 from sql.catalog.schedules import CronSchedule
 from sql.catalog.trees import read_needs, tree_needs
 from sql.catalog.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
-from sql.catalog.user_types import Composite, Domain, Multirange, Range, RowLayout, stored_by
+from sql.catalog.user_types import (
+    BaseType,
+    Composite,
+    Domain,
+    Multirange,
+    Range,
+    RowLayout,
+    stored_by,
+)
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import remember_relation, type_by_oid
@@ -575,4 +583,5 @@ AnyDescriptor = Union[
     ProceduralLanguage,
     CronSchedule,
     Extension,
+    BaseType,
 ]

@@ -12,11 +12,16 @@ class AvailableExtension(NamedTuple):
 
     version: str
     comment: str
+    has_module: bool = True
+    """Whether it is in ``sql.extensions``."""
 
 
 EXTENSIONS: Final = {
-    "pg_cron": AvailableExtension("1.6", "Job scheduler for PostgreSQL"),
-    "plpython3u": AvailableExtension("1.0", "PL/Python3U untrusted procedural language"),
+    "pg_cron": AvailableExtension("1.6", "Job scheduler for PostgreSQL", has_module=False),
+    "plpython3u": AvailableExtension(
+        "1.0", "PL/Python3U untrusted procedural language", has_module=False
+    ),
+    "uuid-ossp": AvailableExtension("1.1", "generate universally unique identifiers (UUIDs)"),
 }
 """Besides plpgsql, which every database has."""
 

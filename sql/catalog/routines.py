@@ -122,6 +122,8 @@ class Routine(SchemaObject, frozen=True, kw_only=True):
     aggregate: AggregateDefinition | None = None
     builtin_oid: int = 0
     """Of LANGUAGE internal: the built-in function that it is another name of."""
+    library: str = ""
+    """Of LANGUAGE c: the extension's module, in which ``source`` is a symbol."""
 
     @cached_property
     def inputs(self) -> tuple[RoutineArgument, ...]:

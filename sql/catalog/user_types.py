@@ -1,4 +1,4 @@
-"""Descriptors of domains, composite types, ranges and their multiranges.
+"""Descriptors of extensions' base types, domains, composite types, ranges and their multiranges.
 
 A type has a higher id than those it is over, so they are introduced in the order of their ids.
 """
@@ -13,11 +13,13 @@ import msgspec
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import Expression
 from sql.catalog.base import Check, Descriptor, Need, TypeDescriptor
+from sql.catalog.modules import load_module
 from sql.catalog.trees import tree_needs
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import composite_type, known_type, name_type, remember_type
 from sql.types.compare import sort_key
 from sql.types.domains import DomainType
+from sql.types.methods import ExtensionType
 from sql.types.range import UserRangeType
 from sql.types.stored import stored_type
 
@@ -33,6 +35,19 @@ class _UserType(TypeDescriptor, frozen=True, kw_only=True):
     def publish(self) -> None:
         """Have messages name the type as everybody now does."""
         name_type(self.type, self.name, quote_identifier(self.name))
+
+
+class BaseType(_UserType, frozen=True, kw_only=True):
+    """A type whose methods are in an extension's module, under ``symbol``."""
+
+    library: str
+    symbol: str
+
+    def introduce(self) -> None:
+        """Make the type known to the process."""
+        methods = load_module(self.library).types[self.symbol]
+        made = ExtensionType(self.id, self.name, quote_identifier(self.name), methods)
+        remember_type(made, self.array_id, self.id)
 
 
 class Domain(_UserType, frozen=True, kw_only=True):

@@ -28,7 +28,7 @@ from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements
 
 ALL_EXTENSIONS: Final = {
-    "plpgsql": AvailableExtension("1.0", "PL/pgSQL procedural language"),
+    "plpgsql": AvailableExtension("1.0", "PL/pgSQL procedural language", has_module=False),
     **EXTENSIONS,
 }
 _LANGUAGE_COMMENTS: Final = {

@@ -256,6 +256,7 @@ def _nothing(*_arguments: object) -> None:
 
 
 register(
-    "pg_available_extensions()", lambda: [(name, *each) for name, each in ALL_EXTENSIONS.items()]
+    "pg_available_extensions()",
+    lambda: [(name, each.version, each.comment) for name, each in ALL_EXTENSIONS.items()],
 )
 register("pg_safe_snapshot_blocking_pids(int4)", lambda _pid: ArrayValue((), (), ()))

@@ -25,6 +25,7 @@ from sql.types.catalog import (
 )
 from sql.types.interval import interval_span
 from sql.types.json import jsonb_order
+from sql.types.methods import ExtensionType
 from sql.types.range import IS_EMPTY, cuts
 from sql.types.record import record_types
 
@@ -101,6 +102,9 @@ _made: Final[dict[SqlType, KeyFunction]] = {}
 def sort_key(sql_type: SqlType) -> KeyFunction | None:
     """Return a function from datum to ordered key, or None when datums order themselves."""
     sql_type = RECORD if sql_type.category == "C" else sql_type.base
+    if isinstance(sql_type, ExtensionType):
+        order = sql_type.methods.order
+        return None if order is None else order.sort_key
     found = _KEYS.get(sql_type)
     if found is None and (
         sql_type.element is not None or sql_type.category == "R" or sql_type is RECORD
@@ -211,6 +215,8 @@ def is_comparable(sql_type: SqlType, *, ordered: bool) -> bool:
     """Tell whether a type has an order, or at least an equality; fields are not looked at."""
     while sql_type.element is not None:
         sql_type = sql_type.element
+    if isinstance(sql_type.base, ExtensionType):
+        return sql_type.base.methods.order is not None
     return sql_type.base.name not in (_WITHOUT_ORDER if ordered else _WITHOUT_EQUALITY)
 
 

@@ -94,6 +94,7 @@ from sql.types.enums import EnumType
 from sql.types.interval import FULL_RANGE, interval_text, read_interval
 from sql.types.json import jsonb_in, validate_json
 from sql.types.jsonpath import jsonpath_in, jsonpath_recv, jsonpath_send
+from sql.types.methods import ExtensionType
 from sql.types.money import money_in, money_out
 from sql.types.multirange import (
     multirange_in,
@@ -535,6 +536,8 @@ def _make_text_input(sql_type: SqlType, context: FormatContext) -> TextInput:
         return _make_reg_input(sql_type, context)
     if isinstance(sql_type, EnumType):
         return _make_enum_input(sql_type, context)
+    if isinstance(sql_type, ExtensionType):
+        return _with_typmod(sql_type, sql_type.methods.read)
     settings = _DynamicSettings(context)
     match sql_type.name:
         case "date":
@@ -645,6 +648,8 @@ def _make_text_output(sql_type: SqlType, context: FormatContext) -> TextOutput:
         return _make_reg_output(sql_type, context)
     if isinstance(sql_type, EnumType):
         return _make_enum_output(sql_type, context)
+    if isinstance(sql_type, ExtensionType):
+        return sql_type.methods.write
     style, order = context.date_form, context.date_order
     match sql_type.name:
         case "float4":
@@ -696,6 +701,8 @@ def _make_binary_input(sql_type: SqlType, context: FormatContext) -> BinaryInput
         return lambda data: _receive(data, sql_type.base, sql_type.typmod, context)
     if sql_type.kind == "c":
         return lambda data: _receive_row(data, _fields(sql_type, context), context)
+    if isinstance(sql_type, ExtensionType) and sql_type.methods.receive is not None:
+        return sql_type.methods.receive
     element = sql_type.element
     if isinstance(sql_type, EnumType):
         read = _make_enum_input(sql_type, context)
@@ -735,6 +742,8 @@ def _make_binary_output(sql_type: SqlType, context: FormatContext) -> BinaryOutp
         return lambda value: _send_record(value, context)
     if isinstance(sql_type, EnumType):
         return _make_wire(sql_type, context)
+    if isinstance(sql_type, ExtensionType) and sql_type.methods.send is not None:
+        return sql_type.methods.send
     if sql_type is ANYARRAY:
         return lambda value: _send_any_array(value, context)
     return _refusing(

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from sql.types.base import SqlType
 from sql.types.catalog import INT8, RECORD
+from sql.types.methods import ExtensionType
 
 RowPlaces = Sequence[tuple[str, SqlType] | None]
 """Name and type of each attribute that a composite type has ever had; None: it is dropped."""
@@ -32,7 +33,7 @@ def stored_type(sql_type: SqlType, layouts: Mapping[int, RowPlaces] | None = Non
     Without ``layouts`` rows are records, which is enough for keys.
     """
     base = sql_type.base
-    if not base.descriptor_id:
+    if not base.descriptor_id or isinstance(base, ExtensionType):
         return base
     if base.kind == "e":
         return INT8

@@ -51,6 +51,7 @@ from sql.types.interval import (
     YEAR_BIT,
     apply_interval_typmod,
 )
+from sql.types.methods import ExtensionType, Modifier
 from sql.types.numeric import round_numeric
 
 HEADER_BYTES: Final = 4
@@ -99,7 +100,13 @@ def typmod_in(sql_type: SqlType, modifiers: tuple[int, ...], fields: tuple[str, 
         return _numeric_typmod(modifiers)
     if sql_type in _PRECISION_NAMES:
         return _precision_typmod(modifiers, _PRECISION_NAMES[sql_type])
+    if (modifier := _modifier(sql_type)) is not None:
+        return modifier.encode(modifiers)
     raise SqlSyntaxError(f'type modifier is not allowed for type "{sql_type.name}"')
+
+
+def _modifier(sql_type: SqlType) -> Modifier | None:
+    return sql_type.methods.modifier if isinstance(sql_type, ExtensionType) else None
 
 
 def _length_typmod(modifiers: tuple[int, ...], name: str, length_max: int) -> int:
@@ -205,7 +212,8 @@ def format_type(sql_type: SqlType, typmod: int | None = None) -> str:
         return f"{head}({typmod}) {tail}"
     if sql_type is INTERVAL:
         return _interval_name(typmod)
-    return sql_type.display_name
+    modifier = _modifier(sql_type)
+    return sql_type.display_name + (modifier.show(typmod) if modifier else "")
 
 
 _WITHOUT_LENGTH: Final = {BPCHAR: "bpchar", BIT: '"bit"'}
@@ -223,7 +231,7 @@ def apply_typmod(sql_type: SqlType, datum: Datum, typmod: int, explicit: bool) -
         return datum
     if isinstance(datum, ArrayValue):
         element = sql_type.element
-        if element is None or element not in _APPLY:
+        if element is None or not (element in _APPLY or _modifier(element)):
             return datum
         return ArrayValue(
             tuple(apply_typmod(element, item, typmod, explicit) for item in datum.elements),
@@ -231,7 +239,10 @@ def apply_typmod(sql_type: SqlType, datum: Datum, typmod: int, explicit: bool) -
             datum.lower_bounds,
         )
     apply = _APPLY.get(sql_type)
-    return datum if apply is None else apply(datum, typmod, explicit)
+    if apply is not None:
+        return apply(datum, typmod, explicit)
+    modifier = _modifier(sql_type)
+    return modifier.apply(datum, typmod) if modifier else datum
 
 
 def _apply_varchar(value: str, typmod: int, explicit: bool) -> str:  # noqa: FBT001 - table entry

@@ -13,10 +13,14 @@ from nodedb.catalog import acl
 from nodedb.catalog.ddl import pg_cron
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.dependency import CASCADE_HINT, drop_objects
-from nodedb.catalog.ddl.objects import describe, require_owner, skip_missing
+from nodedb.catalog.ddl.enums import require_free_type
+from nodedb.catalog.ddl.objects import creation_schema, describe, require_owner, skip_missing
+from sql.ast.query import QualifiedName
 from sql.catalog.descriptor import Schema
 from sql.catalog.extensions import EXTENSIONS, Extension
+from sql.catalog.modules import Module, load_module
 from sql.catalog.routines import Routine
+from sql.catalog.user_types import BaseType
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateObject,
@@ -58,7 +62,12 @@ async def create_extension(
             hint="Must be superuser to create this extension.",
         )
     before = env.overlay.mark()
-    if name == "pg_cron":
+    if EXTENSIONS[name].has_module:
+        module = load_module(name)
+        _create_types(env, module)
+        for parsed in parse_statements(";".join(module.script)):
+            await execute(cast("DdlStatement", parsed.statement), env)
+    elif name == "pg_cron":
         schema = "" if _has_cron_schema(env) else "CREATE SCHEMA cron;"
         for parsed in parse_statements(schema + pg_cron.SCRIPT):
             await execute(cast("DdlStatement", parsed.statement), env)
@@ -73,6 +82,23 @@ async def create_extension(
     )
     env.overlay.put(extension)
     return "CREATE EXTENSION"
+
+
+def _create_types(env: DdlEnvironment, module: Module) -> None:
+    for name in module.types:
+        schema_id = creation_schema(env, QualifiedName(name))
+        require_free_type(env, schema_id, name)
+        env.overlay.put(
+            BaseType(
+                array_id=env.overlay.allocate_id(),
+                id=env.overlay.allocate_id(),
+                name=name,
+                owner=env.catalog.user_id,
+                schema_id=schema_id,
+                library=module.name,
+                symbol=name,
+            )
+        )
 
 
 def _has_cron_schema(env: DdlEnvironment) -> bool:

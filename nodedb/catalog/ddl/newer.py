@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptor import Database, Enum, Role, Schema, Sequence, Table, View
+from sql.catalog.routines import Routine
+from sql.catalog.user_types import BaseType
 from sql.types import catalog as types
 
 if TYPE_CHECKING:
@@ -16,6 +18,8 @@ STATISTICS_VERSION: Final = 6
 """The one that statistics objects came with: older nodes would lose them."""
 PROGRAMS_VERSION: Final = 8
 """The one of routines, triggers, rules, and users' types other than enums."""
+SEARCH_VERSION: Final = 9
+"""The one of extensions' modules, text search, geometry, and indexes other than btree and hash."""
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
 _NEW_TYPES: Final = (
     types.BIT,
@@ -47,6 +51,13 @@ def newer_feature(descriptor: AnyDescriptor | None) -> str:
         for column in descriptor.columns:
             if column.type_oid in _NAMES:
                 return f"type {_NAMES[column.type_oid]}"
+    return ""
+
+
+def search_feature(descriptor: AnyDescriptor | None) -> str:
+    """Name what in a definition needs ``SEARCH_VERSION``, "" if nothing does."""
+    if isinstance(descriptor, BaseType) or (isinstance(descriptor, Routine) and descriptor.library):
+        return "an extension's module"
     return ""
 
 

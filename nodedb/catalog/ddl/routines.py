@@ -44,6 +44,7 @@ from sql.ast.query import (
 from sql.ast.routines import AlterRoutine, CreateRoutine, RoutineOption, RoutineSetting
 from sql.binder.names import ArgumentNames
 from sql.catalog.descriptor import PG_CATALOG_ID
+from sql.catalog.modules import load_module
 from sql.catalog.routines import Routine, StandardBody
 from sql.errors import (
     DuplicateFunction,
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
 
 Options = tuple[RoutineOption | RoutineSetting, ...]
 _OF_PROCEDURES: Final = frozenset(("source", "language", "security_definer"))
+_WITHOUT_BODY: Final = ("internal", "c")
 _ESTIMATE_MAX: Final = 3.4e38
 """COST and ROWS are of type real."""
 
@@ -80,7 +82,11 @@ async def create_routine(env: DdlEnvironment, statement: CreateRoutine) -> None:
     require_language(env.catalog, language)
     arguments = resolve_arguments(env, statement.arguments, statement.kind)
     result_oid = resolve_result(env, statement, arguments)
-    fields["source"] = _source(fields.get("source", ()), language, is_standard=is_standard)
+    texts = fields.get("source", ())
+    if language == "c" and texts:
+        fields["library"], texts = texts[0], texts[1:] or (statement.name.name,)
+        load_module(fields["library"]).find(texts[0])
+    fields["source"] = _source(texts, language, is_standard=is_standard)
     routine = Routine(
         id=0,
         name=statement.name.name,
@@ -89,7 +95,7 @@ async def create_routine(env: DdlEnvironment, statement: CreateRoutine) -> None:
         arguments=arguments,
         result_oid=result_oid,
         returns_set=statement.returns_set,
-        cost=1.0 if language == "internal" else 100.0,
+        cost=1.0 if language in _WITHOUT_BODY else 100.0,
         rows=1000.0 if statement.returns_set else 0.0,
         settings=settings,
     )
@@ -99,7 +105,7 @@ async def create_routine(env: DdlEnvironment, statement: CreateRoutine) -> None:
     if language == "internal":
         routine = _aliasing(env, routine)
     routine = store_routine(env, routine, or_replace=statement.or_replace)
-    if language != "internal":
+    if language not in _WITHOUT_BODY:
         env.validate_routine(routine.id)
 
 
@@ -175,8 +181,6 @@ def _source(texts: tuple[str, ...], language: str, *, is_standard: bool) -> str:
         raise InvalidFunctionDefinition(f"{'duplicate' if texts else 'no'} function body specified")
     if is_standard and language != "sql":
         raise InvalidFunctionDefinition("inline SQL function body only valid for language SQL")
-    if language == "c":
-        raise FeatureNotSupported("functions in the language C are not supported")
     if len(texts) > 1:
         raise InvalidFunctionDefinition(f'only one AS item needed for language "{language}"')
     return "".join(texts)

@@ -1,0 +1,1 @@
+"""Extensions: each module has a ``MODULE``, which ``sql.catalog.modules`` loads by its name."""

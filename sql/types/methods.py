@@ -1,0 +1,67 @@
+"""Base types of extensions: each brings the functions that built-in types have in tables.
+
+Source: PostgreSQL docs, "User-Defined Types".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from sql.types.base import Datum, SqlType
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+
+class Order(NamedTuple):
+    """How values sort. Both functions must agree, also on which values are equal."""
+
+    sort_key: Callable[[Datum], Any] | None
+    """Ordered and hashable; None if datums are so themselves."""
+    key_bytes: Callable[[Datum], bytes]
+    """For indexes, so a format on disk. No result is the beginning of another."""
+
+
+class Modifier(NamedTuple):
+    """The numbers behind a type's name."""
+
+    encode: Callable[[tuple[int, ...]], int]
+    show: Callable[[int], str]
+    """With its parentheses."""
+    apply: Callable[[Datum, int], Datum]
+    """Fits a value to it, or raises."""
+
+
+class Storage(NamedTuple):
+    """Between a datum and what MessagePack holds of it, which gives tuples back as lists."""
+
+    to_stored: Callable[[Datum], Any]
+    from_stored: Callable[[Any], Datum]
+
+
+class TypeMethods(NamedTuple):
+    """All that makes a base type. Its datums are immutable, hashable and can be pickled."""
+
+    read: Callable[[str], Datum]
+    write: Callable[[Datum], str]
+    receive: Callable[[bytes], Datum] | None = None
+    send: Callable[[Datum], bytes] | None = None
+    order: Order | None = None
+    modifier: Modifier | None = None
+    storage: Storage | None = None
+    """None for datums that are ``str``, ``bytes`` or numbers."""
+    category: str = "U"
+
+
+class ExtensionType(SqlType):
+    """A base type that CREATE EXTENSION has made; each database has its own."""
+
+    __slots__ = ("methods",)
+
+    def __init__(self, oid: int, name: str, display_name: str, methods: TypeMethods) -> None:
+        super().__init__(oid, name, -1, methods.category, display_name=display_name)
+        self.methods = methods
+
+    def made_of(self) -> tuple[object, ...]:
+        """Return its methods."""
+        return (self.methods,)
