@@ -259,6 +259,12 @@ class StringDataLengthMismatch(SqlError):
     sqlstate = "22026"
 
 
+class ZeroLengthCharacterString(SqlError):
+    """2200F: zero length character string."""
+
+    sqlstate = "2200F"
+
+
 class TrimError(SqlError):
     """22027: trim error."""
 
