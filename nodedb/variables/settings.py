@@ -20,6 +20,7 @@ from nodedb.variables.variable_values import (
     date_style,
     shown,
 )
+from sql.catalog.extension_variables import EXTENSION_VARIABLES
 from sql.errors import (
     CantChangeRuntimeParam,
     InsufficientPrivilege,
@@ -48,7 +49,7 @@ REPORTED: Final = (
 )
 
 
-BY_NAME: Final = {row[0].lower(): Variable(*row) for row in VARIABLES}
+BY_NAME: Final = {row[0].lower(): Variable(*row) for row in (*VARIABLES, *EXTENSION_VARIABLES)}
 _CUSTOM_NAME: Final = re.compile(r"[A-Za-z_][\w$]*(\.[A-Za-z_][\w$]*)+\Z")
 CHARACTERISTICS: Final = (
     "transaction_isolation",

@@ -2,26 +2,92 @@
 
 from __future__ import annotations
 
+from importlib.util import find_spec
 from typing import ClassVar, Final, NamedTuple
 
 from sql.catalog.base import DatabaseObject, Need
 
 
 class AvailableExtension(NamedTuple):
-    """What pg_available_extensions tells."""
+    """What PostgreSQL has in an extension's control file."""
 
     version: str
     comment: str
+    earlier: str = ""
+    """Versions, with blanks between, that may be asked for too. They have the same objects."""
+    trusted: bool = True
+    """Whether anybody may create it who may create schemas."""
+    requires: tuple[str, ...] = ()
     has_module: bool = True
-    """Whether it is in ``sql.extensions``."""
+    """Whether it is in ``sql.extensions``; the others belong to pg_catalog."""
+
+    @property
+    def versions(self) -> tuple[str, ...]:
+        """All that can be installed, the oldest first."""
+        return *self.earlier.split(), self.version
 
 
-EXTENSIONS: Final = {
-    "pg_cron": AvailableExtension("1.6", "Job scheduler for PostgreSQL", has_module=False),
-    "plpython3u": AvailableExtension(
-        "1.0", "PL/Python3U untrusted procedural language", has_module=False
+def module_path(name: str) -> str:
+    """Return what an extension's module is imported as."""
+    return f"sql.extensions.{name.replace('-', '_')}"
+
+
+_KNOWN: Final = {
+    "btree_gin": AvailableExtension(
+        "1.3", "support for indexing common datatypes in GIN", "1.0 1.1 1.2"
     ),
+    "btree_gist": AvailableExtension(
+        "1.7", "support for indexing common datatypes in GiST", "1.2 1.3 1.4 1.5 1.6"
+    ),
+    "citext": AvailableExtension(
+        "1.6", "data type for case-insensitive character strings", "1.4 1.5"
+    ),
+    "cube": AvailableExtension("1.5", "data type for multidimensional cubes", "1.2 1.3 1.4"),
+    "earthdistance": AvailableExtension(
+        "1.1",
+        "calculate great-circle distances on the surface of the Earth",
+        trusted=False,
+        requires=("cube",),
+    ),
+    "fuzzystrmatch": AvailableExtension(
+        "1.1", "determine similarities and distance between strings"
+    ),
+    "hstore": AvailableExtension(
+        "1.8", "data type for storing sets of (key, value) pairs", "1.4 1.5 1.6 1.7"
+    ),
+    "intarray": AvailableExtension(
+        "1.5", "functions, operators, and index support for 1-D arrays of integers", "1.2 1.3 1.4"
+    ),
+    "ltree": AvailableExtension("1.2", "data type for hierarchical tree-like structures", "1.1"),
+    "pg_cron": AvailableExtension(
+        "1.6", "Job scheduler for PostgreSQL", trusted=False, has_module=False
+    ),
+    "pg_stat_statements": AvailableExtension(
+        "1.10",
+        "track planning and execution statistics of all SQL statements executed",
+        "1.4 1.5 1.6 1.7 1.8 1.9",
+        trusted=False,
+    ),
+    "pg_trgm": AvailableExtension(
+        "1.6", "text similarity measurement and index searching based on trigrams", "1.3 1.4 1.5"
+    ),
+    "pgcrypto": AvailableExtension("1.3", "cryptographic functions"),
+    "plpython3u": AvailableExtension(
+        "1.0", "PL/Python3U untrusted procedural language", trusted=False, has_module=False
+    ),
+    "tablefunc": AvailableExtension(
+        "1.0", "functions that manipulate whole tables, including crosstab"
+    ),
+    "unaccent": AvailableExtension("1.1", "text search dictionary that removes accents"),
     "uuid-ossp": AvailableExtension("1.1", "generate universally unique identifiers (UUIDs)"),
+    "vector": AvailableExtension(
+        "0.8.0", "vector data type and ivfflat and hnsw access methods", trusted=False
+    ),
+}
+EXTENSIONS: Final = {
+    name: each
+    for name, each in _KNOWN.items()
+    if not each.has_module or find_spec(module_path(name))
 }
 """Besides plpgsql, which every database has."""
 
@@ -32,7 +98,12 @@ class Extension(DatabaseObject, frozen=True, kw_only=True):
     NAMES: ClassVar[str] = "extension"
 
     member_ids: tuple[int, ...] = ()
+    home_id: int = 0
+    """The schema of its members; 0 stands for pg_catalog."""
+    installed_version: str = ""
+    """Empty for an extension that has only ever had one."""
+    required_ids: tuple[int, ...] = ()
 
     def needs(self) -> list[Need]:
-        """Return its members, none of which may be dropped by itself."""
-        return [Need(member_id) for member_id in self.member_ids]
+        """Return its schema, other extensions, and its members, which cannot go by themselves."""
+        return [Need(each) for each in (*self.member_ids, self.home_id, *self.required_ids)]

@@ -179,7 +179,8 @@ def _has_same_fields(one: SqlType, other: SqlType) -> bool:
 def _sargable(condition: Any, own: set[int]) -> list[Sargable] | None:
     kind = type(condition)
     if kind is b.CallExpr and condition.operator is not None and len(condition.args) == 2:
-        return _sargable_call(condition, own) if condition.operator.is_builtin else None
+        is_known = condition.operator.is_builtin or condition.operator.comparison
+        return _sargable_call(condition, own) if is_known else None
     if kind is b.NullTestExpr and isinstance(condition.operand, b.ColumnVar):  # noqa: SIM102
         if condition.operand.id in own and not condition.row:
             word = "not null" if condition.negated else "null"
@@ -206,7 +207,7 @@ def _sargable_call(condition: b.CallExpr, own: set[int]) -> list[Sargable] | Non
     assert operator is not None
     left, right = condition.args
     left_column, right_column = _own_column(left, own), _own_column(right, own)
-    if operator.name in PREFIXES and left_column is not None:
+    if operator.name in PREFIXES and operator.is_builtin and left_column is not None:
         return _text_range(condition, left_column, right, own)
     if operator.right is INET:
         if operator.name in {"<<", "<<="} and left_column is not None:

@@ -501,7 +501,7 @@ def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
 def _comparison(condition: b.CallExpr, origins: ColumnOrigins) -> float:
     assert condition.operator is not None
     name, comparison = condition.operator.name, condition.operator.comparison
-    if not condition.operator.is_builtin:
+    if not condition.operator.is_builtin and not comparison:
         return OTHER_DEFAULT
     if name in {"<<", "<<=", ">>", ">>="}:
         return INSIDE_DEFAULT

@@ -39,6 +39,14 @@ class Storage(NamedTuple):
     from_stored: Callable[[Any], Datum]
 
 
+class Subscripts(NamedTuple):
+    """``value[key]``, where key and element are texts. NULLs are given too, but to ``get``."""
+
+    get: Callable[[Datum, str], str | None]
+    put: Callable[[Datum | None, str | None, str | None], Datum]
+    """Takes the value, the element and the key."""
+
+
 class TypeMethods(NamedTuple):
     """All that makes a base type. Its datums are immutable, hashable and can be pickled."""
 
@@ -51,6 +59,11 @@ class TypeMethods(NamedTuple):
     storage: Storage | None = None
     """None for datums that are ``str``, ``bytes`` or numbers."""
     category: str = "U"
+    subscripts: Subscripts | None = None
+    is_text: bool = False
+    """Whether its datums are those of text, so that casts need no function."""
+    prefix: str = ""
+    """What the names of its input and output functions begin with, if not ``name_``."""
 
 
 class ExtensionType(SqlType):
@@ -65,3 +78,13 @@ class ExtensionType(SqlType):
     def made_of(self) -> tuple[object, ...]:
         """Return its methods."""
         return (self.methods,)
+
+
+def bytes_key(data: bytes) -> bytes:
+    """Return bytes for ``Order.key_bytes`` that compare as ``data`` does."""
+    return data.replace(b"\0", b"\0\xff") + b"\0\x01"
+
+
+def is_text_like(sql_type: SqlType) -> bool:
+    """Tell whether a type is an extension's that has the datums of text."""
+    return isinstance(sql_type, ExtensionType) and sql_type.methods.is_text

@@ -26,6 +26,7 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.types.catalog import ANY, BOOL, INT4, RECORD, is_row, known_type
+from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
@@ -122,7 +123,8 @@ def _check_binary(env: DdlEnvironment, source: SqlType, target: SqlType) -> None
     if "d" in kinds:
         raise InvalidObjectDefinition("domain data types must not be marked binary-compatible")
     is_new = source is not target and cast_between(env, source.oid, target.oid) is None
-    if is_new and not any({source.name, target.name} <= alike for alike in _SAME_DATUMS):
+    names = {"text" if is_text_like(each) else each.name for each in (source, target)}
+    if is_new and not any(names <= alike for alike in _SAME_DATUMS):
         shown = shown_types(env, source.oid, target.oid, separator=" to ")
         raise FeatureNotSupported(
             f"a cast from {shown} WITHOUT FUNCTION is not supported", hint="Use WITH INOUT."

@@ -63,7 +63,7 @@ def pg_extension(view: CatalogView) -> Iterator[Record]:
 def pg_available_extensions(view: CatalogView) -> Iterator[Record]:
     """List the extensions that can be named in CREATE EXTENSION; each has one version."""
     installed = {extension.name for extension in _installed(view)}
-    for name, (version, comment, _) in ALL_EXTENSIONS.items():
+    for name, (version, comment, *_) in ALL_EXTENSIONS.items():
         yield {
             "name": name,
             "version": version,
