@@ -6,6 +6,7 @@ the rest takes a stored form:
 =================  ==============================================
 numeric            its text, which keeps the scale
 timetz, interval   array of their integers
+geometric types    array of their numbers (``sql.types.plane``)
 ranges             ``[lower, upper, flags]``, bounds in stored form
 multiranges        array of ranges
 composites         array of all attributes there have been so far, dropped ones too
@@ -64,6 +65,7 @@ _CONVERSIONS: Final[dict[SqlType, _Conversion]] = {
     catalog.TIMETZ: _Conversion(tuple, tuple),
     catalog.INTERVAL: _Conversion(tuple, tuple),
     catalog.RECORD: _Conversion(tuple, tuple),
+    **dict.fromkeys(catalog.GEOMETRIC_TYPES, _Conversion(tuple, tuple)),
 }
 
 

@@ -12,9 +12,15 @@ from sql.ast.query import Subscript
 from sql.binder.bound import BoundExpr, CallExpr, CastExpr, Const, FieldExpr
 from sql.binder.coerce import as_base, coerce, coerce_with_typmod
 from sql.binder.row_shapes import record_shape, renewed
-from sql.binder.subscripts import bind_jsonb_subscript, bind_subscript_index, subscripted
+from sql.binder.subscripts import (
+    bind_jsonb_subscript,
+    bind_part_subscripts,
+    bind_subscript_index,
+    subscripted,
+)
 from sql.catalog.row_types import fields_of
 from sql.errors import DatatypeMismatch, UndefinedColumn
+from sql.functions.geometry.parts import PART_TYPES, no_slices, part_setter
 from sql.functions.rows import field_setter
 from sql.functions.subscripts import (
     array_element_setter,
@@ -89,6 +95,10 @@ def _by_subscripts(outer: PathStep, subscripts: tuple[Subscript, ...], span: Spa
             place = sliced.upper or sliced.lower or sliced
             raise DatatypeMismatch("jsonb subscript does not support slices", span=place.span)
         return PathStep(outer.name, JSONB, NO_TYPMOD, subscripts)
+    if base in PART_TYPES:
+        if sliced is not None:
+            raise no_slices()
+        return PathStep(outer.name, PART_TYPES[base], NO_TYPMOD, subscripts)
     if base.element is None:
         raise DatatypeMismatch(
             f"cannot subscript type {base.display_name} because it does not support subscripting",
@@ -155,6 +165,9 @@ def _with_element(
     if old.type is JSONB:
         indexes = [bind_jsonb_subscript(state, part, scope) for part in subscripts]
         function = jsonb_setter(tuple(index.type for index in indexes))
+    elif old.type in PART_TYPES:
+        indexes = bind_part_subscripts(state, subscripts, scope)
+        function = part_setter(old.type, len(indexes))
     elif not any(part.is_slice for part in subscripts):
         indexes = [bind_subscript_index(state, p.lower, scope) for p in subscripts if p.lower]
         function = array_element_setter(old.type, len(indexes))

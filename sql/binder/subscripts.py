@@ -1,4 +1,4 @@
-"""``value[i]`` and ``value[a:b]``: of arrays, jsonb and names.
+"""``value[i]`` and ``value[a:b]``: of arrays, jsonb, names and shapes.
 
 Source: PostgreSQL docs, "Arrays": "Accessing Arrays"; "JSON Types": "jsonb Subscripting".
 """
@@ -14,6 +14,7 @@ from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.name_subscript import name_character
 from sql.binder.tree import location
 from sql.errors import DatatypeMismatch
+from sql.functions.geometry.parts import PART_TYPES, no_slices, part_getter
 from sql.functions.subscripts import JSONB_GETTERS, check_subscript_count
 from sql.types.catalog import INT4, JSONB, NAME, TEXT, UNKNOWN
 from sql.types.domains import base_typmod
@@ -46,6 +47,10 @@ def subscripted(
         return _jsonb_subscripts(state, operand, chain, scope)
     if operand.type is NAME and len(chain) == 1:
         return bind(state, name_character(chain[0]), scope)
+    if operand.type in PART_TYPES:
+        indexes = bind_part_subscripts(state, chain, scope)
+        getter = part_getter(operand.type, len(indexes))
+        return CallExpr(getter, (operand, *indexes), getter.return_type, span=location(operand))
     if operand.type.element is None:
         raise DatatypeMismatch(
             f"cannot subscript type {operand.type.display_name} "
@@ -73,6 +78,16 @@ def bind_subscript_index(state: BindState, node: Expression, scope: Scope) -> Bo
     if not state.resolver.can_coerce(bound.type, INT4, "assignment"):
         raise DatatypeMismatch("array subscript must have type integer", span=location(bound))
     return coerce(state, bound, INT4, "assignment")
+
+
+def bind_part_subscripts(
+    state: BindState, chain: Sequence[Subscript], scope: Scope
+) -> list[BoundExpr]:
+    """Bind the subscripts of a geometric value; 0A000 for a slice."""
+    check_subscript_count(len(chain))
+    if any(part.is_slice for part in chain):
+        raise no_slices()
+    return [bind_subscript_index(state, part.lower, scope) for part in chain if part.lower]
 
 
 def _jsonb_subscripts(

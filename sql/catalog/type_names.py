@@ -18,13 +18,6 @@ if TYPE_CHECKING:
 _UNSUPPORTED = frozenset(
     (
         "xml",
-        "point",
-        "line",
-        "lseg",
-        "box",
-        "path",
-        "polygon",
-        "circle",
         "tsvector",
         "tsquery",
     )

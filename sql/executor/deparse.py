@@ -98,9 +98,9 @@ class Deparser:
         return self.column_name(expression.id, name)
 
     def _call(self, expression: b.CallExpr) -> str:
-        if expression.function.name == "jsonb_subscript":
-            container, step = expression.args
-            return f"{self.write(container)}[{self.write(step)}]"
+        if expression.function.name in ("jsonb_subscript", "geometric_subscript"):
+            container, *steps = expression.args
+            return self.write(container) + "".join(f"[{self.write(step)}]" for step in steps)
         if expression.operator is None:
             return f"{expression.function.short_name}({self.list(expression.args)})"
         name = expression.operator.name

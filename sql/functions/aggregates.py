@@ -18,7 +18,7 @@ from sql.errors import (
     NullValueNotAllowed,
     NumericValueOutOfRange,
 )
-from sql.functions.arithmetic import check_int, float_add, round_float4
+from sql.functions.arithmetic import check_int, round_float4
 from sql.functions.bit_strings import bits_and, bits_or, bits_xor
 from sql.functions.context import check_buffer
 from sql.functions.implementation import AggregateImplementation, register_aggregate
@@ -29,6 +29,7 @@ from sql.types.array import DIMENSIONS_MAX, EMPTY_ARRAY, ArrayValue, too_many_di
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import type_by_name
 from sql.types.compare import compare
+from sql.types.floats import float_add
 
 _NATIVE_ORDER: Final = (
     "int8",

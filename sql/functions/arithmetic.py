@@ -18,6 +18,14 @@ from sql.errors import DivisionByZero, NumericValueOutOfRange
 from sql.functions.implementation import implements, register
 from sql.functions.inline import inline_global
 from sql.types import numeric
+from sql.types.floats import (
+    float_add,
+    float_divide,
+    float_multiply,
+    float_overflow,
+    float_subtract,
+    float_underflow,
+)
 
 INT_BOUNDS: Final = {
     2: (-0x8000, 0x7FFF),
@@ -158,16 +166,6 @@ def _int8_decrement(value: int) -> int:
     return check_int(value - 1, 8)
 
 
-def float_overflow() -> NoReturn:
-    """Raise 22003 for a float too large."""
-    raise NumericValueOutOfRange("value out of range: overflow")
-
-
-def float_underflow() -> NoReturn:
-    """Raise 22003 for a float that vanished."""
-    raise NumericValueOutOfRange("value out of range: underflow")
-
-
 def round_float4(value: float) -> float:
     """Round to single precision; 22003 where a finite, nonzero value becomes infinite or zero."""
     try:
@@ -177,46 +175,6 @@ def round_float4(value: float) -> float:
     if math.isinf(result) and not math.isinf(value):
         float_overflow()
     if result == 0.0 and value != 0.0:
-        float_underflow()
-    return result
-
-
-def float_add(a: float, b: float) -> float:
-    """Add with overflow check."""
-    result = a + b
-    if math.isinf(result) and not math.isinf(a) and not math.isinf(b):
-        float_overflow()
-    return result
-
-
-def float_subtract(a: float, b: float) -> float:
-    """Subtract with overflow check."""
-    result = a - b
-    if math.isinf(result) and not math.isinf(a) and not math.isinf(b):
-        float_overflow()
-    return result
-
-
-def float_multiply(a: float, b: float) -> float:
-    """Multiply with overflow and underflow check."""
-    result = a * b
-    if math.isinf(result) and not math.isinf(a) and not math.isinf(b):
-        float_overflow()
-    if result == 0.0 and a != 0.0 and b != 0.0:
-        float_underflow()
-    return result
-
-
-def float_divide(a: float, b: float) -> float:
-    """Divide with all checks; DivisionByZero (22012) except for NaN divided by zero."""
-    if b == 0.0:
-        if a != a:  # noqa: PLR0124
-            return a
-        raise DivisionByZero("division by zero")
-    result = a / b
-    if math.isinf(result) and not math.isinf(a):
-        float_overflow()
-    if result == 0.0 and a != 0.0 and not math.isinf(b):
         float_underflow()
     return result
 

@@ -86,6 +86,17 @@ oid regnamespace 0 i b
 oid regrole 0 i b
 json jsonb 0 a i
 pg_node_tree text 0 i b
+point box 4091 a f
+lseg point 1532 e f
+path polygon 1449 a f
+box point 1534 e f
+box lseg 1541 e f
+box polygon 1448 a f
+box circle 1479 e f
+polygon point 1540 e f
+polygon path 1447 a f
+polygon box 1446 e f
+polygon circle 1474 e f
 cidr text 730 a f
 cidr inet 0 i b
 cidr bpchar 730 a f
@@ -100,6 +111,9 @@ float8 int2 237 a f
 float8 int4 317 a f
 float8 float4 312 a f
 float8 numeric 1743 a f
+circle point 1416 e f
+circle box 1480 e f
+circle polygon 1544 e f
 macaddr8 macaddr 4124 i f
 money numeric 3823 a f
 macaddr macaddr8 4123 i f

@@ -23,13 +23,14 @@ from sql.errors import (
     NullValueNotAllowed,
     NumericValueOutOfRange,
 )
-from sql.functions.arithmetic import check_int, float_overflow, float_underflow
+from sql.functions.arithmetic import check_int
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements, register
 from sql.types import numeric
 from sql.types.array import ArrayValue
 from sql.types.base import SqlType
 from sql.types.compare import compare
+from sql.types.floats import float_overflow, float_underflow
 
 _OUT_OF_DOMAIN: Final = "input is out of range"
 

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, Final
 
-from sql.functions.arithmetic import float_overflow
 from sql.functions.implementation import AggregateImplementation, register_aggregate
 from sql.types import numeric
+from sql.types.floats import float_overflow
 
 _NAN: Final = Decimal("NaN")
 _ZERO: Final = Decimal(0)

@@ -18,14 +18,16 @@ _SENT_TYPES: Final = (
     "bool", "bytea", "char", "date", "float4", "float8", "int2", "int4", "int8", "interval",
     "numeric", "oid", "text", "time", "timestamp", "timestamptz", "timetz", "uuid", "varchar",
     "bpchar", "name", "pg_lsn", "xid", "xid8", "jsonb", "json", "bit", "varbit",
+    "point", "lseg", "path", "box", "poly", "line", "circle",
 )  # fmt: skip
 
 
 def _register_senders() -> None:
     """``int8send``, ``uuid_send``...: what the type looks like in a binary result."""
     for name in _SENT_TYPES:
+        taken = "polygon" if name == "poly" else name
         for middle in ("", "_"):
-            signature = SIGNATURE_BY_KEY.get(f"{name}{middle}send({name})")
+            signature = SIGNATURE_BY_KEY.get(f"{name}{middle}send({taken})")
             if signature is not None:
                 assert signature.result is BYTEA
                 register(signature.key, binary_output(signature.arguments[0]))

@@ -25,6 +25,7 @@ interval           ``tuple[int, int, int]``: months, days, microseconds
 uuid               ``bytes`` of 16
 inet, cidr         ``bytes`` in the order of the addresses (sql.types.network)
 macaddr, macaddr8  ``bytes`` of 6 or 8
+geometric types    ``tuple`` of their numbers (sql.types.plane)
 json               ``str``, as written
 jsonb              ``str`` in PostgreSQL's canonical output form (keys by length then bytes,
                    ``", "``, ``": "``)

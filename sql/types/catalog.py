@@ -51,6 +51,15 @@ NUMERIC: Final = SqlType(1700, "numeric", -1, "N")
 UUID: Final = SqlType(2950, "uuid", 16, "U")
 JSONB: Final = SqlType(3802, "jsonb", -1, "U")
 JSONPATH: Final = SqlType(4072, "jsonpath", -1, "U")
+POINT: Final = SqlType(600, "point", 16, "G")
+LSEG: Final = SqlType(601, "lseg", 32, "G")
+PATH: Final = SqlType(602, "path", -1, "G")
+BOX: Final = SqlType(603, "box", 32, "G")
+BOX.delimiter = ";"
+POLYGON: Final = SqlType(604, "polygon", -1, "G")
+LINE: Final = SqlType(628, "line", 24, "G")
+CIRCLE: Final = SqlType(718, "circle", 24, "G")
+GEOMETRIC_TYPES: Final = (POINT, LSEG, PATH, BOX, POLYGON, LINE, CIRCLE)
 LONG_TYPES: Final = (TEXT, VARCHAR, BPCHAR, JSON, JSONB, BYTEA)
 """Their datums are one ``str`` or ``bytes`` of any length, which storage may keep apart."""
 RECORD: Final = SqlType(2249, "record", -1, "P", kind="p")
@@ -140,6 +149,13 @@ _ARRAY_OIDS: Final = (
     (JSON, 199),
     (FLOAT4, 1021),
     (FLOAT8, 1022),
+    (POINT, 1017),
+    (LSEG, 1018),
+    (PATH, 1019),
+    (BOX, 1020),
+    (POLYGON, 1027),
+    (LINE, 629),
+    (CIRCLE, 719),
     (MONEY, 791),
     (MACADDR8, 775),
     (MACADDR, 1040),
@@ -215,6 +231,7 @@ BASE_TYPES: Final = (
     PG_NODE_TREE,
     FLOAT4,
     FLOAT8,
+    *GEOMETRIC_TYPES,
     MONEY,
     MACADDR8,
     MACADDR,

@@ -17,6 +17,7 @@ from sql.types.catalog import (
     BPCHAR,
     FLOAT4,
     FLOAT8,
+    GEOMETRIC_TYPES,
     INTERVAL,
     JSONB,
     NUMERIC,
@@ -207,7 +208,9 @@ def compatible(left: SqlType, right: SqlType) -> bool:
     return any(left.name in family and right.name in family for family in _FAMILIES)
 
 
-_WITHOUT_EQUALITY: Final = frozenset(("json", "jsonpath", "refcursor"))
+_WITHOUT_EQUALITY: Final = frozenset(
+    ("json", "jsonpath", "refcursor", *(shape.name for shape in GEOMETRIC_TYPES))
+)
 _WITHOUT_ORDER: Final = _WITHOUT_EQUALITY | {"xid", "cid", "aclitem", "pg_node_tree"}
 
 

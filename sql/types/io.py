@@ -91,6 +91,7 @@ from sql.types.datetime_output import (
 )
 from sql.types.domains import DomainType
 from sql.types.enums import EnumType
+from sql.types.geometry import GEOMETRIC_FORMS
 from sql.types.interval import FULL_RANGE, interval_text, read_interval
 from sql.types.json import jsonb_in, validate_json
 from sql.types.jsonpath import jsonpath_in, jsonpath_recv, jsonpath_send
@@ -504,6 +505,9 @@ for _oid_like in (
 ):
     _BINARY_INPUT[_oid_like] = _oid_recv
     _BINARY_OUTPUT[_oid_like] = _oid_send
+for _shape, _forms in GEOMETRIC_FORMS.items():
+    _PLAIN_INPUT[_shape] = _ignoring_typmod(_forms.read)
+    _BINARY_INPUT[_shape], _BINARY_OUTPUT[_shape] = _forms.receive, _forms.send
 
 _REG_KINDS: Final = {
     REGPROC: "function",
@@ -650,6 +654,8 @@ def _make_text_output(sql_type: SqlType, context: FormatContext) -> TextOutput:
         return _make_enum_output(sql_type, context)
     if isinstance(sql_type, ExtensionType):
         return sql_type.methods.write
+    if sql_type in GEOMETRIC_FORMS:
+        return GEOMETRIC_FORMS[sql_type].writer(_scalar.float8_writer(context.extra_float_digits))
     style, order = context.date_form, context.date_order
     match sql_type.name:
         case "float4":

@@ -25,7 +25,7 @@ NAME_BYTES_MAX: Final = 63
 _SPACE: Final = " \t\n\r\f\v"
 _INTEGER: Final = re.compile(r"([ \t\n\r\f\v]*[+-]?[0-9]+)([ \t\n\r\f\v]*)")
 _DIGITS: Final = re.compile(r"[+-]?[0-9]+")
-_FLOAT: Final = re.compile(
+FLOAT_PATTERN: Final = re.compile(
     r"[+-]?(?:(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?"
     r"|(?P<hex>0[xX](?:[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][+-]?[0-9]+)?)"
     r"|(?P<word>nan|inf(?:inity)?))",
@@ -148,7 +148,7 @@ def lenient_reader(bits: int) -> Callable[[str], int]:
 def float_in(text: str, type_name: str = "double precision") -> float:
     """Read a float8. Raises 22P02, and 22003 for values too large or too near to zero."""
     stripped = text.strip(_SPACE)
-    match = _FLOAT.fullmatch(stripped)
+    match = FLOAT_PATTERN.fullmatch(stripped)
     if match is None:
         raise invalid_syntax(type_name, text)
     if match["word"] is not None:

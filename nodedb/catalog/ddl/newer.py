@@ -39,6 +39,13 @@ _NAMES: Final = {
     for one in (sql_type, sql_type.array)
     if one is not None
 }
+_SEARCH_TYPES: Final = (*types.GEOMETRIC_TYPES,)
+_SEARCH_TYPE_NAMES: Final = {
+    one.oid: one.display_name
+    for sql_type in _SEARCH_TYPES
+    for one in (sql_type, sql_type.array)
+    if one is not None
+}
 
 
 def newer_feature(descriptor: AnyDescriptor | None) -> str:
@@ -58,6 +65,9 @@ def search_feature(descriptor: AnyDescriptor | None) -> str:
     """Name what in a definition needs ``SEARCH_VERSION``, "" if nothing does."""
     if isinstance(descriptor, BaseType) or (isinstance(descriptor, Routine) and descriptor.library):
         return "an extension's module"
+    for need in () if descriptor is None else descriptor.needs():
+        if need.on in _SEARCH_TYPE_NAMES:
+            return f"type {_SEARCH_TYPE_NAMES[need.on]}"
     return ""
 
 
