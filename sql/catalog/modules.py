@@ -18,6 +18,7 @@ from sql.errors import UndefinedFile, UndefinedFunction
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sql.catalog.operator_classes import AccessMethod, OperatorClass
     from sql.types.methods import TypeMethods
 
 LIBRARY_FOLDER: Final = "$libdir/"
@@ -41,6 +42,9 @@ class Module:
         """These are made before the script runs."""
         self.functions: dict[str, ModuleFunction] = {}
         self.script: list[str] = []
+        self.access_methods: list[AccessMethod] = []
+        self.operator_classes: list[OperatorClass] = []
+        """Both are in a database, and in the extension's schema, as long as the extension is."""
 
     def function(
         self,

@@ -1,0 +1,104 @@
+"""Questions to an inverted index, which knows for each token the rows that have it.
+
+A token is any string of bytes, and as a query it asks for the rows that have it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+
+@dataclass(frozen=True, slots=True)
+class Between:
+    """Rows with a token from ``start`` up to but without ``end``; None: to the last token."""
+
+    start: bytes
+    end: bytes | None
+
+
+@dataclass(frozen=True, slots=True)
+class AtLeast:
+    """Rows that ``count`` of the parts find, or more. Make it by the functions below."""
+
+    count: int
+    parts: tuple[TokenQuery, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Without:
+    """Rows that ``kept`` finds and ``removed`` does not, which must find no row too many."""
+
+    kept: TokenQuery
+    removed: TokenQuery
+
+
+TokenQuery = bytes | Between | AtLeast | Without
+EVERYTHING: Final = AtLeast(0, ())
+"""The index is of no help: the table is read, so rows without any token are found too."""
+NOTHING: Final = AtLeast(1, ())
+
+
+class Exact(NamedTuple):
+    """A query that finds just the rows for which the operator is true: they are not tested again.
+
+    That counts where the key is a costly expression.
+    """
+
+    query: TokenQuery
+
+
+class Region(NamedTuple):
+    """Rows for a search of nearest neighbours, which reads regions in the order of their bounds.
+
+    Regions may overlap. Each row must be in one whose bound is not above the row's distance, also
+    after a region is replaced by its parts. Rows that are in none come last.
+    """
+
+    bound: float
+    query: TokenQuery
+    parts: Callable[[], Iterable[Region]] | None = None
+    """Asked for instead if the query, a ``Between``, finds many rows."""
+
+
+def starting_with(prefix: bytes) -> Between:
+    """Ask for the rows with a token that begins so."""
+    stem = prefix.rstrip(b"\xff")
+    return Between(prefix, stem[:-1] + bytes((stem[-1] + 1,)) if stem else None)
+
+
+def at_least(count: int, parts: Iterable[TokenQuery]) -> TokenQuery:
+    """Ask for the rows that so many of the parts find; a part that is given twice counts twice."""
+    given = list(parts)
+    count -= given.count(EVERYTHING)
+    left = tuple(part for part in given if part not in (EVERYTHING, NOTHING))
+    if count <= 0:
+        return EVERYTHING
+    if count > len(left):
+        return NOTHING
+    return left[0] if len(left) == 1 else AtLeast(count, left)
+
+
+def all_of(parts: Iterable[TokenQuery]) -> TokenQuery:
+    """Ask for the rows that all parts find."""
+    flat: dict[TokenQuery, None] = {}
+    for part in parts:
+        if isinstance(part, AtLeast) and part.count == len(part.parts):
+            flat.update(dict.fromkeys(part.parts))
+        else:
+            flat[part] = None
+    return at_least(len(flat), flat)
+
+
+def any_of(parts: Iterable[TokenQuery]) -> TokenQuery:
+    """Ask for the rows that one of the parts finds."""
+    flat: dict[TokenQuery, None] = {}
+    for part in parts:
+        if isinstance(part, AtLeast) and part.count == 1:
+            flat.update(dict.fromkeys(part.parts))
+        else:
+            flat[part] = None
+    return at_least(1, flat)
