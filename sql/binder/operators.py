@@ -11,7 +11,14 @@ from sql.binder.bound import BoundExpr, CallExpr, Const
 from sql.binder.candidates import Candidate, without_hidden
 from sql.binder.coerce import coerce
 from sql.binder.polymorphism import POLYMORPHIC
-from sql.binder.user_routines import FORMS_MAX, check_schema, function_for, on_path, type_of
+from sql.binder.user_routines import (
+    FORMS_MAX,
+    check_schema,
+    comparison_of,
+    function_for,
+    on_path,
+    type_of,
+)
 from sql.catalog.routines import UserOperator
 from sql.errors import (
     AmbiguousFunction,
@@ -107,13 +114,22 @@ def _user_operator(
     if function.returns_set:
         raise FeatureNotSupported("operators that return a set are not supported", span=span)
     state.note_call(function)
-    return _operator_over(operator.id, operator.name, function)
+    comparison = comparison_of(state.catalog, operator.function_id)
+    return _operator_over(operator.id, operator.name, function, comparison)
 
 
 @lru_cache(FORMS_MAX)
-def _operator_over(oid: int, name: str, function: Function) -> Operator:
+def _operator_over(oid: int, name: str, function: Function, comparison: str) -> Operator:
     *left, right = function.arg_types
-    return Operator(oid, name, left[0] if left else None, right, function, is_builtin=False)
+    return Operator(
+        oid,
+        name,
+        left[0] if left else None,
+        right,
+        function,
+        comparison=comparison,
+        is_builtin=False,
+    )
 
 
 def make_operator(

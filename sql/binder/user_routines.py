@@ -203,6 +203,14 @@ def function_for(catalog: Catalog, function_id: int, actual: Types) -> Function:
     return function_of(catalog, routine_call(routine, deduction))
 
 
+def comparison_of(catalog: Catalog, function_id: int) -> str:
+    """Return what an extension's function is in the order of its type, as ``Operator`` has it."""
+    routine = catalog.snapshot.routine(function_id)
+    if routine is None or not routine.library:
+        return ""
+    return load_module(routine.library).compared.get(routine.source, "")
+
+
 def user_cast(
     catalog: Catalog, source: SqlType, target: SqlType, asked: CastContext
 ) -> Cast | None:

@@ -9,19 +9,31 @@ Source: PostgreSQL docs, "C-Language Functions", "Packaging Related Objects into
 from __future__ import annotations
 
 import importlib
+import operator
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from sql.ast.deparse_names import quote_literal
-from sql.catalog.extensions import EXTENSIONS
+from sql.catalog.extensions import EXTENSIONS, module_path
 from sql.errors import UndefinedFile, UndefinedFunction
+from sql.types.base import NO_TYPMOD
+from sql.types.catalog import INT4
+from sql.types.io import text_input
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.catalog.operator_classes import AccessMethod, OperatorClass
+    from sql.types.array import ArrayValue
     from sql.types.methods import TypeMethods
 
 LIBRARY_FOLDER: Final = "$libdir/"
+COMPARISONS: Final = ("=", "<>", "<", "<=", ">", ">=")
+_TESTS: Final = ("eq", "ne", "lt", "le", "gt", "ge")
+_COMMUTATORS: Final = (0, 1, 4, 5, 2, 3)
+_NEGATORS: Final = (1, 0, 5, 4, 3, 2)
+_ESTIMATORS: Final = ("eq", "neq", "scalarlt", "scalarle", "scalargt", "scalarge")
+"""These four go with ``COMPARISONS``; numbers are places in it."""
 _Code = TypeVar("_Code", bound="Callable[..., Any]")
 
 
@@ -42,6 +54,10 @@ class Module:
         """These are made before the script runs."""
         self.functions: dict[str, ModuleFunction] = {}
         self.script: list[str] = []
+        self.type_functions: dict[str, tuple[str, ...]] = {}
+        """By type: the symbols for input, output, receive, send and modifiers; "" for none."""
+        self.compared: dict[str, str] = {}
+        """By symbol: which of ``COMPARISONS`` a function is in its type's order."""
         self.access_methods: list[AccessMethod] = []
         self.operator_classes: list[OperatorClass] = []
         """Both are in a database, and in the extension's schema, as long as the extension is."""
@@ -60,7 +76,7 @@ class Module:
 
         def decorate(code: _Code) -> _Code:
             for declaration in declarations:
-                symbol = declaration.partition(" RETURNS ")[0]
+                symbol = _symbol(declaration)
                 assert symbol not in self.functions, symbol
                 self.functions[symbol] = ModuleFunction(code, context, types)
                 self.script.append(
@@ -76,6 +92,58 @@ class Module:
         items = left and f"LEFTARG = {left}", f"RIGHTARG = {right}", f"FUNCTION = {function}", more
         self.script.append(f"CREATE OPERATOR {name} ({', '.join(filter(None, items))})")
 
+    def comparisons(
+        self,
+        name: str,
+        *,
+        prefix: str = "",
+        names: tuple[str, ...] = COMPARISONS,
+        extremes: bool = False,
+    ) -> None:
+        """Add the operators of a type's ``Order``, which indexes and joins then serve.
+
+        Their functions are ``name_eq`` and so on, and ``name_cmp``, unless a ``prefix`` is given.
+        ``names`` are the operators', "" for one that is left out. ``extremes`` adds min and max.
+        """
+        order = self.types[name].order
+        assert order is not None, name
+        prefix, pair = prefix or f"{name}_", f"({name}, {name})"
+        for at, shown in enumerate(names):
+            if not shown:
+                continue
+            function = prefix + _TESTS[at]
+            test = _by_key(getattr(operator, _TESTS[at]), order.sort_key)
+            self.function(f"{function}{pair} RETURNS boolean")(test)
+            self.compared[function + pair] = COMPARISONS[at]
+            more = (
+                f"COMMUTATOR = {names[_COMMUTATORS[at]]}, NEGATOR = {names[_NEGATORS[at]]},"
+                f" RESTRICT = {_ESTIMATORS[at]}sel, JOIN = {_ESTIMATORS[at]}joinsel"
+            )
+            self.operator(name, shown, name, function, more + ("" if at else ", HASHES, MERGES"))
+        self.function(f"{prefix}cmp{pair} RETURNS integer")(
+            _by_key(lambda left, right: (left > right) - (left < right), order.sort_key)
+        )
+        for aggregate, word, at in (("min", "smaller", 2), ("max", "larger", 4)) * extremes:
+            stays = self.functions[prefix + _TESTS[at] + pair].code
+            self.function(f"{prefix}{word}{pair} RETURNS {name}")(
+                lambda left, right, stays=stays: left if stays(left, right) else right
+            )
+            self.script.append(
+                f"CREATE AGGREGATE {aggregate}({name}) (SFUNC = {prefix}{word}, STYPE = {name},"
+                f" COMBINEFUNC = {prefix}{word}, SORTOP = {names[at]}, PARALLEL = SAFE)"
+            )
+
+    def declare_type_functions(self) -> None:
+        """Put each type's functions for input and output at the head of the script."""
+        rest, self.script = self.script, []
+        for name, methods in self.types.items():
+            forms = _type_functions(name, methods)
+            for declaration, code in forms.items():
+                if code is not None:
+                    self.function(declaration)(code)
+            self.type_functions[name] = tuple(_symbol(d) if forms[d] else "" for d in forms)
+        self.script += rest
+
     def find(self, symbol: str) -> ModuleFunction:
         """Return a function; UndefinedFunction (42883)."""
         if symbol not in self.functions:
@@ -85,10 +153,48 @@ class Module:
         return self.functions[symbol]
 
 
+def _symbol(declaration: str) -> str:
+    return declaration.partition(" RETURNS ")[0]
+
+
+def _type_functions(name: str, methods: TypeMethods) -> dict[str, Callable[..., Any] | None]:
+    prefix, modifier = methods.prefix or f"{name}_", methods.modifier
+    further = ", oid, integer" if modifier else ""
+
+    def read(text: str, _oid: int = 0, typmod: int = NO_TYPMOD) -> Any:
+        value = methods.read(text)
+        return modifier.apply(value, typmod) if modifier and typmod >= 0 else value
+
+    def encode(numbers: ArrayValue) -> int:
+        assert modifier is not None
+        read_number = text_input(INT4)
+        return modifier.encode(tuple(read_number(n or "", NO_TYPMOD) for n in numbers.elements))
+
+    return {
+        f"{prefix}in(cstring{further}) RETURNS {name}": read,
+        f"{prefix}out({name}) RETURNS cstring": methods.write,
+        f"{prefix}recv(internal{further}) RETURNS {name}": methods.receive,
+        f"{prefix}send({name}) RETURNS bytea": methods.send,
+        f"{prefix}typmod_in(text[]) RETURNS integer": encode if modifier else None,
+    }
+
+
+def _by_key(
+    test: Callable[[Any, Any], Any], key: Callable[[Any], Any] | None
+) -> Callable[[Any, Any], Any]:
+    return test if key is None else lambda left, right: test(key(left), key(right))
+
+
 def load_module(library: str) -> Module:
     """Return the module of an extension, by its name or its path; UndefinedFile (58P01)."""
     name = library.removeprefix(LIBRARY_FOLDER)
     if name not in EXTENSIONS or not EXTENSIONS[name].has_module:
         raise UndefinedFile(f'could not access file "{library}": No such file or directory')
-    found: Module = importlib.import_module(f"sql.extensions.{name.replace('-', '_')}").MODULE
+    return _imported(name)
+
+
+@cache
+def _imported(name: str) -> Module:
+    found: Module = importlib.import_module(module_path(name)).MODULE
+    found.declare_type_functions()
     return found
