@@ -653,7 +653,10 @@ def _make_text_output(sql_type: SqlType, context: FormatContext) -> TextOutput:
     if isinstance(sql_type, EnumType):
         return _make_enum_output(sql_type, context)
     if isinstance(sql_type, ExtensionType):
-        return sql_type.methods.write
+        make_writer = sql_type.methods.write_floats
+        if make_writer is None:
+            return sql_type.methods.write
+        return make_writer(_scalar.float8_writer(context.extra_float_digits))
     if sql_type in GEOMETRIC_FORMS:
         return GEOMETRIC_FORMS[sql_type].writer(_scalar.float8_writer(context.extra_float_digits))
     style, order = context.date_form, context.date_order

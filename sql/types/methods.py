@@ -64,6 +64,8 @@ class TypeMethods(NamedTuple):
     """Whether its datums are those of text, so that casts need no function."""
     prefix: str = ""
     """What the names of its input and output functions begin with, if not ``name_``."""
+    write_floats: Callable[[Callable[[float], str]], Callable[[Datum], str]] | None = None
+    """Makes ``write`` from the writer of float8, for texts that follow extra_float_digits."""
 
 
 class ExtensionType(SqlType):
