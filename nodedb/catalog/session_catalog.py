@@ -96,9 +96,9 @@ class SessionCatalog:
         """Return the same catalog with one more schema at the front of the search path."""
         return self._changed(self.user_id, (schema, *self.search_path))
 
-    def as_role(self, role_id: int) -> SessionCatalog:
-        """Return the catalog as another role sees it."""
-        return self._changed(role_id, self.search_path)
+    def as_role(self, role_id: int, path: tuple[str, ...] | None = None) -> SessionCatalog:
+        """Return the catalog as another role sees it, perhaps along another search path."""
+        return self._changed(role_id, self.search_path if path is None else path)
 
     def over(self, snapshot: CatalogSnapshot) -> SessionCatalog:
         """Return the session's view of another snapshot."""

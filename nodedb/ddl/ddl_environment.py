@@ -57,6 +57,7 @@ class SessionDdlEnvironment:
         self._session = session
         self._in_block = in_block
         self._first_schema = ""
+        self._script: tuple[int, tuple[str, ...]] | None = None
         self._seen = session.node.metadata.catalog
         """The catalog when the attempt began."""
         self._session_counts: list[dict[int, int]] | None = None
@@ -71,6 +72,8 @@ class SessionDdlEnvironment:
     def catalog(self) -> SessionCatalog:
         """The session's view over the overlay's present snapshot."""
         catalog = self._session.catalog()
+        if self._script is not None:
+            catalog = catalog.as_role(*self._script)
         return catalog.searching_first(self._first_schema) if self._first_schema else catalog
 
     @contextmanager
@@ -81,6 +84,15 @@ class SessionDdlEnvironment:
             yield
         finally:
             self._first_schema = before
+
+    @contextmanager
+    def running_script(self, role_id: int, path: tuple[str, ...]) -> Iterator[None]:
+        """Act as a role, with a search path, and check no routine's body meanwhile."""
+        before, self._script = self._script, (role_id, path)
+        try:
+            yield
+        finally:
+            self._script = before
 
     @property
     def overlay(self) -> CatalogOverlay:
@@ -161,7 +173,8 @@ class SessionDdlEnvironment:
 
     def validate_routine(self, routine_id: int) -> None:
         """Have its language check a routine that was just put."""
-        self._session.services.programs.validate(routine_id)
+        if self._script is None:
+            self._session.services.programs.validate(routine_id)
 
     async def count_sessions(self) -> None:
         """Have ``connections_to`` know of those at other processes."""

@@ -700,11 +700,14 @@ class Comment(Node, frozen=True):
 
 
 class CreateExtension(Node, frozen=True):
-    """``CREATE EXTENSION [IF NOT EXISTS] name``."""
+    """``CREATE EXTENSION [IF NOT EXISTS] name [SCHEMA s] [VERSION v] [CASCADE]``."""
 
     name: str
     if_not_exists: bool = False
     span: Span = NO_SPAN
+    schema: str = ""
+    version: str | None = None
+    cascade: bool = False
 
 
 class CreateEnum(Node, frozen=True):

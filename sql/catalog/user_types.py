@@ -42,6 +42,8 @@ class BaseType(_UserType, frozen=True, kw_only=True):
 
     library: str
     symbol: str
+    function_ids: tuple[int, ...] = ()
+    """Input, output, receive, send and input of modifiers, for pg_type; 0 for none."""
 
     def introduce(self) -> None:
         """Make the type known to the process."""

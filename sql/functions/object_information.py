@@ -18,7 +18,6 @@ from sql.errors import (
     InvalidTextRepresentation,
     UndefinedObject,
 )
-from sql.functions.descriptions import ALL_EXTENSIONS
 from sql.functions.implementation import implements, register
 from sql.functions.system_acl import PG_READ_ALL_STATS
 from sql.types.array import ArrayValue
@@ -255,8 +254,4 @@ def _nothing(*_arguments: object) -> None:
     return
 
 
-register(
-    "pg_available_extensions()",
-    lambda: [(name, each.version, each.comment) for name, each in ALL_EXTENSIONS.items()],
-)
 register("pg_safe_snapshot_blocking_pids(int4)", lambda _pid: ArrayValue((), (), ()))

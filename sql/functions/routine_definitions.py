@@ -109,7 +109,8 @@ def _quoted_body(routine: Routine) -> str:
     tag = "$procedure" if routine.kind == "procedure" else "$function"
     while tag in routine.source:
         tag += "x"
-    return f"AS {tag}${routine.source}{tag}$"
+    library = routine.library and f"{quote_literal(routine.library)}, "
+    return f"AS {library}{tag}${routine.source}{tag}$"
 
 
 def _options(routine: Routine) -> str:

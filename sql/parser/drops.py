@@ -110,6 +110,18 @@ class DropParser(EnumParser):
             details=details,
         )
 
+    def parse_any_object(self) -> tuple[str, QualifiedName, DropDetail]:
+        """Parse a kind of object, and what names one of them."""
+        for words, kind, form in _KINDS:
+            if not self.accept_all(*words.split()):
+                continue
+            if form == "names":
+                return kind, self.parse_dotted_name(), DropDetail()
+            if "name" in form:
+                return kind, self.parse_single_name(), DropDetail()
+            return kind, *self.parse_object(form)
+        raise self.unexpected()
+
     def parse_object(self, form: str) -> tuple[QualifiedName, DropDetail]:
         """Parse what names one object, in a form of ``_KINDS``."""
         match form:

@@ -12,7 +12,6 @@ from sql.ast.ddl import (
     AlterSettings,
     Comment,
     CreateDatabase,
-    CreateExtension,
     CreateSchema,
     CreateSequence,
     CreateStatistics,
@@ -60,7 +59,6 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("trusted",),
     ("procedural", "language"),
     ("language",),
-    ("extension",),
     ("assertion",),
 )
 _COMMENT_FORMS: Final[dict[str, tuple[ObjectKind, str]]] = {
@@ -267,21 +265,6 @@ class ObjectParser(DropParser):
             return False
         return self.parse_word_or_string()
 
-    def _create_extension(self, start: int) -> CreateExtension:
-        if_not_exists = self.accept_if_not_exists()
-        name = self.parse_name()
-        self.accept("with")
-        while not self.at_end():
-            word = self.expect_any(("schema", "version", "cascade", "from"))
-            if word == "schema":
-                self.parse_name()
-            elif word == "version":
-                self.parse_word_or_string()
-            elif word == "from":
-                message = "CREATE EXTENSION ... FROM is no longer supported"
-                raise self.not_supported_text(message, self.pos - 1)
-        return CreateExtension(name, if_not_exists, self.span(start))
-
     def _create_role(self, start: int) -> DdlStatement:
         kind = self.kinds[self.pos - 1]
         return self.parse_create_role(start, kind)  # type: ignore[arg-type]
@@ -474,7 +457,6 @@ class ObjectParser(DropParser):
         "statistics": _create_statistics,
         "schema": _create_schema,
         "database": _create_database,
-        "extension": _create_extension,
         "role": _create_role,
         "user": _create_role,
         "group": _create_role,

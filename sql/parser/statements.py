@@ -10,7 +10,7 @@ from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation,
 from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser import collections, definitions, enums, routines, schedules, triggers
+from sql.parser import collections, definitions, enums, extensions, routines, schedules, triggers
 from sql.parser.cursor import Productions
 from sql.parser.lexer import FREED_TOKENS
 from sql.parser.nesting import too_deep
@@ -30,6 +30,7 @@ class ParsedStatement(msgspec.Struct, frozen=True):
 
 class Parser(
     ObjectParser,
+    extensions.ExtensionParser,
     schedules.ScheduleParser,
     collections.CollectionParser,
     routines.RoutineParser,
@@ -184,6 +185,7 @@ _PRODUCTIONS: Final[Productions] = {
     **schedules.PRODUCTIONS,
     **collections.PRODUCTIONS,
     **enums.PRODUCTIONS,
+    **extensions.PRODUCTIONS,
     **definitions.PRODUCTIONS,
     **triggers.PRODUCTIONS,
 }

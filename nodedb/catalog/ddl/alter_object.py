@@ -69,7 +69,7 @@ async def alter_object(
                 require_create(env, found.schema_id, found.name)
             _put_as(env, replace(found, name=statement.new_name), is_moved=False)
         case SetSchema():
-            _move(env, found, statement.schema)
+            move_object(env, found, statement.schema)
         case AlterOwner():
             if isinstance(found, EventTrigger):
                 require_owner(env, found)
@@ -79,7 +79,8 @@ async def alter_object(
             env.overlay.put(_commented(env, found, statement))
 
 
-def _move(env: DdlEnvironment, found: AnyDescriptor, schema: str) -> None:
+def move_object(env: DdlEnvironment, found: AnyDescriptor, schema: str) -> None:
+    """Put an object other than a relation into another schema."""
     target = creation_schema(env, QualifiedName(found.name, schema))
     if target == found.parent_id:
         return

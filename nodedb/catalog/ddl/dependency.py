@@ -71,16 +71,24 @@ def dependents(snapshot: CatalogSnapshot, address: ObjectAddress) -> list[Depend
         case "object":
             found = snapshot.get(address.id)
             if isinstance(found, Schema):
-                return list(_in_schema(snapshot, found))
+                return [*_in_schema(snapshot, found), *_needing(snapshot, found)]
             assert found is not None, address
             keys = _keys_to(snapshot, found) if isinstance(found, Table) else ()
-            return [*keys, *_needing(snapshot, found)]
+            members = found.member_ids if isinstance(found, Extension) else ()
+            own = (Dependent(ObjectAddress("object", m), automatic=True, order=m) for m in members)
+            return [*keys, *own, *_needing(snapshot, found)]
         case "column":
             return list(_of_column(snapshot, address))
         case "constraint" | "index":
             return list(_of_key(snapshot, address))
         case "default" | "trigger" | "rule" | "statistics":
             return []
+
+
+def extension_of(snapshot: CatalogSnapshot, descriptor_id: int) -> Extension | None:
+    """Return the extension that an object is a member of."""
+    users = snapshot.users(descriptor_id, Extension)
+    return next((each for each in users if descriptor_id in each.member_ids), None)
 
 
 def _needing(
@@ -290,6 +298,14 @@ class DropPlan:
 
     def _visit(self, target: DropTarget) -> None:
         address = target.address
+        is_reached = address.kind == "object" and target.because is not None
+        if is_reached and (holder := extension_of(self.env.overlay.snapshot, address.id)):
+            # A member goes only with its extension, which alone is mentioned.
+            whole = ObjectAddress("object", holder.id)
+            if whole not in self._targets:
+                self._visit(target._replace(address=whole))
+                return
+            target = target._replace(automatic=True)
         known = self._targets.get(address)
         if known is not None:
             if target.automatic and not known.automatic and known.because is not None:
@@ -348,10 +364,10 @@ class DropPlan:
         """Raise 2BP01 for a member of an extension that is named without it."""
         named = {root.id for root in self.roots if root.kind == "object"}
         for number in sorted(named):
-            for extension in self.env.overlay.snapshot.users(number, Extension):
-                if extension.id not in named:
-                    shown = describe_address(self.env, ObjectAddress("object", number))
-                    raise required_by(shown, describe(self.env, extension))
+            extension = extension_of(self.env.overlay.snapshot, number)
+            if extension is not None and extension.id not in named:
+                shown = describe_address(self.env, ObjectAddress("object", number))
+                raise required_by(shown, describe(self.env, extension))
 
     def _cause(self, target: DropTarget) -> str:
         assert target.because is not None, target

@@ -56,6 +56,9 @@ class DdlEnvironment(Protocol):
     def search_first(self, schema: str) -> AbstractContextManager[None]:
         """Look names up in a schema before the search path, while the context lasts."""
 
+    def running_script(self, role_id: int, path: tuple[str, ...]) -> AbstractContextManager[None]:
+        """Act as a role, with a search path, and check no routine's body meanwhile."""
+
     @property
     def overlay(self) -> CatalogOverlay:
         """The transaction's catalog changes."""

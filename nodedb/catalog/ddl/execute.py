@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, assert_never
 
 from nodedb.catalog.ddl import (
     aggregates,
+    alter_extension,
     casts,
     collections,
     composites,
@@ -106,6 +107,7 @@ _HANDLERS: Final[Handlers] = {
     **aggregates.HANDLERS,
     **operators.HANDLERS,
     **casts.HANDLERS,
+    **alter_extension.HANDLERS,
     **event_triggers.HANDLERS,
     **schedules.HANDLERS,
     **collections.HANDLERS,

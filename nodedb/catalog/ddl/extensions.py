@@ -1,11 +1,11 @@
 """CREATE, DROP and COMMENT ON EXTENSION. An extension is a script, and what that has made.
 
-Source: PostgreSQL docs, "Packaging Related Objects into an Extension".
+Source: PostgreSQL docs, "Packaging Related Objects into an Extension", "CREATE EXTENSION".
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -13,92 +13,143 @@ from nodedb.catalog import acl
 from nodedb.catalog.ddl import pg_cron
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.dependency import CASCADE_HINT, drop_objects
-from nodedb.catalog.ddl.enums import require_free_type
-from nodedb.catalog.ddl.objects import creation_schema, describe, require_owner, skip_missing
-from sql.ast.query import QualifiedName
+from nodedb.catalog.ddl.extension_scripts import install_module, run_script
+from nodedb.catalog.ddl.objects import describe, is_temporary, require_owner, skip_missing
 from sql.catalog.descriptor import Schema
 from sql.catalog.extensions import EXTENSIONS, Extension
-from sql.catalog.modules import Module, load_module
 from sql.catalog.routines import Routine
-from sql.catalog.user_types import BaseType
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateObject,
     DuplicateSchema,
     FeatureNotSupported,
     InsufficientPrivilege,
+    InvalidParameterValue,
+    InvalidSchemaName,
     UndefinedObject,
 )
-from sql.parser import parse_statements
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from nodedb.catalog.ddl.environment import DdlEnvironment
-    from sql.ast.ddl import CreateExtension, DdlStatement, Drop
+    from nodedb.catalog.ddl.extension_scripts import Execute
+    from sql.ast.ddl import CreateExtension, Drop
 
 
 async def create_extension(
-    env: DdlEnvironment,
-    statement: CreateExtension,
-    execute: Callable[[DdlStatement, DdlEnvironment], Awaitable[str]],
+    env: DdlEnvironment, statement: CreateExtension, execute: Execute
 ) -> str:
     """CREATE EXTENSION; ``execute`` runs the statements of its script."""
     name = statement.name
+    check_name(name, "extension")
     if name == "plpgsql" or _find(env, name) is not None:
         error = DuplicateObject(f'extension "{name}" already exists')
         if not statement.if_not_exists:
             raise error
         env.notice("NOTICE", error.sqlstate, f"{error.message}, skipping")
-        return "CREATE EXTENSION"
-    if name not in EXTENSIONS:
+    elif name in EXTENSIONS:
+        await _create(env, statement, execute)
+    else:
         raise FeatureNotSupported(
             f'extension "{name}" is not available',
-            hint="The extension must first be installed on the system where PostgreSQL is running.",
+            hint=f"Available extensions: {', '.join(sorted(('plpgsql', *EXTENSIONS)))}.",
         )
-    if not env.catalog.is_superuser:
-        raise InsufficientPrivilege(
-            f'permission denied to create extension "{name}"',
-            hint="Must be superuser to create this extension.",
-        )
-    before = env.overlay.mark()
-    if EXTENSIONS[name].has_module:
-        module = load_module(name)
-        _create_types(env, module)
-        for parsed in parse_statements(";".join(module.script)):
-            await execute(cast("DdlStatement", parsed.statement), env)
+    return "CREATE EXTENSION"
+
+
+async def _create(env: DdlEnvironment, statement: CreateExtension, execute: Execute) -> Extension:
+    name, available = statement.name, EXTENSIONS[statement.name]
+    version, home_id = "", 0
+    if available.has_module:
+        version, home_id = _version(statement), home_schema(env, statement.schema)
+    required = [await _required(env, statement, each, execute) for each in available.requires]
+    require_right(env, name, "create")
+    before, mark = env.overlay.snapshot, env.overlay.mark()
+    if available.has_module:
+        await install_module(env, name, home_id, required, execute)
     elif name == "pg_cron":
         schema = "" if _has_cron_schema(env) else "CREATE SCHEMA cron;"
-        for parsed in parse_statements(schema + pg_cron.SCRIPT):
-            await execute(cast("DdlStatement", parsed.statement), env)
-    made = [new.id for old, new in env.overlay.changed_since(before) if new and not old]
+        await run_script(env, schema + pg_cron.SCRIPT, execute)
+    changed = (new.id for _, new in env.overlay.changed_since(mark) if new)
     extension = Extension(
         id=env.overlay.allocate_id(),
         name=name,
         owner=env.catalog.user_id,
         database_id=env.catalog.database_id,
-        comment=EXTENSIONS[name].comment,
-        member_ids=tuple(sorted(made)),
+        comment=available.comment,
+        member_ids=tuple(number for number in changed if before.get(number) is None),
+        home_id=home_id,
+        installed_version=version,
+        required_ids=tuple(each.id for each in required),
     )
     env.overlay.put(extension)
-    return "CREATE EXTENSION"
+    return extension
 
 
-def _create_types(env: DdlEnvironment, module: Module) -> None:
-    for name in module.types:
-        schema_id = creation_schema(env, QualifiedName(name))
-        require_free_type(env, schema_id, name)
-        env.overlay.put(
-            BaseType(
-                array_id=env.overlay.allocate_id(),
-                id=env.overlay.allocate_id(),
-                name=name,
-                owner=env.catalog.user_id,
-                schema_id=schema_id,
-                library=module.name,
-                symbol=name,
-            )
+async def _required(
+    env: DdlEnvironment, statement: CreateExtension, name: str, execute: Execute
+) -> Extension:
+    if found := _find(env, name):
+        return found
+    if not statement.cascade:
+        raise UndefinedObject(
+            f'required extension "{name}" is not installed',
+            hint="Use CREATE EXTENSION ... CASCADE to install required extensions too.",
         )
+    env.notice("NOTICE", "00000", f'installing required extension "{name}"')
+    return await _create(env, replace(statement, name=name, version=None), execute)
+
+
+def _version(statement: CreateExtension) -> str:
+    available = EXTENSIONS[statement.name]
+    version = available.version if statement.version is None else statement.version
+    check_name(version, "version")
+    if version not in available.versions:
+        raise InvalidParameterValue(
+            f'extension "{statement.name}" has no installation script nor update path'
+            f' for version "{version}"'
+        )
+    return version
+
+
+def check_name(name: str, kind: str) -> None:
+    """Raise 22023 for what cannot name an "extension" or a "version"."""
+    faults = {
+        "be empty": not name,
+        'contain "--"': "--" in name,
+        'begin or end with "-"': name != name.strip("-"),
+        "contain directory separator characters": "/" in name,
+    }
+    if fault := next((text for text, is_so in faults.items() if is_so), ""):
+        raise InvalidParameterValue(
+            f'invalid extension {"version " * (kind == "version")}name: "{name}"',
+            detail=f"{kind.capitalize()} names must not {fault}.",
+        )
+
+
+def home_schema(env: DdlEnvironment, name: str) -> int:
+    """Return the schema for a module's objects, the first of the search path by default."""
+    schema_id = env.catalog.schema_id(name) if name else env.catalog.creation_schema_id()
+    if schema_id is None:
+        raise InvalidSchemaName(f'schema "{name}" does not exist')
+    # All databases share the system's schemas.
+    if env.overlay.snapshot.get(schema_id) is None or is_temporary(env, schema_id):
+        raise FeatureNotSupported(
+            f'extensions cannot be installed in schema "{env.catalog.schema_name(schema_id)}"',
+            hint="Name a schema that is neither the system's nor temporary.",
+        )
+    return schema_id
+
+
+def require_right(env: DdlEnvironment, name: str, verb: str) -> None:
+    """Raise 42501 unless the role may "create" or "update" an extension."""
+    is_trusted = EXTENSIONS[name].trusted
+    if env.catalog.is_superuser or (is_trusted and "C" in env.catalog.database_privileges()):
+        return
+    must = "have CREATE privilege on current database" if is_trusted else "be superuser"
+    raise InsufficientPrivilege(
+        f'permission denied to {verb} extension "{name}"',
+        hint=f"Must {must} to {verb} this extension.",
+    )
 
 
 def _has_cron_schema(env: DdlEnvironment) -> bool:
@@ -115,13 +166,14 @@ def _has_cron_schema(env: DdlEnvironment) -> bool:
 async def drop_extension(env: DdlEnvironment, statement: Drop) -> str:
     """DROP EXTENSION, with its members, and under CASCADE the routines in its language."""
     cascade = statement.behavior == "cascade"
+    ids: list[int] = []
     for name in dict.fromkeys(each.name for each in statement.names):
         if name == "plpgsql":
             raise FeatureNotSupported("the extension plpgsql cannot be dropped")
         if statement.if_exists and _find(env, name) is None:
             skip_missing(env, f'extension "{name}"')
             continue
-        extension, routines = _owned(env, name), _written_in(env, name)
+        extension, routines = owned_extension(env, name), _written_in(env, name)
         if routines and not cascade:
             raise DependentObjectsStillExist(
                 f"cannot drop extension {name} because other objects depend on it",
@@ -132,15 +184,15 @@ async def drop_extension(env: DdlEnvironment, statement: Drop) -> str:
             )
         for routine in routines:
             env.notice("NOTICE", "00000", f"drop cascades to {describe(env, routine)}")
-        ids = (extension.id, *extension.member_ids, *(routine.id for routine in routines))
-        await drop_objects(env, [ObjectAddress("object", each) for each in ids], cascade=cascade)
+        ids += extension.id, *(routine.id for routine in routines)
+    await drop_objects(env, [ObjectAddress("object", each) for each in ids], cascade=cascade)
     return "DROP EXTENSION"
 
 
 def comment_extension(env: DdlEnvironment, name: str, text: str) -> str:
     """COMMENT ON EXTENSION. That of plpgsql, which old dumps set, stays as it is."""
     if name != "plpgsql":
-        env.overlay.put(replace(_owned(env, name), comment=text))
+        env.overlay.put(replace(owned_extension(env, name), comment=text))
     return "COMMENT"
 
 
@@ -148,7 +200,8 @@ def _find(env: DdlEnvironment, name: str) -> Extension | None:
     return env.overlay.snapshot.find(Extension, env.catalog.database_id, name)
 
 
-def _owned(env: DdlEnvironment, name: str) -> Extension:
+def owned_extension(env: DdlEnvironment, name: str) -> Extension:
+    """Find an extension that the role owns; 42704, 42501."""
     extension = _find(env, name)
     if extension is None:
         raise UndefinedObject(f'extension "{name}" does not exist')

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptor import Database, Enum, Role, Schema, Sequence, Table, View
+from sql.catalog.extensions import Extension
 from sql.catalog.routines import Routine
 from sql.catalog.user_types import BaseType
 from sql.types import catalog as types
@@ -65,6 +66,8 @@ def search_feature(descriptor: AnyDescriptor | None) -> str:
     """Name what in a definition needs ``SEARCH_VERSION``, "" if nothing does."""
     if isinstance(descriptor, BaseType) or (isinstance(descriptor, Routine) and descriptor.library):
         return "an extension's module"
+    if isinstance(descriptor, Extension) and descriptor.home_id:
+        return f'extension "{descriptor.name}"'
     for need in () if descriptor is None else descriptor.needs():
         if need.on in _SEARCH_TYPE_NAMES:
             return f"type {_SEARCH_TYPE_NAMES[need.on]}"

@@ -29,6 +29,7 @@ from sql.catalog.system_oids import (
     PG_ATTRDEF,
     PG_CLASS,
     PG_CONSTRAINT,
+    PG_EXTENSION,
     PG_LANGUAGE,
     PG_NAMESPACE,
     PG_PROC,
@@ -92,7 +93,7 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
             yield from _type(snapshot, subject)
         case Routine():
             yield own, "n", routine_references(snapshot, subject)
-            if subject.language not in ("internal", "sql"):
+            if subject.language not in ("internal", "c", "sql"):
                 yield own, "n", [Reference(PG_LANGUAGE, LANGUAGE_OIDS[subject.language])]
         case UserOperator():
             yield own, "n", users_objects(PG_TYPE, *subject.signature, subject.result_oid)
@@ -104,6 +105,9 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
         case Extension():
             for member in filter(None, map(snapshot.get, subject.member_ids)):
                 yield Reference(catalog_of(member), member.id), "e", [own]
+            if subject.home_id:
+                yield own, "n", [Reference(PG_NAMESPACE, subject.home_id)]
+            yield own, "n", [Reference(PG_EXTENSION, each) for each in subject.required_ids]
         case _:
             pass
 

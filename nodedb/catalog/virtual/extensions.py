@@ -14,6 +14,7 @@ from sql.catalog.extensions import Extension
 from sql.catalog.routines import PYTHON_LANGUAGE, ProceduralLanguage
 from sql.catalog.system_oids import LANGUAGE_OIDS, PLPGSQL_EXTENSION
 from sql.functions.descriptions import ALL_EXTENSIONS
+from sql.functions.extensions import available_versions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -53,26 +54,32 @@ def pg_extension(view: CatalogView) -> Iterator[Record]:
             "oid": extension.id,
             "extname": extension.name,
             "extowner": extension.owner,
-            "extnamespace": PG_CATALOG_ID,
-            "extrelocatable": False,
-            "extversion": ALL_EXTENSIONS[extension.name].version,
+            "extnamespace": extension.home_id or PG_CATALOG_ID,
+            "extrelocatable": ALL_EXTENSIONS[extension.name].has_module,
+            "extversion": _version(extension),
         }
 
 
-@system_table("pg_available_extensions", "pg_available_extension_versions")
+def _version(extension: Extension) -> str:
+    return extension.installed_version or ALL_EXTENSIONS[extension.name].version
+
+
+@system_table("pg_available_extensions")
 def pg_available_extensions(view: CatalogView) -> Iterator[Record]:
-    """List the extensions that can be named in CREATE EXTENSION; each has one version."""
-    installed = {extension.name for extension in _installed(view)}
-    for name, (version, comment, *_) in ALL_EXTENSIONS.items():
+    """List the extensions that can be named in CREATE EXTENSION."""
+    installed = {extension.name: _version(extension) for extension in _installed(view)}
+    for name, each in ALL_EXTENSIONS.items():
         yield {
             "name": name,
-            "version": version,
-            "default_version": version,
-            "installed": name in installed,
-            "installed_version": version if name in installed else None,
-            "superuser": True,
-            "trusted": name == "plpgsql",
-            "relocatable": False,
-            "schema": "pg_catalog",
-            "comment": comment,
+            "default_version": each.version,
+            "installed_version": installed.get(name),
+            "comment": each.comment,
         }
+
+
+@system_table("pg_available_extension_versions")
+def pg_available_extension_versions(view: CatalogView) -> Iterator[Record]:
+    """List their versions."""
+    installed = {(extension.name, _version(extension)) for extension in _installed(view)}
+    for row in available_versions():
+        yield {**row._asdict(), "installed": row[:2] in installed}

@@ -84,6 +84,7 @@ def pg_proc(view: CatalogView) -> Iterator[Record]:
             "prorettype": routine.result_oid,
             **_arguments(routine),
             "prosrc": source_of(routine),
+            "probin": routine.library or None,
             "prosqlbody": body and "; ".join(map(deparse_query, body.statements)),
             "proconfig": ArrayValue(settings) if settings else None,
             "proacl": view.acl(routine.acl),

@@ -19,7 +19,7 @@ from nodedb.catalog.virtual.static import default_operator_class, static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
 from sql.catalog.base import SUPERUSER_ID, TypeDescriptor
 from sql.catalog.descriptor import Enum
-from sql.catalog.user_types import Domain, Range
+from sql.catalog.user_types import BaseType, Domain, Range
 from sql.functions.object_names import array_type_name
 from sql.functions.stored_text import stored_text, with_names
 from sql.types.catalog import ROW_ARRAY_OFFSET, known_type
@@ -49,7 +49,8 @@ _FUNCTIONS: Final = {
         "r": (3834, 3835, 3836, 3837, 3916, 0),
     }.items()
 }
-"""By typtype; users' only base types are arrays."""
+"""By typtype; "b" is for arrays."""
+_MODULE_COLUMNS: Final = (*_FUNCTION_COLUMNS[:4], "typmodin")
 _DOMAIN_FUNCTIONS: Final = {"typinput": 2597, "typreceive": 2598, "typsubscript": 0}
 _USUAL: Final[Record] = {
     "typlen": -1,
@@ -120,10 +121,16 @@ def _row_type(oid: int, name: str, schema_id: int, owner: int) -> Record:
 
 def _user_type(view: CatalogView, descriptor: TypeDescriptor) -> Record:
     made = known_type(descriptor.id)
-    functions = built_in_types().get(made.base.oid) or _FUNCTIONS[made.base.kind]
+    base = view.snapshot.get(made.base.oid)
+    if isinstance(base, BaseType):
+        own = dict(zip(_MODULE_COLUMNS, base.function_ids, strict=False))
+        functions = {**dict.fromkeys(_FUNCTION_COLUMNS, 0), **own}
+    else:
+        functions = built_in_types().get(made.base.oid) or _FUNCTIONS[made.base.kind]
     return {
         **_named(descriptor.id, descriptor.name, descriptor.schema_id, descriptor.owner),
         **{column: functions[column] for column in _FUNCTION_COLUMNS},
+        "typmodin": functions.get("typmodin", 0) if base is descriptor else 0,
         "typlen": made.length,
         "typbyval": made.length in (1, 2, 4, 8),
         "typtype": made.kind,
