@@ -173,14 +173,14 @@ def parse_flags(text: str) -> tuple[RegexFlags, bool]:
 @lru_cache(maxsize=1024)
 def compile_regex(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Regex:
     """Compile; 2201B for a pattern that PostgreSQL refuses."""
-    branches, flags = _parse(pattern, flags)
+    branches, flags = parse_regex(pattern, flags)
     return _compile(render(branches), flags, outline(branches))
 
 
 @lru_cache(maxsize=1024)
 def compile_matcher(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Matcher:
     """Compile for finding matches of the length that PostgreSQL takes; 2201B as above."""
-    branches, flags = _parse(pattern, flags)
+    branches, flags = parse_regex(pattern, flags)
     text, others = render(branches), variants(branches)
     return Matcher(
         _compile(text, flags, outline(branches)),
@@ -190,7 +190,8 @@ def compile_matcher(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Matcher:
     )
 
 
-def _parse(pattern: str, flags: RegexFlags) -> tuple[list[Branch], RegexFlags]:
+def parse_regex(pattern: str, flags: RegexFlags) -> tuple[list[Branch], RegexFlags]:
+    """Return the alternatives, and the flags with those that the pattern sets; 2201B."""
     if flags.kind != "q":
         pattern, flags = _read_prefix(pattern, flags)
     if flags.kind == "q":

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Final
 
 from sql.catalog.modules import Module
+from sql.extensions.pg_trgm.classes import CLASSES
 from sql.extensions.pg_trgm.similarity import (
     SIMILARITY,
     STRICT_WORD_SIMILARITY,
@@ -21,6 +22,7 @@ from sql.types.array import ArrayValue
 from sql.types.scalar_text import float4_out, to_float4
 
 MODULE: Final = Module("pg_trgm")
+MODULE.operator_classes += CLASSES
 _STABLE: Final = "STABLE STRICT PARALLEL SAFE"
 _MATCHING: Final = "RESTRICT = matchingsel, JOIN = matchingjoinsel"
 

@@ -1,0 +1,151 @@
+"""The type lquery: a pattern for whole paths. A datum is its output text, on disk too.
+
+Source: PostgreSQL docs, "ltree", "Definitions".
+"""
+
+import re
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+from sql.errors import ProgramLimitExceeded, SqlSyntaxError
+from sql.extensions.ltree.paths import (
+    LEVELS_MAX,
+    check_count,
+    check_label,
+    label_end,
+    labels_of,
+    syntax_error,
+)
+from sql.extensions.ltree.words import Word, read_word
+
+_COUNT: Final = re.compile(r"\{(?:(?=[0-9,])([0-9]*)(?:(,)([0-9]*))?(\})?)?")
+
+
+class Level(NamedTuple):
+    """From ``low`` to ``high`` labels, each like one of ``words``; any if there are none."""
+
+    words: tuple[Word, ...]
+    is_negated: bool
+    low: int
+    high: int
+    has_count: bool
+
+    def __str__(self) -> str:
+        """Write it as in a query."""
+        text = "!" * self.is_negated + "|".join(map(str, self.words)) or "*"
+        is_unlimited = self.high == LEVELS_MAX
+        if not self.has_count or (not self.words and is_unlimited and not self.low):
+            return text
+        if self.low == self.high:
+            return f"{text}{{{self.low}}}"
+        return f"{text}{{{self.low or ''},{'' if is_unlimited else self.high}}}"
+
+
+def read_lquery(text: str) -> str:
+    """Return the datum; 42601, 42622 for a long label, 54000 for large numbers."""
+    return ".".join(map(str, levels_of(text)))
+
+
+def levels_of(text: str) -> list[Level]:
+    """Parse a pattern."""
+    check_count(text.count(".") + 1, "lquery items")
+    levels: list[Level] = []
+    at = 0
+    while True:
+        if text.startswith("*", at):
+            level, at = Level((), is_negated=False, low=0, high=LEVELS_MAX, has_count=False), at + 1
+        else:
+            level, at = _read_words(text, at)
+        if count := _COUNT.match(text, at):
+            level, at = _counted(level, count), count.end()
+        levels.append(level)
+        if at == len(text):
+            return levels
+        if text[at] != ".":
+            raise syntax_error("lquery", text, at)
+        at += 1
+
+
+def _read_words(text: str, at: int) -> tuple[Level, int]:
+    is_negated = text.startswith("!", at)
+    at += is_negated
+    words: list[Word] = []
+    while True:
+        start, end = at, label_end(text, at)
+        if end == start and (words or not is_negated):
+            raise syntax_error("lquery", text, end)
+        word, at = read_word(text, start, end)
+        if text[at : at + 1] not in ("", ".", "|", "{"):
+            raise syntax_error("lquery", text, at)
+        if end == start:
+            raise SqlSyntaxError(
+                f"lquery syntax error at character {end + 1}",
+                detail="Empty labels are not allowed.",
+            )
+        check_label(start, end)
+        words.append(word)
+        if not text.startswith("|", at):
+            return Level(tuple(words), is_negated, 1, 1, has_count=False), at
+        at += 1
+
+
+def _counted(level: Level, count: re.Match[str]) -> Level:
+    low = _limit("Low", count, 1) if count[1] else 0
+    high = _limit("High", count, 3) if count[3] else LEVELS_MAX if count[2] else low
+    if low > high:
+        raise SqlSyntaxError(
+            "lquery syntax error",
+            detail=f"Low limit ({low}) is greater than high limit ({high}),"
+            f" at character {count.start(3) + 1}.",
+        )
+    if not count[4]:
+        raise syntax_error("lquery", count.string, count.end())
+    return level._replace(low=low, high=high, has_count=True)
+
+
+def _limit(which: str, count: re.Match[str], group: int) -> int:
+    digits = count[group].lstrip("0") or "0"
+    if len(digits) > len(str(LEVELS_MAX)) or int(digits) > LEVELS_MAX:
+        raise ProgramLimitExceeded(
+            "lquery syntax error",
+            detail=f"{which} limit ({digits}) exceeds the maximum allowed ({LEVELS_MAX}),"
+            f" at character {count.start(group) + 1}.",
+        )
+    return int(digits)
+
+
+def matches(path: str, query: str) -> bool:
+    """Tell whether a path fits a pattern, in a time of at most levels times labels."""
+    labels = labels_of(path)
+    count = len(labels)
+    reached = [0]  # How many labels the levels so far may have taken, ascending.
+    for test, low, high in _steps(query):
+        if test is not None and low == high == 1:
+            reached = [at + 1 for at in reached if at < count and test(labels[at])]
+        else:
+            starts, reached = reached, []
+            end = 0 if test else count
+            for start in starts:
+                end = max(end, start)
+                while test and end < count and test(labels[end]):
+                    end += 1
+                first = max(start + low, reached[-1] + 1) if reached else start + low
+                reached += range(first, min(end, start + high) + 1)
+        if not reached:
+            return False
+    return reached[-1] == count
+
+
+@lru_cache(maxsize=256)
+def _steps(query: str) -> list[tuple[Callable[[str], bool] | None, int, int]]:
+    return [(_test(level), level.low, level.high) for level in levels_of(query)]
+
+
+def _test(level: Level) -> Callable[[str], bool] | None:
+    words, is_negated = level.words, level.is_negated
+    if not words:
+        return None
+    if is_negated or any(word.modifiers for word in words):
+        return lambda label: any(word.matches(label) for word in words) is not is_negated
+    return frozenset([word.text for word in words]).__contains__
