@@ -5,11 +5,12 @@ A token is any string of bytes, and as a query it asks for the rows that have it
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Iterable
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +37,20 @@ class Without:
     removed: TokenQuery
 
 
-TokenQuery = bytes | Between | AtLeast | Without
+@dataclass(frozen=True, slots=True)
+class Sifted:
+    """Rows with a token from ``start`` on that ``accepts`` is true of, found by a skip scan.
+
+    ``following`` is given a token that has been read, and returns the least from there on that may
+    be accepted, or None if none may.
+    """
+
+    start: bytes
+    accepts: Callable[[bytes], bool]
+    following: Callable[[bytes], bytes | None]
+
+
+TokenQuery = bytes | Between | AtLeast | Without | Sifted
 EVERYTHING: Final = AtLeast(0, ())
 """The index is of no help: the table is read, so rows without any token are found too."""
 NOTHING: Final = AtLeast(1, ())
@@ -60,8 +74,11 @@ class Region(NamedTuple):
 
     bound: float
     query: TokenQuery
-    parts: Callable[[], Iterable[Region]] | None = None
-    """Asked for instead if the query, a ``Between``, finds many rows."""
+    parts: Callable[[bytes, bytes], Iterable[Region]] | None = None
+    """Asked for instead if the query, a ``Between``, finds many rows with more than one token.
+
+    It is given the least and the greatest of these tokens.
+    """
 
 
 def starting_with(prefix: bytes) -> Between:
