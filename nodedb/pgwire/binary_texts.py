@@ -15,6 +15,7 @@ from typing import Final
 from sql.types import catalog
 from sql.types.base import SqlType
 from sql.types.catalog import type_by_oid
+from sql.types.methods import ExtensionType, is_text_like
 
 Convert = Callable[[bytes], bytes]
 
@@ -45,9 +46,12 @@ _ELEMENT_OID_OFFSET: Final = 8
 def binary_converter(kind: SqlType, convert: Convert) -> Convert | None:
     """Return what converts all texts in values of a type, None for a type that has none."""
     kind = kind.base
-    if kind in _TEXTS or kind.kind == "e":
+    if kind in _TEXTS or kind.kind == "e" or is_text_like(kind):
         return convert
-    if kind in _VERSIONED:
+    texts = kind.methods.texts if isinstance(kind, ExtensionType) else ""
+    if texts == "counted":
+        return functools.partial(_convert_parts, at=_LENGTH_BYTES, inner=convert)
+    if kind in _VERSIONED or texts == "versioned":
         return lambda data: data[:1] + convert(data[1:])
     part = kind.subtype or kind.member
     if part is not None and (inner := binary_converter(part, convert)) is not None:

@@ -14,6 +14,7 @@ from sql.binder.coerce import as_base, coerce, coerce_with_typmod
 from sql.binder.row_shapes import record_shape, renewed
 from sql.binder.subscripts import (
     bind_jsonb_subscript,
+    bind_key_subscript,
     bind_part_subscripts,
     bind_subscript_index,
     subscripted,
@@ -27,10 +28,11 @@ from sql.functions.subscripts import (
     array_slice_setter,
     check_subscript_count,
     jsonb_setter,
+    keyed_functions,
 )
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import INT4, JSONB, RECORD
+from sql.types.catalog import INT4, JSONB, RECORD, TEXT
 from sql.types.domains import base_typmod
 
 if TYPE_CHECKING:
@@ -99,6 +101,8 @@ def _by_subscripts(outer: PathStep, subscripts: tuple[Subscript, ...], span: Spa
         if sliced is not None:
             raise no_slices()
         return PathStep(outer.name, PART_TYPES[base], NO_TYPMOD, subscripts)
+    if keyed_functions(base):
+        return PathStep(outer.name, TEXT, NO_TYPMOD, subscripts)
     if base.element is None:
         raise DatatypeMismatch(
             f"cannot subscript type {base.display_name} because it does not support subscripting",
@@ -168,6 +172,8 @@ def _with_element(
     elif old.type in PART_TYPES:
         indexes = bind_part_subscripts(state, subscripts, scope)
         function = part_setter(old.type, len(indexes))
+    elif by_key := keyed_functions(old.type):
+        function, indexes = by_key[1], [bind_key_subscript(state, old.type, subscripts, scope)]
     elif not any(part.is_slice for part in subscripts):
         indexes = [bind_subscript_index(state, p.lower, scope) for p in subscripts if p.lower]
         function = array_element_setter(old.type, len(indexes))

@@ -13,9 +13,9 @@ from sql.binder.coerce import as_base, coerce
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.name_subscript import name_character
 from sql.binder.tree import location
-from sql.errors import DatatypeMismatch
+from sql.errors import DatatypeMismatch, FeatureNotSupported
 from sql.functions.geometry.parts import PART_TYPES, no_slices, part_getter
-from sql.functions.subscripts import JSONB_GETTERS, check_subscript_count
+from sql.functions.subscripts import JSONB_GETTERS, check_subscript_count, keyed_functions
 from sql.types.catalog import INT4, JSONB, NAME, TEXT, UNKNOWN
 from sql.types.domains import base_typmod
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
     from sql.binder.scope import Scope
     from sql.binder.state import BindState
+    from sql.types.base import SqlType
 
 
 def _subscript(state: BindState, node: Subscript, scope: Scope) -> BoundExpr:
@@ -45,6 +46,9 @@ def subscripted(
     typmod, operand = base_typmod(operand.type, operand.typmod), as_base(operand)
     if operand.type is JSONB:
         return _jsonb_subscripts(state, operand, chain, scope)
+    if by_key := keyed_functions(operand.type):
+        key = bind_key_subscript(state, operand.type, chain, scope)
+        return CallExpr(by_key[0], (operand, key), TEXT, span=chain[0].span)
     if operand.type is NAME and len(chain) == 1:
         return bind(state, name_character(chain[0]), scope)
     if operand.type in PART_TYPES:
@@ -88,6 +92,20 @@ def bind_part_subscripts(
     if any(part.is_slice for part in chain):
         raise no_slices()
     return [bind_subscript_index(state, part.lower, scope) for part in chain if part.lower]
+
+
+def bind_key_subscript(
+    state: BindState, container: SqlType, chain: Sequence[Subscript], scope: Scope
+) -> BoundExpr:
+    """Bind the one subscript of an extension's type as text; 0A000, 42804."""
+    if len(chain) > 1 or chain[0].is_slice or chain[0].lower is None:
+        raise FeatureNotSupported(f"{container.name} allows only one subscript")
+    key = bind(state, chain[0].lower, scope)
+    if not state.resolver.can_coerce(key.type, TEXT, "assignment"):
+        raise DatatypeMismatch(
+            f"{container.name} subscript must have type text", span=location(key)
+        )
+    return coerce(state, key, TEXT, "assignment")
 
 
 def _jsonb_subscripts(

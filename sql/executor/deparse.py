@@ -98,7 +98,7 @@ class Deparser:
         return self.column_name(expression.id, name)
 
     def _call(self, expression: b.CallExpr) -> str:
-        if expression.function.name in ("jsonb_subscript", "geometric_subscript"):
+        if expression.function.name in ("jsonb_subscript", "geometric_subscript", "key_subscript"):
             container, *steps = expression.args
             return self.write(container) + "".join(f"[{self.write(step)}]" for step in steps)
         if expression.operator is None:

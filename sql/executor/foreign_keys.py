@@ -31,6 +31,8 @@ from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
 from sql.executor.store import KeySpan, TableAccess
 from sql.executor.violations import describe_key
 from sql.functions.trigger_functions import are_identical
+from sql.types.compare import hash_key
+from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
@@ -75,6 +77,21 @@ class Constraint:
     child: Table
     parent: Table
     child_schema: str
+
+    def finder(self, keys: Collection[Key]) -> Callable[[Row], Key | None]:
+        """Return what finds the one of ``keys`` that a child row has, as the parent compares."""
+        columns = self.key.columns
+        parts = [hash_key(self.parent.columns[at].type) for at in self.key.referenced_columns]
+        if not any(parts):
+            given = keys if isinstance(keys, dict) else set(keys)
+            return lambda row: key if (key := _pick(row, columns)) in given else None
+
+        def compared(key: Key) -> Key:
+            pairs = zip(parts, key, strict=True)
+            return tuple([v if part is None or v is None else part(v) for part, v in pairs])
+
+        known = {compared(key): key for key in keys}
+        return lambda row: known.get(compared(_pick(row, columns)))
 
 
 class DeferredEvent(Protocol):
@@ -382,9 +399,10 @@ class ForeignKeyWork:
     ) -> tuple[list[Row], list[Row]]:
         """Lock the children of keys; returns them, and what an action makes of ``columns``."""
         rows: list[Row] = []
+        key_of = constraint.finder(keys)
         for batch in chunks(await referencing_rows(constraint, keys, context)):
             locked = await _lock(context, constraint.child, batch, "update")
-            rows += [row for row in locked if _pick(row, constraint.key.columns) in keys]
+            rows += [row for row in locked if key_of(row)]
             await context.checkpoint()
         if not rows or not columns:
             return rows, []
@@ -396,9 +414,7 @@ class ForeignKeyWork:
         news: list[Row] = []
         for batch in chunks(rows):
             news += [
-                _replaced(
-                    row, columns, keys[_pick(row, columns)] if action == "cascade" else values
-                )
+                _replaced(row, columns, keys[key_of(row) or ()] if action == "cascade" else values)
                 for row in batch
             ]
             await context.checkpoint()
@@ -530,8 +546,7 @@ async def check_children(
         return
     rows = await referencing_rows(constraint, wanted, context)
     if rows:
-        found = _pick(rows[0], constraint.key.columns)
-        key = next(key for key in wanted if key == found)  # As the parent wrote it.
+        key = constraint.finder(wanted)(rows[0]) or _pick(rows[0], constraint.key.columns)
         described = describe_key(constraint.parent, constraint.key.referenced_columns, key, context)
         raise _violation(
             constraint,
@@ -612,11 +627,11 @@ async def referencing_rows(
     await context.store.catch_up()
     store = context.store.current()
     rows: list[Row] = []
-    found = _child_index(child, columns)
+    found, key_of = _child_index(child, columns), constraint.finder(wanted)
     if found is None:
         cursor = store.scan(child)
         while batch := await cursor.next_batch():
-            rows += [row for row in batch if _pick(row, columns) in wanted]
+            rows += [row for row in batch if key_of(row)]
             await context.checkpoint()
         return rows
     index_id, order = found
@@ -633,7 +648,9 @@ async def referencing_rows(
         else:
             rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
         await context.checkpoint()
-    return rows
+    # An index of citext finds more than a parent of text asks for.
+    is_wider = any(is_text_like(child.columns[at].type.base) for at in columns)
+    return list(filter(key_of, rows)) if is_wider else rows
 
 
 def _child_index(child: Table, columns: tuple[int, ...]) -> tuple[int, list[int]] | None:

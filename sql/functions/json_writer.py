@@ -8,7 +8,9 @@ Source: PostgreSQL docs, "JSON Creation Functions".
 """
 
 from collections.abc import Callable
+from functools import partial
 
+from sql.catalog.modules import load_module
 from sql.errors import InvalidParameterValue
 from sql.functions.context import ExecutionContext
 from sql.functions.programs import RoutineCall, routine_implementation
@@ -100,6 +102,9 @@ def _cast_writer(context: ExecutionContext, sql_type: SqlType) -> Writer | None:
     routine = None if cast is None else snapshot.routine(cast.function_id)
     if routine is None or len(routine.signature) != 1:
         return None
+    if routine.library:
+        found = load_module(routine.library).find(routine.source)
+        return partial(found.code, context) if found.needs_context else found.code
     convert = routine_implementation(RoutineCall(routine.id, (sql_type,), JSON))
     return lambda value: convert(context, value) or "null"
 

@@ -7,6 +7,7 @@ empty array or container), then the new one, then the subscripts.
 Source: PostgreSQL docs, "Arrays": "Modifying Arrays"; "JSON Types": "jsonb Subscripting".
 """
 
+from functools import lru_cache
 from itertools import product
 from math import prod
 from typing import Final
@@ -30,6 +31,7 @@ from sql.types.array import (
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import INT4, JSONB, TEXT
 from sql.types.json import JsonTree, jsonb_canonical, jsonb_tree
+from sql.types.methods import ExtensionType
 
 _Bounds = tuple[int | None, int | None]
 
@@ -255,3 +257,15 @@ def jsonb_setter(path: tuple[SqlType, ...]) -> Function:
     """Return the function that sets a member of jsonb; each step is int4 or text."""
     assert all(step in (INT4, TEXT) for step in path)
     return Function(0, "jsonb_set_subscript", (JSONB, JSONB, *path), JSONB, set_jsonb, strict=False)
+
+
+@lru_cache(maxsize=64)
+def keyed_functions(container: SqlType) -> tuple[Function, Function] | None:
+    """Return what reads and what assigns ``value[key]``, for an extension's type that has it."""
+    if not isinstance(container, ExtensionType) or container.methods.subscripts is None:
+        return None
+    get, put = container.methods.subscripts
+    return (
+        Function(0, "key_subscript", (container, TEXT), TEXT, get),
+        Function(0, "key_assignment", (container, TEXT, TEXT), container, put, strict=False),
+    )

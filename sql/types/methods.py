@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "User-Defined Types".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from sql.types.base import Datum, SqlType
 
@@ -62,6 +62,9 @@ class TypeMethods(NamedTuple):
     subscripts: Subscripts | None = None
     is_text: bool = False
     """Whether its datums are those of text, so that casts need no function."""
+    texts: Literal["", "versioned", "counted"] = ""
+    """Where its binary form has texts in the client's encoding: all behind a byte of a version,
+    or each with its length behind a count."""
     prefix: str = ""
     """What the names of its input and output functions begin with, if not ``name_``."""
     write_floats: Callable[[Callable[[float], str]], Callable[[Datum], str]] | None = None

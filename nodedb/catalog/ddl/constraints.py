@@ -44,6 +44,8 @@ from sql.errors import (
     UndefinedObject,
     WrongObjectType,
 )
+from sql.types.catalog import TEXT, VARCHAR
+from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
@@ -370,7 +372,7 @@ def _referenced_key(
 def _are_comparable(referencing: SqlType, referenced: SqlType) -> bool:
     from sql.functions.builtin import REGISTRY  # noqa: PLC0415 - big, needed here only
 
-    if referencing is referenced:
+    if referencing is referenced or (is_text_like(referencing) and referenced in (TEXT, VARCHAR)):
         return True
     if any(referencing.name in family and referenced.name in family for family in _KEY_FAMILIES):
         return True

@@ -28,6 +28,7 @@ from sql.catalog.descriptor import (
     View,
     is_plain_table,
 )
+from sql.catalog.extensions import Extension
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.user_types import Composite
@@ -155,6 +156,8 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
         return f"type {RegResolver(env.catalog).type_name(descriptor.id)}"
     if isinstance(descriptor, Routine | UserOperator):
         return f"{descriptor.NAMES} {signature_text(env.catalog, descriptor)}"
+    if isinstance(descriptor, Extension):
+        return f"extension {descriptor.name}"
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"

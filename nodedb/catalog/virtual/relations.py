@@ -43,6 +43,7 @@ from sql.types.catalog import (
     type_by_oid,
 )
 from sql.types.domains import type_collation
+from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -87,7 +88,7 @@ def collation_of(sql_type: SqlType, name: str = "") -> int:
     base = (sql_type.element or sql_type).base
     if base is NAME:
         return C_COLLATION
-    return DEFAULT_COLLATION if base in (TEXT, VARCHAR, BPCHAR) else 0
+    return DEFAULT_COLLATION if base in (TEXT, VARCHAR, BPCHAR) or is_text_like(base) else 0
 
 
 def key_type(table: Table, key: IndexKey) -> SqlType:

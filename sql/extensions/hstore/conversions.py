@@ -111,7 +111,6 @@ def _fields(context: ExecutionContext, row: Row | None, row_type: SqlType) -> Fi
 
 @MODULE.function("hstore(record) RETURNS hstore", options=_TAKES_NULLS, context=True, types=True)
 def _of_row(context: ExecutionContext, row: Row | None, *, types: tuple[SqlType, ...]) -> Hstore:
-    # A row that is there knows its fields, also in an index, which is computed without a catalog.
     is_named = isinstance(row, RecordValue) and row.names
     fields = _fields(context, row, RECORD if is_named else types[0])
     return from_pairs(

@@ -203,6 +203,7 @@ MODULE.types["hstore"] = TypeMethods(
     send=_send,
     order=Order(order_key, order_key),
     storage=Storage(lambda store: store, lambda stored: (tuple(stored[0]), tuple(stored[1]))),
+    texts="counted",
     subscripts=Subscripts(fetch, _put),
 )
 MODULE.comparisons("hstore", names=("=", "<>", "#<#", "#<=#", "#>#", "#>=#"))
