@@ -88,6 +88,7 @@ from nodedb.metrics.processor import collect_processor
 from nodedb.metrics.schedules import collect_schedules
 from nodedb.metrics.sql import collect_sql
 from nodedb.metrics.storage import collect_storage, collect_wal
+from nodedb.metrics.vectors import collect_vectors
 from nodedb.node_data import NodeData
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
@@ -109,6 +110,8 @@ from nodedb.supervisor import LoopSchedule, loop_result
 from nodedb.temporary_files import TemporaryFiles
 from nodedb.tracing import Tracer
 from nodedb.variables.node_defaults import session_defaults
+from nodedb.vectors.driver import start_graph
+from nodedb.vectors.graphs import VectorGraphs
 from sql.ast.utility import MoveNode
 from sql.errors import SqlError
 
@@ -373,6 +376,14 @@ class NodeServer:
         self._closers.append(workers.close)
         self.sessions.column_workers = workers if workers.count_max else None
         self.metrics.add("columns", lambda: collect_columns(workers))
+        graphs = self.sessions.vector_graphs = VectorGraphs(
+            schedule,
+            node_memory_bytes=memory.limit_bytes,
+            start=start_graph,
+            catalog=lambda: self.sessions.metadata.catalog,
+        )
+        self._closers.append(graphs.close)
+        self.metrics.add("vectors", lambda: collect_vectors(graphs))
         self._scheduler = Scheduler(self.sessions)
         self.metrics.add("schedules", lambda: collect_schedules(self._scheduler))
         self.metrics.add("sql", lambda: collect_sql(self.sessions))

@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     from nodedb.temporary_files import TemporaryFiles
     from nodedb.tracing import Tracer
     from nodedb.txn.manager import TransactionManager
+    from nodedb.vectors.graphs import VectorGraphs
     from nodedb.waiter import Interrupts, Waiter
     from sql.catalog.descriptor import Table
     from sql.errors import (
@@ -150,6 +151,7 @@ class NodeServices(Generic[SessionT]):
         "tls_facts",
         "tracer",
         "transactions",
+        "vector_graphs",
         "virtual_tables",
     )
 
@@ -208,6 +210,7 @@ class NodeServices(Generic[SessionT]):
         self.colleagues: Colleagues | None = None
         """Who else is to be asked about sessions and load; None without a cluster."""
         self.column_workers: ColumnWorkers | None = None
+        self.vector_graphs: VectorGraphs | None = None
         self.room = room
         self.temporary_files = temporary_files
         self.cluster: ClusterView = SoloClusterView(transactions, metadata, node_id, rpc_address)

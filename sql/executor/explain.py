@@ -19,6 +19,7 @@ from sql.executor.instead import RuleNode
 from sql.executor.join import IndexJoinNode, NestedLoopNode
 from sql.executor.lookup import LookupNode
 from sql.executor.modify import ModifyNode
+from sql.executor.nearest import NOTES, RoundsNode
 from sql.executor.node import INSTRUMENTATION, Measure, PlanNode
 from sql.executor.scan import OneRowNode, StageNode, TableScanNode
 from sql.executor.triggers import TRIGGER_TIMES
@@ -170,7 +171,11 @@ def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: An
                     (f"CTE {definition.name}", _entry(definition.node, deparser, options, plan))
                 )
             node = node.children[0]
-        elif isinstance(node, LookupNode) or (
+        elif node.children and isinstance(node.children[0], RoundsNode):
+            # Its sort orders a few rows: to a reader the scan below gives them in order.
+            details = [detail for detail in details if detail[0] != "Sort Key"]
+            node = node.children[0]
+        elif isinstance(node, (LookupNode, RoundsNode)) or (
             type(node) is StageNode and not isinstance(node.children[0], OneRowNode)
         ):
             node = node.children[0]
@@ -252,8 +257,11 @@ def _write(
 
 def _details(entry: ExplainEntry, measures: Any) -> list[tuple[str, str]]:
     """Return what stands below a node, with what only its execution has shown."""
-    refusal = None if measures is None else measures.get((id(entry.node), REFUSAL))
-    return entry.details if refusal is None else [*entry.details, (REFUSAL, refusal)]
+    if measures is None:
+        return entry.details
+    details = [*entry.details, *measures.get((id(entry.node), NOTES), {}).items()]
+    refusal = measures.get((id(entry.node), REFUSAL))
+    return details if refusal is None else [*details, (REFUSAL, refusal)]
 
 
 def _numbers(node: PlanNode, options: ExplainOptions, measures: Any) -> str:

@@ -67,10 +67,7 @@ def readable_indexes(
         predicate = target.index_predicates.get(index.index_id)
         if predicate is not None:
             parts = conjuncts(substitute(predicate, own))
-            if not all(
-                _holds(part, conditions, refused) or _holds_now(part, conditions, origins)
-                for part in parts
-            ):
+            if not all(follows_from(part, conditions, refused, origins) for part in parts):
                 continue
             about = used_columns(tuple(parts))
             result.implied[index.index_id] = [c for c in conditions if used_columns(c) <= about]
@@ -84,6 +81,13 @@ def readable_indexes(
     for new, old in zip(result.conditions, conditions, strict=True):
         result.originals[id(new)] = old
     return result
+
+
+def follows_from(
+    part: Any, conditions: list[Any], refused: set[int], origins: ColumnOrigins
+) -> bool:
+    """Tell whether conditions, which refuse some columns as NULL, imply a part of a predicate."""
+    return _holds(part, conditions, refused) or _holds_now(part, conditions, origins)
 
 
 def _holds(part: Any, conditions: list[Any], refused: set[int]) -> bool:

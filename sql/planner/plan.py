@@ -121,6 +121,8 @@ class Planner:
         self.cte_inline: dict[int, b.CteDefinition] = {}
         self.cte_rows: dict[int, float] = {}
         self.work_tables: set[int] = set()
+        self.stand_ins: dict[int, Callable[[list[Any], set[int]], PlanNode]] = {}
+        """What plans the rows that stand in for a table, as a CTE with a negative id."""
         self.correlated_ctes: set[int] = set()
         self.locked: dict[int, str] = {}
         """Columns of the tables whose rows are locked, with the strength."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
+from sql.catalog.metrics import METRICS
 from sql.executor.scan import (
     ProjectSetNode,
     StagedNode,
@@ -25,6 +26,7 @@ from sql.executor.window import WindowNode
 from sql.planner import estimate as est
 from sql.planner.column_use import note_members
 from sql.planner.loops import key_rows_function
+from sql.planner.nearest import plan_nearest
 from sql.planner.plan import (
     NOTHING,
     Planner,
@@ -210,6 +212,8 @@ def plan_sort(
     if late is not None:
         return self.plan(late, conditions, needed, want)
     below = needed | used_columns(plan.keys)
+    if METRICS and want.first_rows and (near := plan_nearest(self, plan, conditions, below)):
+        return near
     wanted = Want(self.order_keys(plan.keys), want.first_rows)
     child = self.plan(plan.input, conditions, below, wanted)
     return self.sort(child, plan.keys)

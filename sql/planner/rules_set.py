@@ -188,6 +188,8 @@ def plan_cte_scan(
     self: Planner, plan: b.CteScan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan a reference to a CTE."""
+    if plan.cte_id in self.stand_ins:
+        return self.stand_ins[plan.cte_id](conditions, needed)
     inline = self.cte_inline.get(plan.cte_id)
     if inline is not None:
         variables = tuple(b.ColumnVar(c.id, c.type, c.typmod) for c in inline.plan.columns)

@@ -1,0 +1,1 @@
+"""Graphs of vectors in worker processes, which propose the nearest rows (ADR 0068)."""
