@@ -14,7 +14,8 @@ running, the innermost first:
 * Anything else runs on: it works on what sessions share.
 
 So nothing is paid by statements that are quick. C code that never looks for signals (arithmetic on
-long numbers, copies of long texts) is not interrupted; it takes at most seconds.
+long numbers, copies of long texts) is not interrupted; it takes at most seconds. What may take
+longer is ``sql.functions.long_calls.computed_apart``: the same rules say whether it is waited for.
 """
 
 from __future__ import annotations
@@ -22,18 +23,22 @@ from __future__ import annotations
 import atexit
 import gc
 import signal
+from functools import partial
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from greenlet import getcurrent
 
+from nodedb.apart.driver import ComputingProcesses
 from nodedb.fibers import Fiber
 from sql.functions.long_calls import (
     GIVING_UP,
+    ON_LIBRARY_CALL,
     ON_TICK,
     SUSPENDABLE,
     Interrupted,
+    LibraryCall,
     TakesLong,
     self_contained,
 )
@@ -105,6 +110,7 @@ class Watch:
         self._hurry = hurry
         self._kinds: dict[str, int] = {"<plan>": _VALUES}
         """By file; compiled expressions have that name (``sql.planner.codegen``)."""
+        self._processes = ComputingProcesses()
         self._seen = 0
         self._ticks = 0
         self._is_collecting = False
@@ -129,12 +135,28 @@ class Watch:
             self._hurry()
             return
         self._collect_early()
+        self._suspend(frame, self._pause, is_patient=True)
+
+    def on_library_call(self, call: LibraryCall, frame: FrameType) -> bytes | None:
+        """Have a process make a long call; None if what is running cannot be suspended."""
+        compute = partial(self._processes.compute, call=call)
+        return self._suspend(frame, compute, is_patient=False)
+
+    def _pause(self, fiber: Fiber) -> None:
+        self._hurry()
+        fiber.pause()
+
+    def _suspend(
+        self, frame: FrameType, wait: Callable[[Fiber], bytes | None], *, is_patient: bool
+    ) -> bytes | None:
+        """Have the running fiber wait if it may. Without patience, who gives up does so at once."""
         call = self._self_contained_call(frame)
         if call is None:
-            self._interrupt(frame, is_value=False)
-            return
+            fiber = self._suspendable(frame, is_value=False, is_patient=is_patient)
+            return None if fiber is None else wait(fiber)
         try:
-            self._interrupt(self._caller_of(call), is_value=True)
+            fiber = self._suspendable(self._caller_of(call), is_value=True, is_patient=is_patient)
+            return None if fiber is None else wait(fiber)
         except Exception as error:  # noqa: BLE001  raised again where the call ends
             raise Interrupted(error) from None
 
@@ -183,33 +205,34 @@ class Watch:
             frame = frame.f_back
         return frame
 
-    def _interrupt(self, frame: FrameType | None, *, is_value: bool) -> None:
-        """Suspend or end a value's computation, as the functions that have called it allow."""
+    def _suspendable(
+        self, frame: FrameType | None, *, is_value: bool, is_patient: bool
+    ) -> Fiber | None:
+        """Return the fiber of a value's computation, or end that, as its callers allow."""
         while frame is not None:
             code = frame.f_code
             if code in GIVING_UP:
-                if is_value and self._has_had(frame, GIVING_UP[code]):
+                if is_value and (not is_patient or self._has_had(frame, GIVING_UP[code])):
                     raise TakesLong
-                return
+                return None
             kind = self._kind(code)
             if kind == _VALUES:
                 is_value = True
             elif kind == _PROGRAMS and not code.co_flags & _ASYNCHRONOUS:
                 # Its own work is not interrupted; what it has called may be if its caller may.
                 if not is_value:
-                    return
+                    return None
             elif kind >= _PREPARING:
                 is_suspendable = code in SUSPENDABLE
                 may_wait = kind != _NODE and code.co_flags & _ASYNCHRONOUS
                 if is_value and (may_wait or is_suspendable):
                     fiber = getcurrent()
                     if isinstance(fiber, Fiber) and fiber.has_begun(frame):
-                        self._hurry()
-                        fiber.pause()
-                        return
+                        return fiber
                 if not is_suspendable:
-                    return
+                    return None
             frame = frame.f_back
+        return None
 
     def _kind(self, code: CodeType) -> int:
         name = code.co_filename
@@ -232,6 +255,7 @@ def start() -> None:
     watch = Watch(_hurry)
     gc.callbacks.append(watch.on_collection)
     ON_TICK[:] = [watch.on_tick]
+    ON_LIBRARY_CALL[:] = [watch.on_library_call]
     signal.signal(signal.SIGVTALRM, watch.on_tick)
     signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  its second argument has no name
     signal.setitimer(signal.ITIMER_VIRTUAL, TICK_SECONDS, TICK_SECONDS)
@@ -248,3 +272,4 @@ def stop() -> None:
     """Look no more."""
     signal.setitimer(signal.ITIMER_VIRTUAL, 0)
     ON_TICK.clear()
+    ON_LIBRARY_CALL.clear()

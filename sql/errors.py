@@ -591,6 +591,12 @@ class ExternalRoutineException(SqlError):
     sqlstate = "38000"
 
 
+class ExternalRoutineInvocationException(SqlError):
+    """39000: a library cannot do what it was called for; pgcrypto's errors."""
+
+    sqlstate = "39000"
+
+
 class TriggerProtocolViolated(SqlError):
     """39P01: trigger protocol violated."""
 

@@ -10,10 +10,11 @@ Parsing and planning share nothing either: they work on a text and on a catalog 
 Who can stand a wait amid them calls them through ``self_contained``.
 """
 
+import importlib
 import sys
 from collections.abc import Callable
 from types import CodeType, FrameType
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final, NamedTuple, ParamSpec, TypeVar
 
 from sql.errors import StatementTooComplex
 
@@ -27,6 +28,18 @@ SUSPENDABLE: Final[set[CodeType]] = set()
 """Plain functions of the node in which a value may be computed bit by bit."""
 ON_TICK: Final[list[Callable[[int, FrameType | None], None]]] = []
 """The handler of the timer, in a process that has one."""
+
+
+class LibraryCall(NamedTuple):
+    """A function of bytes that gives bytes, and raises nothing for these arguments."""
+
+    module: str
+    function: str
+    arguments: tuple[bytes, ...]
+
+
+ON_LIBRARY_CALL: Final[list[Callable[[LibraryCall, FrameType], bytes | None]]] = []
+"""Who has another process make a call, in a process with that timer; None: nobody may wait."""
 
 
 class TakesLong(StatementTooComplex):
@@ -61,6 +74,16 @@ def offer_pause() -> None:
     """Do as at a tick of the timer, which does not count the time of page faults."""
     for on_tick in ON_TICK:
         on_tick(0, sys._getframe(1))  # noqa: SLF001  no other way is quick
+
+
+def computed_apart(module: str, function: str, *arguments: bytes) -> bytes:
+    """Call C code that takes long and looks for no signals; the statement waits if it may."""
+    for elsewhere in ON_LIBRARY_CALL:
+        result = elsewhere(LibraryCall(module, function, arguments), sys._getframe(1))  # noqa: SLF001  as above
+        if result is not None:
+            return result
+    here: bytes = getattr(importlib.import_module(module), function)(*arguments)
+    return here
 
 
 def gives_up(ticks: int = 2) -> Callable[[FunctionT], FunctionT]:

@@ -1,0 +1,136 @@
+"""The functions of pgcrypto as SQL declares them."""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import secrets
+import uuid
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from sql.catalog.modules import Module
+from sql.errors import SUCCESS, ExternalRoutineInvocationException, InvalidParameterValue
+from sql.extensions.pgcrypto import armor, ciphers, keys, messages, passwords
+from sql.extensions.pgcrypto.options import parse_options
+from sql.extensions.pgcrypto.steps import pieces
+from sql.types.catalog import TEXT
+from sql.types.io import binary_input
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sql.functions.context import ExecutionContext
+
+MODULE: Final = Module("pgcrypto")
+RANDOM_BYTES_MAX: Final = 1024
+_VOLATILE: Final = "VOLATILE STRICT PARALLEL SAFE"
+
+
+def _bytes(value: str | bytes) -> bytes:
+    return value.encode() if isinstance(value, str) else value
+
+
+def _hash_named(name: str) -> str:
+    """Return the name of a hash that OpenSSL has and whose length is fixed; 22023."""
+    try:
+        if hashlib.new(name.lower()).digest_size:
+            return name.lower()
+    except (ValueError, TypeError):
+        pass
+    raise InvalidParameterValue(f'Cannot use "{name.lower()}": No such hash algorithm')
+
+
+@MODULE.function("digest(text, text) RETURNS bytea", "digest(bytea, text) RETURNS bytea")
+def _digest(data: str | bytes, name: str) -> bytes:
+    state = hashlib.new(_hash_named(name))
+    for piece in pieces(_bytes(data)):
+        state.update(piece)
+    return state.digest()
+
+
+@MODULE.function("hmac(text, text, text) RETURNS bytea", "hmac(bytea, bytea, text) RETURNS bytea")
+def _hmac(data: str | bytes, key: str | bytes, name: str) -> bytes:
+    state = hmac.new(_bytes(key), digestmod=_hash_named(name))
+    for piece in pieces(_bytes(data)):
+        state.update(piece)
+    return state.digest()
+
+
+@MODULE.function("gen_random_bytes(int4) RETURNS bytea", options=_VOLATILE)
+def _random_bytes(count: int) -> bytes:
+    if not 1 <= count <= RANDOM_BYTES_MAX:
+        raise ExternalRoutineInvocationException("Length not in range")
+    return secrets.token_bytes(count)
+
+
+@MODULE.function("gen_random_uuid() RETURNS uuid", options="VOLATILE PARALLEL SAFE")
+def _random_uuid() -> bytes:
+    return uuid.UUID(bytes=secrets.token_bytes(16), version=4).bytes
+
+
+MODULE.function("crypt(text, text) RETURNS text")(passwords.crypt)
+MODULE.function(
+    "gen_salt(text) RETURNS text", "gen_salt(text, int4) RETURNS text", options=_VOLATILE
+)(passwords.new_salt)
+
+for _name, _work in (("encrypt", ciphers.encrypt), ("decrypt", ciphers.decrypt)):
+    MODULE.function(f"{_name}(bytea, bytea, text) RETURNS bytea")(
+        lambda data, key, cipher, work=_work: work(data, key, None, cipher)
+    )
+    MODULE.function(f"{_name}_iv(bytea, bytea, bytea, text) RETURNS bytea")(_work)
+
+MODULE.function("armor(bytea) RETURNS text", "armor(bytea, text[], text[]) RETURNS text")(
+    armor.armor
+)
+MODULE.function("dearmor(text) RETURNS bytea")(armor.dearmor)
+MODULE.function("pgp_armor_headers(text, OUT key text, OUT value text) RETURNS SETOF record")(
+    armor.headers_of
+)
+MODULE.function("pgp_key_id(bytea) RETURNS text")(keys.key_id_of)
+
+
+def _encrypt(data: str | bytes, key: str | bytes, options: str = "") -> bytes:
+    """Encrypt for a password, which is a text, or for a public key."""
+    parsed = parse_options(options)
+    recipient = key.encode() if isinstance(key, str) else keys.read_key(key)
+    return messages.encrypt(_bytes(data), recipient, parsed, is_text=isinstance(data, str))
+
+
+def _decrypt(
+    context: ExecutionContext, data: bytes, key: str | bytes, *more: str, is_text: bool
+) -> str | bytes:
+    """Decrypt by a password, or by a secret key, which its own password follows."""
+    secret: bytes | keys.Key
+    if isinstance(key, str):
+        options, secret = parse_options("".join(more)), key.encode()
+    else:
+        options = parse_options("".join(more[1:]))
+        secret = keys.read_key(key, is_secret=True, password=more[0].encode() if more else None)
+    content, found = messages.decrypt(data, secret, options, context.memory.check, is_text=is_text)
+    for name, expected in options.expectations():
+        if expected != found.get(name, 0):
+            message = f"unexpected {name}: expected {expected} got {found.get(name, 0)}"
+            context.session.notice("NOTICE", SUCCESS, f"pgp_decrypt: {message}")
+    return binary_input(TEXT)(content) if is_text else content
+
+
+def _declare(
+    name: str, arguments: str, result: str, optional_count: int, code: Callable[..., object]
+) -> None:
+    forms = (
+        f"pgp_{name}({arguments}{', text' * count}) RETURNS {result}"
+        for count in range(optional_count + 1)
+    )
+    if code is _encrypt:
+        MODULE.function(*forms, options=_VOLATILE)(code)
+    else:
+        MODULE.function(*forms, context=True)(code)
+
+
+for _suffix, _type in (("", "text"), ("_bytea", "bytea")):
+    _decrypt_as = partial(_decrypt, is_text=_type == "text")
+    _declare(f"sym_encrypt{_suffix}", f"{_type}, text", "bytea", 1, _encrypt)
+    _declare(f"pub_encrypt{_suffix}", f"{_type}, bytea", "bytea", 1, _encrypt)
+    _declare(f"sym_decrypt{_suffix}", "bytea, text", _type, 1, _decrypt_as)
+    _declare(f"pub_decrypt{_suffix}", "bytea, bytea", _type, 2, _decrypt_as)
