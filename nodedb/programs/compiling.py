@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.plpython.language import PythonLanguage
 from nodedb.waiter import Waiter
+from sql.catalog.modules import load_module
 from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import FeatureNotSupported, InternalError, UndefinedFunction
 from sql.functions.long_calls import self_contained
@@ -131,6 +132,8 @@ class ProgramCache:
         self, routine: Routine, source: ProgramSource, call: ProgramCall
     ) -> Callable[..., Datum]:
         host = self._host
+        if routine.library:
+            return partial(load_module(routine.library).find(routine.source).code, source, host)
         if routine.language == "sql":
             return self_contained(sql_language.compile_routine, source, host)
         language = self.language(routine.language)

@@ -25,7 +25,7 @@ from sql.errors import (
     UndefinedObject,
 )
 from sql.functions.builtin import REGISTRY
-from sql.functions.programs import RoutineCall, RowFields, routine_implementation
+from sql.functions.programs import ModuleProgram, RoutineCall, RowFields, routine_implementation
 from sql.functions.registry import Cast, CastContext, Function, Volatility
 from sql.functions.tables import LISTED_FUNCTIONS
 from sql.functions.user_ranges import multirange_cast
@@ -156,6 +156,8 @@ def _function(routine: Routine, schema: str, call: RoutineCall) -> Function:
     )
     if routine.library:
         code, needs_context, needs_types = load_module(routine.library).find(routine.source)
+        if isinstance(code, ModuleProgram):
+            return function
         return replace(
             function,
             implementation=code,

@@ -39,6 +39,20 @@ class RoutineCall(NamedTuple):
     collation: str = ""
 
 
+class ModuleProgram:
+    """The code of an extension's function that runs statements, as programs do.
+
+    It is given its ``ProgramSource`` and the ``ProgramHost`` before its arguments.
+    """
+
+    def __init__(self, code: Callable[..., Datum]) -> None:
+        self._code = code
+
+    def __call__(self, *arguments: Any) -> Datum:
+        """Run it."""
+        return self._code(*arguments)
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class TriggerCall:
     """A trigger for one operation; made once per plan. The words are those of ``TG_`` variables."""
