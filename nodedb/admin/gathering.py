@@ -26,11 +26,17 @@ _MISSING: Final[dict[Subject, str]] = {
     "databases": "what it has counted is not included",
     "load": "its requests are not included",
     "written": "the rows it has written are not included",
+    "statements": "its statements are not included",
+    "statements' history": "its statements are not included",
+    "statements' reset": "its statistics are not reset",
 }
 
 
 async def reports(
-    session: SessionContext, subject: Subject, own: Callable[[NodeContext], Awaitable[Report]]
+    session: SessionContext,
+    subject: Subject,
+    own: Callable[[NodeContext], Awaitable[Report]],
+    arguments: tuple[int, ...] = (),
 ) -> list[Report]:
     """Return the reports of all nodes, this one's first; warns of those that are missing."""
     node = session.node
@@ -38,7 +44,7 @@ async def reports(
     colleagues = node.colleagues
     if colleagues is None:
         return found
-    for answer in await colleagues.ask(subject, session.interrupts):
+    for answer in await colleagues.ask(subject, session.interrupts, arguments):
         reason = answer.reason
         if answer.payload is not None:
             try:

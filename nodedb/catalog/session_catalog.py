@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from sql.span import Span
     from sql.types.base import SqlType
 
+_STATEMENTS: Final = "pg_stat_statements"
 _BUILTIN_SCHEMA_BY_ID: Final = {number: name for name, number in BUILTIN_SCHEMA_NAMES.items()}
 DEFAULT_SEARCH_PATH: Final = ("$user", "public")
 
@@ -198,16 +199,32 @@ class SessionCatalog:
         """
         if name.schema:
             schema_id = self.explicit_schema_id(name)
-            return None if schema_id is None else self.relation_in(schema_id, name.name)
+            if schema_id is None:
+                return None
+            system = self.virtual_tables.by_name.get((schema_id, name.name))
+            return system or self.relation_in(schema_id, name.name)
         for schema_id in self._path:
             found = self.relation_in(schema_id, name.name)
             if found is not None:
                 return found
         return None
 
+    def _statements_view(self) -> View | None:
+        """Find the extension's view on the path: it hides pg_catalog's, which PostgreSQL has not.
+
+        Only a superuser's does, so that nobody can plant one.
+        """
+        for schema_id in self._path:
+            found = self.snapshot.relation(schema_id, _STATEMENTS)
+            if isinstance(found, View) and acl.is_superuser(self.snapshot, found.owner):
+                return found
+        return None
+
     def relation_in(self, schema_id: int, name: str) -> BindableRelation | None:
         """Find a relation in one schema."""
         if schema_id in _BUILTIN_SCHEMA_BY_ID:
+            if name == _STATEMENTS and self._statements_view() is not None:
+                return None
             return self.virtual_tables.by_name.get((schema_id, name))
         return self.snapshot.relation(schema_id, name)
 
@@ -259,6 +276,8 @@ class SessionCatalog:
 
     def is_visible(self, schema_id: int, name: str) -> bool:
         """Tell whether an unqualified relation or index name finds the object in this schema."""
+        if name == _STATEMENTS and (view := self._statements_view()) is not None:
+            return view.schema_id == schema_id
         for path_id in self._path:
             if path_id == schema_id:
                 return True

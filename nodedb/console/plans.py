@@ -13,7 +13,8 @@ if TYPE_CHECKING:
     from nodedb.console.client import ConsoleClient
 
 _FIND: Final = (
-    "SELECT s.query, d.datname FROM pg_stat_statements s JOIN pg_database d ON d.oid = s.dbid"
+    "SELECT s.query, d.datname FROM pg_catalog.pg_stat_statements s"
+    " JOIN pg_database d ON d.oid = s.dbid"
     " WHERE s.queryid = {} AND s.query <> '<insufficient privilege>' LIMIT 1"
 )
 _COUNT: Final = (

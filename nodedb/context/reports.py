@@ -19,7 +19,16 @@ SESSIONS_MAX: Final = 10_000
 TEXTS_BYTES_MAX: Final = 16 * 1024 * 1024
 SLICE_SESSIONS: Final = 200
 """Described in one turn of the loop: a few milliseconds."""
-Subject = Literal["sessions", "locks", "databases", "load", "written"]
+Subject = Literal[
+    "sessions",
+    "locks",
+    "databases",
+    "load",
+    "written",
+    "statements",
+    "statements' history",
+    "statements' reset",
+]
 
 
 class ActivityRow(NamedTuple):
@@ -97,6 +106,34 @@ class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     """Of the node that moves vshards."""
 
 
+class StatementTimes(NamedTuple):
+    """How often a statement was planned, or run, and how long that took."""
+
+    calls: int
+    total_ms: float
+    min_ms: float
+    max_ms: float
+    sum_of_squares: float
+
+
+class CountedStatement(NamedTuple):
+    """What a node has counted of one shape of statement."""
+
+    key: tuple[int, int, bool, int]
+    """Role, database, whether a client has sent it, the shape's id."""
+    text: str
+    planning: StatementTimes
+    execution: StatementTimes
+    rows: int
+
+
+class StatementsHistory(NamedTuple):
+    """How often a node has dropped the least called statements, and since when it counts."""
+
+    shrink_count: int
+    since_us: int
+
+
 class PeerAnswer(NamedTuple):
     """What another node has answered; ``payload`` None: nothing, for the reason given."""
 
@@ -109,7 +146,9 @@ class PeerAnswer(NamedTuple):
 class Colleagues(Protocol):
     """The other nodes of the cluster."""
 
-    async def ask(self, subject: Subject, interrupts: Interrupts) -> list[PeerAnswer]:
+    async def ask(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
         """Ask all of them at once; an answer for each, after ``DEADLINE_SECONDS`` at the latest."""
 
 
@@ -124,4 +163,7 @@ _TYPES: Final[dict[Subject, Any]] = {
     "databases": list[DatabaseCounts],
     "load": LoadReport,
     "written": dict[int, Written],
+    "statements": list[CountedStatement],
+    "statements' history": StatementsHistory,
+    "statements' reset": None,
 }

@@ -9,6 +9,7 @@ have more than ``TEXTS_LENGTH_MAX`` characters together. A long text is cut. Pas
 
 from __future__ import annotations
 
+from functools import cached_property
 from operator import attrgetter, mul
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from zlib import crc32
@@ -51,6 +52,8 @@ class StatementCounts:
         "is_dropped",
         "max_ms",
         "min_ms",
+        "planning",
+        "query_id",
         "recent",
         "rows",
         "sum_of_squares",
@@ -60,6 +63,9 @@ class StatementCounts:
 
     def __init__(self) -> None:
         self.is_dropped = False
+        self.query_id = 0
+        """That of its shape, if it is counted by that (``nodedb.context.statement_tracking``)."""
+        self.planning: StatementCounts | None = None
         self.calls = 0
         self.rows = 0
         self.total_ms = 0.0
@@ -116,6 +122,17 @@ class StatementStatistics:
     def __init__(self) -> None:
         self._entries: dict[Key, StatementCounts] = {}
         self._texts_length = 0
+        self.shrink_count = 0
+        self.reset_us = 0
+        """When everything was last forgotten, by the wall clock."""
+        self.is_by_shape = False
+        self.snapshot: object = None
+        """The catalog that has said so."""
+
+    @cached_property
+    def nested(self) -> StatementStatistics:
+        """The counts of programs' statements."""
+        return StatementStatistics()
 
     def entry(self, session: Actor, text: str) -> StatementCounts:
         """Return the counts of a text as this session runs it."""
@@ -140,14 +157,34 @@ class StatementStatistics:
 
     def _shrink(self) -> None:
         self._fold()
+        self.shrink_count += 1
         ranked = sorted(self._entries.items(), key=lambda item: item[1].calls, reverse=True)
         self._entries = dict(ranked[: len(ranked) // 2])
         for _, entry in ranked[len(ranked) // 2 :]:
             entry.is_dropped = True
         self._texts_length = sum(len(text) for _, _, text in self._entries)
 
-    def reset(self) -> None:
+    def shaped(self) -> list[tuple[Key, StatementCounts]]:
+        """Return the entries that are counted by shape, and have counted something."""
+        self._fold()
+        return [
+            (key, entry)
+            for key, entry in self._entries.items()
+            if entry.query_id and (entry.calls or entry.planning)
+        ]
+
+    def forget(self, user_id: int, database_id: int, query_id: int) -> None:
+        """Forget the entries of a role, a database and a shape; 0 stands for any."""
+        for key, entry in list(self._entries.items()):
+            is_meant = user_id in (0, key[0]) and database_id in (0, key[1])
+            if is_meant and query_id in (0, entry.query_id):
+                entry.is_dropped = True
+                self._texts_length -= len(key[2])
+                del self._entries[key]
+
+    def reset(self, now_us: int = 0) -> None:
         """Forget everything."""
+        self.shrink_count, self.reset_us = 0, now_us
         for entry in self._entries.values():
             entry.is_dropped = True
         self._entries.clear()

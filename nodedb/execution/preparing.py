@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.columns.pool import SessionEngine
 from nodedb.context.api import ResultColumn
 from nodedb.context.prepared import PlannedCall, Portal, PreparedStatement
+from nodedb.context.statement_tracking import note_planning
 from nodedb.execution.result_shape import changed_result_type, has_same_shape
 from nodedb.gateway.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from nodedb.schema_change import index_visibility
@@ -102,6 +103,16 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     prepared.plan_key = key
     prepared.plan_snapshot = None if key is None else snapshot
     prepared.plan_epoch = settings.search_path_version
+    return made
+
+
+def plan_sent(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Plan a text that the client has just sent; pg_stat_statements may count that."""
+    if not session.settings.tracks_planning:
+        return plan(session, prepared)
+    started = session.node.clock.monotonic()
+    made = plan(session, prepared)
+    note_planning(session, prepared.text, started)
     return made
 
 

@@ -23,6 +23,7 @@ from nodedb.gateway.calls import begin_call
 from nodedb.gateway.signals import Signals
 from nodedb.views.activity_rows import report_sessions
 from nodedb.views.lock_rows import report_locks
+from nodedb.views.statement_rows import report_history, report_statements, reset_here
 from nodedb.views.system_rows import report_databases
 
 if TYPE_CHECKING:
@@ -59,9 +60,11 @@ class Activity:
         node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
         node.colleagues = self
 
-    async def ask(self, subject: Subject, interrupts: Interrupts) -> list[PeerAnswer]:
+    async def ask(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
         """Ask the other members; who has left in order has nothing to tell."""
-        payload = subject.encode()
+        payload = ":".join((subject, *map(str, arguments))).encode()
         calls = []
         for node_id, address in self._members():
             call = self._transport.call(address, STATUS, payload, DEADLINE_SECONDS)
@@ -115,7 +118,8 @@ class Activity:
         if payload == _DRAINING:
             self._leaving[peer.node_id] = peer.incarnation
             return b""
-        subject = cast("Subject", payload.decode(errors="replace"))
+        name, *arguments = payload.decode(errors="replace").split(":")
+        subject = cast("Subject", name)
         if subject not in get_args(Subject):
             raise RemoteError("0A000", f"this node has no report about {subject!r}")
         node = self._node
@@ -127,6 +131,13 @@ class Activity:
             return msgspec.msgpack.encode(node.transactions.written.own())
         if subject == "databases":
             return msgspec.msgpack.encode(await report_databases(node))
+        if subject == "statements":
+            return msgspec.msgpack.encode(await report_statements(node))
+        if subject == "statements' history":
+            return msgspec.msgpack.encode(await report_history(node))
+        if subject == "statements' reset":
+            await reset_here(node, tuple(map(int, arguments)))
+            return msgspec.msgpack.encode(None)
         count = min(len(node.sessions) + len(node.executors), SESSIONS_MAX)
         report = await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
         return msgspec.msgpack.encode(report)

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from nodedb.catalog.ddl.command_names import command_name
 from nodedb.context.api import ResultColumn
 from nodedb.context.prepared import Portal, PreparedStatement
+from nodedb.context.statement_tracking import counts_for, note_planning
 from nodedb.errors import LeaderChanged
 from nodedb.execution import admission, cursors, preparing
 from nodedb.gateway.plan_cache import is_dml
@@ -203,7 +204,10 @@ class NestedStatement:
         found = self._plans.get(key)
         if found is None:
             self._prepared.plan = self._prepared.columns = None
+            started = session.node.clock.monotonic()
             found = NestedPlan(session, preparing.plan(session, self._prepared))
+            if session.settings.tracks_planning and session.settings.tracked_statements == "all":
+                note_planning(session, self.text, started, is_nested=True)
             if len(self._plans) >= _PLANS_MAX:
                 self._plans.clear()
             self._plans[key] = found
@@ -222,6 +226,18 @@ class NestedStatement:
                 return found
 
     def _execute(
+        self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
+    ) -> StatementOutcome:
+        session = self._session
+        if session.settings.tracked_statements != "all":
+            return self._outcome(values, limit, take)
+        started = session.node.clock.monotonic()
+        outcome = self._outcome(values, limit, take)
+        milliseconds = (session.node.clock.monotonic() - started) * 1000
+        counts_for(session, self.text, is_nested=True).add(milliseconds, outcome.row_count)
+        return outcome
+
+    def _outcome(
         self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
         found = self._plan() if self._is_planned else None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.clock import POSTGRES_EPOCH_US
+from nodedb.context.statement_tracking import counts_for
 from nodedb.session.specializing import OwnMethods
 from nodedb.transaction_control import transactions
 from sql.ast.utility import Begin, TransactionModes
@@ -80,7 +81,7 @@ class FastStatement(OwnMethods):
         """How the parameters of the last run were read: in these formats, by these settings."""
         self._latency = session.node.latency
         self._load = session.node.load
-        self._entry = session.node.statement_statistics.entry(session, prepared.text)
+        self._entry = counts_for(session, prepared.text)
         self.columns: tuple[ResultColumn, ...] | None = None
         self.rows: Sequence[Row] = NO_ROWS
         self.tag = ""
@@ -168,8 +169,7 @@ class FastStatement(OwnMethods):
         latency, entry, monotonic = self._latency, self._entry, self._monotonic
         seconds = monotonic() - self._started
         if entry.is_dropped:
-            statistics = self._node.statement_statistics
-            entry = self._entry = statistics.entry(self._session, self._prepared.text)
+            entry = self._entry = counts_for(self._session, self._prepared.text)
         if latency.count + 1 < self._load.next_count:
             latency.count += 1
             latency.recent.append(seconds)
@@ -214,6 +214,9 @@ class _FastControl(FastStatement):
     def _is_free(self, parameters: tuple[Datum, ...]) -> bool:
         """Tell whether nothing has to be timed, reported or refused."""
         session = self._session
+        if self._epoch != session.settings.search_path_version:  # Another role, or other tracking.
+            self._epoch = session.settings.search_path_version
+            self._entry = counts_for(session, self._prepared.text)
         return (
             not parameters
             and not session.settings.is_watched

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.clock import POSTGRES_EPOCH_US
+from nodedb.context.statement_tracking import counts_for
 from nodedb.errors import LeaderChanged
 from nodedb.execution import plan_log
 from nodedb.execution.statement_log import StatementLog
@@ -75,7 +76,7 @@ class Request:
         if session.settings.statement_timeout_ms:
             session.timeouts.start_statement(session.settings.statement_timeout_ms)
 
-    def end(self) -> None:
+    def end(self, *, has_failed: bool = False) -> None:
         """Give the client the turn again."""
         session = self._session
         if session.on_request_end:
@@ -85,7 +86,7 @@ class Request:
         session.is_running = False
         if session.trace is not None:
             self._end_trace()
-        self._record(self._clock.monotonic())
+        self._record(self._clock.monotonic(), has_failed=has_failed)
         session.state_change = session.query_start
         session.timeouts.stop_statement()
         self._forget_cancellation()
@@ -125,12 +126,13 @@ class Request:
         if trace is not None:
             trace.end()
 
-    def _record(self, now: float) -> None:
+    def _record(self, now: float, *, has_failed: bool = False) -> None:
         """Count what has just been executed: its time, its rows."""
         node, session = self._node, self._session
         seconds = now - session.work_start
         bucket = node.latency.record(seconds)
-        entry = node.statement_statistics.entry(session, self.statistics_text or session.query_text)
+        text = self.statistics_text or session.query_text
+        entry = counts_for(session, text, has_failed=has_failed)
         if node.latency.count >= node.load.next_count:
             entry.note_time(bucket, node.load.add(session.point_vshard, bucket))
         entry.add(seconds * 1000, session.row_count)

@@ -15,7 +15,7 @@ from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
-from nodedb.views import activity_rows, system_rows
+from nodedb.views import activity_rows, statement_rows, system_rows
 from nodedb.views.lock_rows import has_transaction_id
 from nodedb.waiter import Waiter
 from sql.catalog.descriptor import Sequence, Table
@@ -233,6 +233,10 @@ class Services:
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
         """Return the rows of a live system view that all nodes add to."""
         return await system_rows.cluster_rows(self._session, view)
+
+    async def reset_statements(self, user_id: int, database_id: int, query_id: int) -> None:
+        """Have all nodes forget what they have counted of such statements; 0 stands for any."""
+        await statement_rows.reset_everywhere(self._session, (user_id, database_id, query_id))
 
     def current_transaction_id(self) -> int:
         """Return the transaction's number."""

@@ -224,7 +224,7 @@ class Session:
             if is_last and not multiple and isinstance(statement.statement, _FAST_PATH_STATEMENTS):
                 self._simple.remember(prepared)
             if is_dml(statement.statement) and block.state != "failed":
-                preparing.plan(session, prepared)
+                preparing.plan_sent(session, prepared)
         if multiple or portal.prepared.plan is None:
             result = await running.run(session, portal, in_multi_statement=multiple)
         else:
@@ -311,7 +311,7 @@ class Session:
         if self._block.state == "failed":
             running.check_usable(session, statement)
         if statement is not None and is_dml(statement):
-            while await admission.has_waited_for(session, preparing.plan(session, prepared)):
+            while await admission.has_waited_for(session, preparing.plan_sent(session, prepared)):
                 prepared.plan = prepared.columns = None
         elif isinstance(statement, preparing.PARAMETRIZED):
             prepared.parameter_types = preparing.plan_carried(session, prepared)
@@ -454,7 +454,7 @@ class Session:
         self._block.fail()
         if was_implicit:
             self._portals.end_transaction(committed=False)
-        self.request.end()
+        self.request.end(has_failed=True)
         if part is not None:
             await part.unlocked()
 

@@ -77,6 +77,7 @@ class SimpleQueries:
             rules is STANDARD
             and self._session.block.state != "failed"
             and self._session.settings.explain_min_duration_ms < 0  # Plans show the values.
+            and not self._session.settings.tracks_planning
             and len(text) <= CHARACTERS_MAX
         ):
             normalized = self._normalized(text)

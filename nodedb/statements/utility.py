@@ -307,7 +307,11 @@ async def _execute_prepared(
     prepared = preparing.find(session, statement.name)
     parameters = await evaluate_arguments(session, prepared, statement)
     preparing.plan_by_itself(session, prepared)
-    return await run(session, Portal("", prepared, parameters, ()))
+    counted = session.row_count
+    result = await run(session, Portal("", prepared, parameters, ()))
+    if result.more is None:
+        session.row_count = counted  # They count as the rows of EXECUTE.
+    return result
 
 
 def _deallocate(session: SessionContext, statement: u.Deallocate) -> Result:

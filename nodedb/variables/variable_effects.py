@@ -58,6 +58,9 @@ class EffectiveSettings(ABC):
         "search_path_version",
         "statement_timeout_ms",
         "temporary_bytes_max",
+        "tracked_statements",
+        "tracks_planning",
+        "tracks_utility",
         "transaction_bytes_max",
     )
 
@@ -95,6 +98,10 @@ class EffectiveSettings(ABC):
         self.log_errors = False
         self.log_statement = 0
         """Which statements are logged, by their place in ``LOG_STATEMENT``."""
+        self.tracked_statements = "top"
+        self.tracks_planning = False
+        self.tracks_utility = True
+        """As the variables of pg_stat_statements say."""
         self.is_watched = False
         """Tell whether a statement's time, or the time between two, has to be looked at."""
         self.query_memory_bytes = 0
@@ -246,10 +253,18 @@ def _watch(settings: EffectiveSettings) -> None:
         or settings.idle_in_transaction_timeout_ms
         or settings.idle_session_timeout_ms
         or settings.logs_statements
+        or settings.tracks_planning
         or settings.injects_errors
         or settings.as_of
         or settings.rules is not STANDARD
     )
+
+
+def _set_tracking(settings: EffectiveSettings, attribute: str, value: object) -> None:
+    if value != getattr(settings, attribute):
+        setattr(settings, attribute, value)
+        settings.search_path_version += 1  # Fast paths keep where they count.
+        _watch(settings)
 
 
 def _set_injection(settings: EffectiveSettings, value: str) -> None:
@@ -311,6 +326,11 @@ EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     "idle_session_timeout": _set_milliseconds("idle_session_timeout_ms"),
     "log_min_duration_statement": _set_milliseconds("log_min_duration_ms"),
     "auto_explain.log_min_duration": _set_milliseconds("explain_min_duration_ms"),
+    "pg_stat_statements.track": lambda s, v: _set_tracking(s, "tracked_statements", v),
+    "pg_stat_statements.track_planning": lambda s, v: _set_tracking(
+        s, "tracks_planning", v == "on"
+    ),
+    "pg_stat_statements.track_utility": lambda s, v: _set_tracking(s, "tracks_utility", v == "on"),
     "log_duration": lambda s, v: _set_log(s, "log_duration", v == "on"),
     "log_statement": lambda s, v: _set_log(s, "log_statement", LOG_STATEMENT.index(v)),
     "log_min_error_statement": lambda s, v: setattr(s, "log_errors", v not in _ABOVE_ERRORS),

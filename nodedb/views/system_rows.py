@@ -22,6 +22,7 @@ from nodedb.variables.settings import BY_NAME
 from nodedb.views.activity_rows import activity_rows
 from nodedb.views.cluster_rows import SYSTEM_ROWS, view_rows
 from nodedb.views.lock_rows import blocker_rows, lock_rows
+from nodedb.views.statement_rows import history_rows, statement_rows
 from nodedb.views.tls_rows import tls_rows
 from sql.catalog.descriptor import Database
 from sql.errors import InsufficientPrivilege, SqlError
@@ -243,5 +244,7 @@ _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "blockers": blocker_rows,
     "pg_stat_activity": activity_rows,
     "pg_stat_database": _databases,
+    "statements": statement_rows,
+    "statements' history": history_rows,
     **{name: partial(view_rows, view=view) for name, view in SYSTEM_ROWS},
 }

@@ -135,6 +135,9 @@ class SessionServices(Protocol):
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
         """Rows of live system views that all nodes add to, like pg_stat_activity and pg_locks."""
 
+    async def reset_statements(self, user_id: int, database_id: int, query_id: int) -> None:
+        """Have all nodes forget what they have counted of such statements; 0 stands for any."""
+
     def current_transaction_id(self) -> int:
         """Return the transaction's number, assigning one (txid_current)."""
 

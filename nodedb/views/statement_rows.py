@@ -1,0 +1,112 @@
+"""The views of the extension pg_stat_statements: the sums of what all nodes have counted."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from nodedb.admin.gathering import let_others_run, reports
+from nodedb.clock import sql_timestamp
+from nodedb.context.reports import CountedStatement, StatementsHistory, StatementTimes
+from sql.functions.system_acl import PG_READ_ALL_STATS
+
+if TYPE_CHECKING:
+    from nodedb.context.context import NodeContext, SessionContext
+    from nodedb.context.statement_statistics import StatementCounts
+    from sql.types.base import Row
+
+_SLICE_STATEMENTS: Final = 1000
+"""Described in one turn of the loop: a few milliseconds."""
+_NO_TIMES: Final = StatementTimes(0, 0.0, 0.0, 0.0, 0.0)
+
+
+async def report_statements(node: NodeContext) -> list[CountedStatement]:
+    """Return what a node has counted by shape."""
+    top = node.statement_statistics
+    found: list[CountedStatement] = []
+    for statistics in (top, top.nested):
+        for (user_id, database_id, text), entry in statistics.shaped():
+            key = user_id, database_id, statistics is top, entry.query_id
+            times = _times(entry.planning), _times(entry)
+            found.append(CountedStatement(key, text, *times, entry.rows))
+            if not len(found) % _SLICE_STATEMENTS:
+                await let_others_run(node)
+    return found
+
+
+def _times(counts: StatementCounts | None) -> StatementTimes:
+    if counts is None or not counts.calls:
+        return _NO_TIMES
+    return StatementTimes(
+        counts.calls, counts.total_ms, counts.min_ms, counts.max_ms, counts.sum_of_squares
+    )
+
+
+async def statement_rows(session: SessionContext) -> list[Row]:
+    """Return the columns up to ``rows``; other roles' texts are hidden from ordinary roles."""
+    sums: dict[tuple[int, int, bool, int], CountedStatement] = {}
+    for report in await reports(session, "statements", report_statements):
+        for each in report:
+            known = sums.setdefault(each.key, each)
+            if known is not each:
+                planning = _sum(known.planning, each.planning)
+                times = planning, _sum(known.execution, each.execution)
+                sums[each.key] = CountedStatement(
+                    each.key, known.text, *times, known.rows + each.rows
+                )
+        await session.time_slice.checkpoint()
+    catalog = session.catalog()
+    may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
+    rows: list[Row] = []
+    for key, text, planning, execution, row_count in sums.values():
+        is_shown = may_see_all or key[0] == session.user_id
+        named = (key[3], text) if is_shown else (None, "<insufficient privilege>")
+        rows.append((*key[:3], *named, *_columns(planning), *_columns(execution), row_count))
+    return rows
+
+
+def _sum(one: StatementTimes, other: StatementTimes) -> StatementTimes:
+    if not (one.calls and other.calls):
+        return one if one.calls else other
+    return StatementTimes(
+        one.calls + other.calls,
+        one.total_ms + other.total_ms,
+        min(one.min_ms, other.min_ms),
+        max(one.max_ms, other.max_ms),
+        one.sum_of_squares + other.sum_of_squares,
+    )
+
+
+def _columns(times: StatementTimes) -> Row:
+    """Return count, total, least, most, mean and standard deviation."""
+    count = max(times.calls, 1)
+    mean = times.total_ms / count
+    return *times[:4], mean, max(times.sum_of_squares / count - mean * mean, 0.0) ** 0.5
+
+
+async def report_history(node: NodeContext) -> StatementsHistory:
+    """Return how often a node has dropped entries, and since when it counts."""
+    statistics = node.statement_statistics
+    count = statistics.shrink_count + statistics.nested.shrink_count
+    return StatementsHistory(count, statistics.reset_us or node.started_us)
+
+
+async def history_rows(session: SessionContext) -> list[Row]:
+    """Return the row of pg_stat_statements_info; the time is that of the longest count."""
+    counts, times = zip(*await reports(session, "statements' history", report_history), strict=True)
+    return [(sum(counts), sql_timestamp(min(times)))]
+
+
+async def reset_here(node: NodeContext, chosen: tuple[int, ...]) -> None:
+    """Forget a node's entries of a role, a database and a shape; 0 stands for any."""
+    top = node.statement_statistics
+    for statistics in (top, top.nested):
+        if any(chosen):
+            statistics.forget(*chosen)
+        else:
+            statistics.reset(node.clock.wall_us())
+
+
+async def reset_everywhere(session: SessionContext, chosen: tuple[int, ...]) -> None:
+    """Have all nodes do ``reset_here``; warns of those that do not answer."""
+    await reports(session, "statements' reset", partial(reset_here, chosen=chosen), chosen)

@@ -1,0 +1,98 @@
+"""pg_stat_statements: what all nodes have counted of statements, with PostgreSQL's columns.
+
+The counting is the node's. Blocks, the log and compilation are not counted by statement: zero.
+
+Source: PostgreSQL docs, "pg_stat_statements".
+"""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import TYPE_CHECKING, Final
+
+from sql.catalog.modules import Module
+from sql.types.catalog import INT8, TIMESTAMPTZ
+from sql.types.record import RecordValue
+
+if TYPE_CHECKING:
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+MODULE: Final = Module("pg_stat_statements")
+_VOLATILE: Final = "VOLATILE STRICT PARALLEL SAFE"
+_MEASURES: Final = ("total", "min", "max", "mean", "stddev")
+_COUNTED: Final = (
+    "userid oid",
+    "dbid oid",
+    "toplevel bool",
+    "queryid int8",
+    "query text",
+    "plans int8",
+    *(f"{measure}_plan_time float8" for measure in _MEASURES),
+    "calls int8",
+    *(f"{measure}_exec_time float8" for measure in _MEASURES),
+    "rows int8",
+)
+_UNCOUNTED: Final = (
+    *(
+        f"{place}_blks_{event} int8"
+        for place in ("shared", "local")
+        for event in ("hit", "read", "dirtied", "written")
+    ),
+    "temp_blks_read int8",
+    "temp_blks_written int8",
+    *(f"{place}blk_{event}_time float8" for place in ("", "temp_") for event in ("read", "write")),
+    "wal_records int8",
+    "wal_fpi int8",
+    "wal_bytes numeric",
+    "jit_functions int8",
+    "jit_generation_time float8",
+    *(
+        f"jit_{step}_{measure}"
+        for step in ("inlining", "optimization", "emission")
+        for measure in ("count int8", "time float8")
+    ),
+)
+_ZEROS: Final = tuple(
+    {"int8": 0, "float8": 0.0, "numeric": Decimal(0)}[column.split()[1]] for column in _UNCOUNTED
+)
+_OUTPUTS: Final = ", ".join(f"OUT {column}" for column in (*_COUNTED, *_UNCOUNTED))
+
+
+@MODULE.function(
+    f"pg_stat_statements(showtext bool, {_OUTPUTS}) RETURNS SETOF record",
+    options=_VOLATILE,
+    context=True,
+)
+async def _statements(context: ExecutionContext, shows_text: bool) -> list[Row]:  # noqa: FBT001  SQL's
+    rows = await context.session.cluster_rows("statements")
+    return [(*row[:4], row[4] if shows_text else None, *row[5:], *_ZEROS) for row in rows]
+
+
+@MODULE.function(
+    "pg_stat_statements_info(OUT dealloc int8, OUT stats_reset timestamptz) RETURNS record",
+    options=_VOLATILE,
+    context=True,
+)
+async def _information(context: ExecutionContext) -> Row:
+    (row,) = await context.session.cluster_rows("statements' history")
+    return RecordValue(row, (INT8, TIMESTAMPTZ), ("dealloc", "stats_reset"))
+
+
+@MODULE.function(
+    "pg_stat_statements_reset(userid oid DEFAULT 0, dbid oid DEFAULT 0, queryid int8 DEFAULT 0)"
+    " RETURNS void",
+    options=_VOLATILE,
+    context=True,
+)
+async def _reset(context: ExecutionContext, user_id: int, database_id: int, query_id: int) -> str:
+    await context.session.reset_statements(user_id, database_id, query_id)
+    return ""
+
+
+MODULE.script += (
+    "CREATE VIEW pg_stat_statements AS SELECT * FROM pg_stat_statements(true)",
+    "CREATE VIEW pg_stat_statements_info AS SELECT * FROM pg_stat_statements_info()",
+    "GRANT SELECT ON pg_stat_statements, pg_stat_statements_info TO PUBLIC",
+    "REVOKE ALL ON FUNCTION pg_stat_statements_reset(oid, oid, int8) FROM PUBLIC",
+)
