@@ -58,7 +58,7 @@ from sql.types.catalog import (
     type_by_name,
 )
 from sql.types.domains import DomainType, type_collation
-from sql.types.typmod import apply_typmod
+from sql.types.typmod import apply_typmod, modifier_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -296,7 +296,7 @@ def with_typmod(
         return expression
     target = expression.type
     base = target if target.element is None else target.element
-    if base not in _WITH_TYPMOD:
+    if base not in _WITH_TYPMOD and modifier_of(base) is None:
         return expression
     if isinstance(expression, Const):
         if expression.value is None:

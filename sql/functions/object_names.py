@@ -15,8 +15,8 @@ from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import RowRelation
 from sql.functions.listed import operators_in, routines_in
 from sql.parser.lexer import truncate_identifier
-from sql.types.catalog import ROW_ARRAY_OFFSET, all_types, type_by_name
-from sql.types.typmod import format_type
+from sql.types.catalog import ROW_ARRAY_OFFSET, all_types, type_by_name, type_by_oid
+from sql.types.typmod import format_type, modifier_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -104,6 +104,10 @@ def type_text(
     text = quote_identifier(place.name)
     if in_full or not is_type_visible(catalog, place):
         text = qualified(catalog, place.schema_id, place.name)
+    if typmod is not None and typmod >= 0:
+        own = type_by_oid(place.oid)
+        modifier = None if own is None else modifier_of(own)
+        text += modifier.show(typmod) if modifier else ""
     return f"{text}[]" if place.is_array else text
 
 

@@ -100,12 +100,13 @@ def typmod_in(sql_type: SqlType, modifiers: tuple[int, ...], fields: tuple[str, 
         return _numeric_typmod(modifiers)
     if sql_type in _PRECISION_NAMES:
         return _precision_typmod(modifiers, _PRECISION_NAMES[sql_type])
-    if (modifier := _modifier(sql_type)) is not None:
+    if (modifier := modifier_of(sql_type)) is not None:
         return modifier.encode(modifiers)
     raise SqlSyntaxError(f'type modifier is not allowed for type "{sql_type.name}"')
 
 
-def _modifier(sql_type: SqlType) -> Modifier | None:
+def modifier_of(sql_type: SqlType) -> Modifier | None:
+    """Return what the numbers behind the name of an extension's type mean, if it takes any."""
     return sql_type.methods.modifier if isinstance(sql_type, ExtensionType) else None
 
 
@@ -212,7 +213,7 @@ def format_type(sql_type: SqlType, typmod: int | None = None) -> str:
         return f"{head}({typmod}) {tail}"
     if sql_type is INTERVAL:
         return _interval_name(typmod)
-    modifier = _modifier(sql_type)
+    modifier = modifier_of(sql_type)
     return sql_type.display_name + (modifier.show(typmod) if modifier else "")
 
 
@@ -231,7 +232,7 @@ def apply_typmod(sql_type: SqlType, datum: Datum, typmod: int, explicit: bool) -
         return datum
     if isinstance(datum, ArrayValue):
         element = sql_type.element
-        if element is None or not (element in _APPLY or _modifier(element)):
+        if element is None or not (element in _APPLY or modifier_of(element)):
             return datum
         return ArrayValue(
             tuple(apply_typmod(element, item, typmod, explicit) for item in datum.elements),
@@ -241,7 +242,7 @@ def apply_typmod(sql_type: SqlType, datum: Datum, typmod: int, explicit: bool) -
     apply = _APPLY.get(sql_type)
     if apply is not None:
         return apply(datum, typmod, explicit)
-    modifier = _modifier(sql_type)
+    modifier = modifier_of(sql_type)
     return modifier.apply(datum, typmod) if modifier else datum
 
 
