@@ -19,7 +19,13 @@ from sql.types.catalog import all_types
 
 FUNCTIONS = Path(__file__).resolve().parent.parent / "sql" / "functions"
 UNUSABLE = {"internal", "cstring", "trigger", "pg_node_tree", "aclitem", "_aclitem"}
-KEPT = {"aclexplode", "makeaclitem", "acldefault", "pg_get_expr", "suppress_redundant_updates_trigger"}
+KEPT = {
+    "aclexplode",
+    "makeaclitem",
+    "acldefault",
+    "pg_get_expr",
+    "suppress_redundant_updates_trigger",
+}
 
 SIGNATURES = """
 select p.oid, p.proname,
@@ -45,6 +51,8 @@ union select x.oid from pg_operator, lateral (values (oprcode::oid), (oprrest), 
 union select castfunc from pg_cast union select amproc::oid from pg_amproc
 union select oid from pg_proc where proname in ('enum_in', 'enum_out', 'enum_recv', 'enum_send')
   or proname in ('domain_in', 'domain_recv') or prorettype = 'trigger'::regtype
+union select x.oid from pg_ts_template, lateral (values (tmplinit::oid), (tmpllexize)) x(oid)
+union select x.oid from pg_ts_parser, lateral (values (prsstart::oid), (prstoken), (prsend), (prsheadline), (prslextype)) x(oid)
 union select x.oid from pg_range, lateral (values (rngcanonical::oid), (rngsubdiff)) x(oid)
 union select x.oid from pg_language, lateral (values (lanplcallfoid), (laninline), (lanvalidator)) x(oid)
 """
@@ -147,9 +155,7 @@ def main(dsn: str) -> None:
     known = {t.name for t in all_types()}
     with psycopg.connect(dsn) as connection:
         functions = connection.execute(SIGNATURES).fetchall()
-        referenced = {
-            oid for (oid,) in connection.execute(REFERENCED, {"types": sorted(known)})
-        }
+        referenced = {oid for (oid,) in connection.execute(REFERENCED, {"types": sorted(known)})}
         signatures = {row[0]: line for row in functions if (line := signature_line(row, known))}
         internal = referenced - signatures.keys()
         shared = " ".join(map(str, sorted(referenced & signatures.keys())))

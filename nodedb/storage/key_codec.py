@@ -39,6 +39,8 @@ from sql.types.methods import ExtensionType
 from sql.types.network import INET_BYTES_MAX, inet_bytes
 from sql.types.record import RecordValue
 from sql.types.stored import stored_type
+from sql.types.tsquery import tsquery_key
+from sql.types.tsvector import tsvector_key
 
 KeyEncoder = Callable[[tuple[Datum, ...]], bytes]
 KeyDecoder = Callable[[bytes], tuple[Datum, ...]]
@@ -97,6 +99,8 @@ _FIXED: Final[dict[SqlType, _Fixed]] = {
     catalog.REGTYPE: _INT64,
     catalog.REGROLE: _INT64,
     catalog.REGNAMESPACE: _INT64,
+    catalog.REGCONFIG: _INT64,
+    catalog.REGDICTIONARY: _INT64,
     catalog.FLOAT4: _FLOAT,
     catalog.FLOAT8: _FLOAT,
     catalog.DATE: _INT32,
@@ -126,6 +130,8 @@ _VARYING: Final[dict[SqlType, Callable[[Any], bytes]]] = {
     catalog.NUMERIC: numeric_key,
     catalog.INTERVAL: interval_key,
     catalog.JSONB: jsonb_key,
+    catalog.TSVECTOR: tsvector_key,
+    catalog.TSQUERY: tsquery_key,
     # Their datums are made for it.
     catalog.INET: bytes,
     catalog.CIDR: bytes,

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
     from sql.catalog.base import PartKind
 
 PINNED_REG_TYPES: Final = frozenset(
-    ("regclass", "regtype", "regproc", "regprocedure", "regoper", "regoperator")
+    (
+        *("regclass", "regtype", "regproc", "regprocedure", "regoper", "regoperator"),
+        *("regconfig", "regdictionary"),
+    )
 )
 
 

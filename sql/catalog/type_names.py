@@ -15,13 +15,7 @@ if TYPE_CHECKING:
     from sql.ast.query import TypeName
     from sql.catalog.catalog import Catalog
 
-_UNSUPPORTED = frozenset(
-    (
-        "xml",
-        "tsvector",
-        "tsquery",
-    )
-)
+_UNSUPPORTED = frozenset(("xml",))
 
 
 def is_unsupported(name: TypeName) -> bool:

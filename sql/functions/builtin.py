@@ -78,6 +78,8 @@ from sql.types.catalog import (
     OID,
     RECORD,
     REGCLASS,
+    REGCONFIG,
+    REGDICTIONARY,
     REGNAMESPACE,
     REGOPER,
     REGOPERATOR,
@@ -136,7 +138,7 @@ _CONTEXT: Final[dict[str, CastContext]] = {"i": "implicit", "a": "assignment", "
 _OID_TYPES: Final = frozenset(
     (
         *(OID, REGCLASS, REGNAMESPACE, REGOPER, REGOPERATOR, REGPROC, REGPROCEDURE, REGROLE),
-        REGTYPE,
+        *(REGCONFIG, REGDICTIONARY, REGTYPE),
     )
 )
 WINDOW_FUNCTIONS: Final = frozenset(

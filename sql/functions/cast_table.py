@@ -31,6 +31,8 @@ int8 regoper 1287 i f
 int8 regoperator 1287 i f
 int8 regclass 1287 i f
 int8 regtype 1287 i f
+int8 regconfig 1287 i f
+int8 regdictionary 1287 i f
 int8 regnamespace 1287 i f
 int8 regrole 1287 i f
 int2 int8 754 i f
@@ -45,6 +47,8 @@ int2 regoper 313 i f
 int2 regoperator 313 i f
 int2 regclass 313 i f
 int2 regtype 313 i f
+int2 regconfig 313 i f
+int2 regdictionary 313 i f
 int2 regnamespace 313 i f
 int2 regrole 313 i f
 int4 bool 2557 e f
@@ -63,6 +67,8 @@ int4 regoper 0 i b
 int4 regoperator 0 i b
 int4 regclass 0 i b
 int4 regtype 0 i b
+int4 regconfig 0 i b
+int4 regdictionary 0 i b
 int4 regnamespace 0 i b
 int4 regrole 0 i b
 regproc int8 1288 a f
@@ -82,6 +88,8 @@ oid regoper 0 i b
 oid regoperator 0 i b
 oid regclass 0 i b
 oid regtype 0 i b
+oid regconfig 0 i b
+oid regdictionary 0 i b
 oid regnamespace 0 i b
 oid regrole 0 i b
 json jsonb 0 a i
@@ -171,6 +179,12 @@ regclass oid 0 i b
 regtype int8 1288 a f
 regtype int4 0 a b
 regtype oid 0 i b
+regconfig int8 1288 a f
+regconfig int4 0 a b
+regconfig oid 0 i b
+regdictionary int8 1288 a f
+regdictionary int4 0 a b
+regdictionary oid 0 i b
 jsonb bool 3556 e f
 jsonb int8 3452 e f
 jsonb int2 3450 e f

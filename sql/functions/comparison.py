@@ -221,7 +221,7 @@ def _register_comparison(row: OperatorRow) -> None:
         register(key, _with_compare(partial(compare_records, ordered=ordered), test))
     elif left in ("anyarray", "anyrange", "anymultirange"):
         register(key, _polymorphic(test), types=True)
-    elif left in ("jsonb", "oidvector"):
+    elif left in ("jsonb", "oidvector", "tsvector", "tsquery"):
         sql_type = type_by_name(left)
         assert sql_type is not None
         register(key, _with_compare(compare(sql_type), test))

@@ -160,8 +160,16 @@ INTERNALS: Final = """\
 2468 date_recv fis-- 0 0 date internal - -
 3136 date_sortsupport fis-- 0 0 void internal - -
 3993 dense_rank_final fi--v 0 0 int8 internal,any - -
+3731 dispell_init fis-- 0 0 internal internal - -
+3732 dispell_lexize fis-- 0 0 internal internal,internal,internal,internal - -
 2597 domain_in fs--- 0 0 any cstring,oid,int4 - -
 2598 domain_recv fs--- 0 0 any internal,oid,int4 - -
+3725 dsimple_init fis-- 0 0 internal internal - -
+3726 dsimple_lexize fis-- 0 0 internal internal,internal,internal,internal - -
+13148 dsnowball_init fvs-- 0 0 internal internal - -
+13149 dsnowball_lexize fvs-- 0 0 internal internal,internal,internal,internal - -
+3728 dsynonym_init fis-- 0 0 internal internal - -
+3729 dsynonym_lexize fis-- 0 0 internal internal,internal,internal,internal - -
 3506 enum_in fss-- 0 0 anyenum cstring,oid - -
 3507 enum_out fss-- 0 0 cstring anyenum - -
 3532 enum_recv fss-- 0 0 anyenum internal,oid - -
@@ -182,8 +190,12 @@ INTERNALS: Final = """\
 3485 gin_extract_jsonb_path fis-- 0 0 internal jsonb,internal,internal - -
 3483 gin_extract_jsonb_query fis-- 0 0 internal jsonb,internal,int2,internal,internal,internal,internal - -
 3486 gin_extract_jsonb_query_path fis-- 0 0 internal jsonb,internal,int2,internal,internal,internal,internal - -
+3657 gin_extract_tsquery fis-- 0 0 internal tsvector,internal,int2,internal,internal,internal,internal - -
+3656 gin_extract_tsvector fis-- 0 0 internal tsvector,internal,internal - -
 3488 gin_triconsistent_jsonb fis-- 0 0 char internal,int2,jsonb,int4,internal,internal,internal - -
 3489 gin_triconsistent_jsonb_path fis-- 0 0 char internal,int2,jsonb,int4,internal,internal,internal - -
+3658 gin_tsquery_consistent fis-- 0 0 bool internal,int2,tsvector,int4,internal,internal,internal,internal - -
+3921 gin_tsquery_triconsistent fis-- 0 0 char internal,int2,tsvector,int4,internal,internal,internal - -
 2744 ginarrayconsistent fis-- 0 0 bool internal,int2,anyarray,int4,internal,internal,internal,internal - -
 2743 ginarrayextract fis-- 0 0 internal anyarray,internal,internal - -
 3920 ginarraytriconsistent fis-- 0 0 char internal,int2,anyarray,int4,internal,internal,internal - -
@@ -206,11 +218,13 @@ INTERNALS: Final = """\
 2585 gist_poly_consistent fis-- 0 0 bool internal,polygon,int2,oid,internal - -
 3288 gist_poly_distance fis-- 0 0 float8 internal,polygon,int2,oid,internal - -
 3695 gtsquery_compress fis-- 0 0 internal internal - -
+3701 gtsquery_consistent fis-- 0 0 bool internal,tsquery,int2,oid,internal - -
 3700 gtsquery_penalty fis-- 0 0 internal internal,internal,internal - -
 3697 gtsquery_picksplit fis-- 0 0 internal internal,internal - -
 3699 gtsquery_same fis-- 0 0 internal int8,int8,internal - -
 3698 gtsquery_union fis-- 0 0 int8 internal,internal - -
 3648 gtsvector_compress fis-- 0 0 internal internal - -
+3654 gtsvector_consistent fis-- 0 0 bool internal,tsvector,int2,oid,internal - -
 3649 gtsvector_decompress fis-- 0 0 internal internal - -
 3434 gtsvector_options fi--- 0 0 void internal - -
 3653 gtsvector_penalty fis-- 0 0 internal internal,internal,internal - -
@@ -396,6 +410,11 @@ INTERNALS: Final = """\
 1300 positionsel fss-- 0 0 float8 internal,oid,internal,int4 - -
 3438 prefixjoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
 3437 prefixsel fss-- 0 0 float8 internal,oid,internal,int4 - -
+3719 prsd_end fis-- 0 0 void internal - -
+3720 prsd_headline fis-- 0 0 internal internal,internal,tsquery - -
+3721 prsd_lextype fis-- 0 0 internal internal - -
+3718 prsd_nexttoken fis-- 0 0 internal internal,internal,internal - -
+3717 prsd_start fis-- 0 0 internal internal,int4 - -
 4300 range_agg_finalfn fi--- 0 0 anymultirange internal,anyrange - -
 4299 range_agg_transfn fi--- 0 0 internal internal,anyrange - -
 3875 range_gist_consistent fis-- 0 0 bool internal,anyrange,int2,oid,internal - -
@@ -416,6 +435,12 @@ INTERNALS: Final = """\
 2218 regclassin fss-- 0 0 regclass cstring - -
 2219 regclassout fss-- 0 0 cstring regclass - -
 2452 regclassrecv fis-- 0 0 regclass internal - -
+3736 regconfigin fss-- 0 0 regconfig cstring - -
+3737 regconfigout fss-- 0 0 cstring regconfig - -
+3738 regconfigrecv fis-- 0 0 regconfig internal - -
+3771 regdictionaryin fss-- 0 0 regdictionary cstring - -
+3772 regdictionaryout fss-- 0 0 cstring regdictionary - -
+3773 regdictionaryrecv fis-- 0 0 regdictionary internal - -
 1824 regexeqjoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
 1818 regexeqsel fss-- 0 0 float8 internal,oid,internal,int4 - -
 1827 regexnejoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
@@ -479,6 +504,8 @@ INTERNALS: Final = """\
 46 textin fis-- 0 0 text cstring - -
 47 textout fis-- 0 0 cstring text - -
 2414 textrecv fss-- 0 0 text internal - -
+3740 thesaurus_init fis-- 0 0 internal internal - -
+3741 thesaurus_lexize fis-- 0 0 internal internal,internal,internal,internal - -
 48 tidin fis-- 0 0 tid cstring - -
 49 tidout fis-- 0 0 cstring tid - -
 2438 tidrecv fis-- 0 0 tid internal - -
@@ -501,10 +528,17 @@ INTERNALS: Final = """\
 2912 timetztypmodout fis-- 0 0 cstring int4 - -
 2300 trigger_in fi--- 0 0 trigger cstring - -
 2301 trigger_out fis-- 0 0 cstring trigger - -
+3688 ts_typanalyze fss-- 0 0 bool internal - -
 3687 tsmatchjoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
 3686 tsmatchsel fss-- 0 0 float8 internal,oid,internal,int4 - -
+3612 tsqueryin fis-- 0 0 tsquery cstring - -
+3613 tsqueryout fis-- 0 0 cstring tsquery - -
+3641 tsqueryrecv fis-- 0 0 tsquery internal - -
 3752 tsvector_update_trigger fv--- 0 0 trigger - - -
 3753 tsvector_update_trigger_column fv--- 0 0 trigger - - -
+3610 tsvectorin fis-- 0 0 tsvector cstring - -
+3611 tsvectorout fis-- 0 0 cstring tsvector - -
+3639 tsvectorrecv fis-- 0 0 tsvector internal - -
 1250 unique_key_recheck fvs-- 0 0 trigger - - -
 109 unknownin fis-- 0 0 unknown cstring - -
 110 unknownout fis-- 0 0 cstring unknown - -
@@ -579,13 +613,15 @@ REFERENCED_SIGNATURE_OIDS: Final = """\
 3215 3216 3217 3231 3232 3233 3234 3235 3236 3237 3239 3251 3252 3275 3290 3292 3301 3302 3303 3304
 3308 3309 3324 3325 3342 3343 3344 3345 3399 3409 3410 3411 3412 3413 3414 3416 3417 3418 3447 3449
 3450 3451 3452 3453 3478 3480 3508 3509 3510 3511 3512 3513 3514 3515 3524 3525 3533 3546 3547 3549
-3551 3556 3562 3563 3570 3571 3572 3696 3724 3760 3803 3811 3812 3822 3823 3824 3837 3850 3855 3856
-3857 3858 3859 3860 3861 3862 3863 3864 3865 3866 3867 3868 3869 3870 3871 3872 3873 3874 3902 3914
-3915 3922 3923 3924 3925 3928 3929 3930 3940 3947 3948 3949 3950 3951 3953 4004 4010 4011 4038 4039
-4040 4041 4042 4043 4044 4045 4046 4047 4048 4049 4050 4057 4063 4067 4071 4088 4091 4095 4113 4114
-4115 4116 4117 4118 4119 4120 4121 4122 4123 4124 4126 4127 4128 4129 4130 4131 4132 4133 4134 4135
-4136 4137 4138 4139 4140 4141 4187 4188 4234 4244 4245 4246 4247 4248 4249 4250 4251 4252 4253 4254
-4255 4256 4257 4258 4259 4260 4261 4262 4263 4264 4265 4266 4267 4268 4269 4270 4271 4272 4273 4274
-4275 4276 4277 4278 4279 4281 4284 4287 4290 4293 4296 4388 4401 4541 4542 5011 5022 5023 5024 5034
-5035 5036 5037 5050 5051 5071 5083 5084 5085 5091 5096 5097 5098 6192 6193 13560 13562
+3551 3556 3562 3563 3570 3571 3572 3616 3617 3618 3619 3620 3621 3622 3625 3634 3635 3638 3640 3662
+3663 3664 3665 3666 3667 3668 3669 3670 3671 3691 3692 3696 3724 3739 3760 3761 3774 3803 3811 3812
+3822 3823 3824 3837 3850 3855 3856 3857 3858 3859 3860 3861 3862 3863 3864 3865 3866 3867 3868 3869
+3870 3871 3872 3873 3874 3902 3914 3915 3922 3923 3924 3925 3928 3929 3930 3940 3947 3948 3949 3950
+3951 3953 4004 4010 4011 4038 4039 4040 4041 4042 4043 4044 4045 4046 4047 4048 4049 4050 4057 4063
+4067 4071 4088 4091 4095 4113 4114 4115 4116 4117 4118 4119 4120 4121 4122 4123 4124 4126 4127 4128
+4129 4130 4131 4132 4133 4134 4135 4136 4137 4138 4139 4140 4141 4187 4188 4234 4244 4245 4246 4247
+4248 4249 4250 4251 4252 4253 4254 4255 4256 4257 4258 4259 4260 4261 4262 4263 4264 4265 4266 4267
+4268 4269 4270 4271 4272 4273 4274 4275 4276 4277 4278 4279 4281 4284 4287 4290 4293 4296 4388 4401
+4541 4542 5003 5011 5022 5023 5024 5034 5035 5036 5037 5050 5051 5071 5083 5084 5085 5091 5096 5097
+5098 6192 6193 13560 13562
 """

@@ -18,6 +18,7 @@ from sql.catalog.descriptor import Enum
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import fields_of
 from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary
 from sql.catalog.type_names import is_unsupported, missing_type, resolve_type
 from sql.catalog.user_types import Composite
 from sql.errors import (
@@ -46,14 +47,16 @@ from sql.functions.object_names import (
     type_place,
     type_text,
 )
+from sql.functions.text_search.names import object_by_oid, object_named, shown_name
 from sql.parser import parse_type_name
 from sql.types.base import SqlType
-from sql.types.catalog import REGOPER, REGOPERATOR, REGTYPE
+from sql.types.catalog import REGCONFIG, REGDICTIONARY, REGOPER, REGOPERATOR, REGTYPE
 from sql.types.enums import invalid_label
 from sql.types.record import Fields
 from sql.types.scalar_text import oid_in
 
 _PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".]+))\s*(\.|$)')
+_TEXT_SEARCH: Final = {REGCONFIG: TextSearchConfiguration, REGDICTIONARY: TextSearchDictionary}
 
 
 def split_name(text: str) -> list[str]:
@@ -93,6 +96,9 @@ class RegResolver:
             return enum.name_of.get(oid) if isinstance(enum, Enum) else None
         if oid == 0:
             return "0" if sql_type in (REGOPER, REGOPERATOR) else "-"
+        if sql_type in _TEXT_SEARCH:
+            found = object_by_oid(self._catalog, _TEXT_SEARCH[sql_type], oid)
+            return None if found is None else shown_name(self._catalog, found)
         match sql_type.name:
             case "regclass":
                 return self._relation_name(oid)
@@ -137,6 +143,8 @@ class RegResolver:
                 return self._schema_id(text)
             case "regrole":
                 return self._role_id(text)
+            case "regconfig" | "regdictionary":
+                return object_named(self._catalog, _TEXT_SEARCH[sql_type], split_name(text)).id
             case _:
                 pass
         if sql_type is REGTYPE:

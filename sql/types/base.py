@@ -31,6 +31,8 @@ jsonb              ``str`` in PostgreSQL's canonical output form (keys by length
                    ``", "``, ``": "``)
 enums              ``int``, the label's position (sql.types.enums)
 jsonpath           ``str``: the canonical text (sql.types.jsonpath)
+tsvector           ``bytes`` (sql.types.tsvector)
+tsquery            ``str`` (sql.types.tsquery)
 arrays             ``ArrayValue`` (sql.types.array)
 ranges             ``tuple``: lower bound, upper bound, flags (sql.types.range)
 multiranges        ``tuple`` of ranges (sql.types.multirange)

@@ -37,6 +37,8 @@ REGCLASS: Final = SqlType(2205, "regclass", 4, "N")
 REGTYPE: Final = SqlType(2206, "regtype", 4, "N")
 REGROLE: Final = SqlType(4096, "regrole", 4, "N")
 REGNAMESPACE: Final = SqlType(4089, "regnamespace", 4, "N")
+REGCONFIG: Final = SqlType(3734, "regconfig", 4, "N")
+REGDICTIONARY: Final = SqlType(3769, "regdictionary", 4, "N")
 BPCHAR: Final = SqlType(1042, "bpchar", -1, "S", display_name="character")
 VARCHAR: Final = SqlType(1043, "varchar", -1, "S", display_name="character varying")
 DATE: Final = SqlType(1082, "date", 4, "D")
@@ -60,7 +62,9 @@ POLYGON: Final = SqlType(604, "polygon", -1, "G")
 LINE: Final = SqlType(628, "line", 24, "G")
 CIRCLE: Final = SqlType(718, "circle", 24, "G")
 GEOMETRIC_TYPES: Final = (POINT, LSEG, PATH, BOX, POLYGON, LINE, CIRCLE)
-LONG_TYPES: Final = (TEXT, VARCHAR, BPCHAR, JSON, JSONB, BYTEA)
+TSVECTOR: Final = SqlType(3614, "tsvector", -1, "U")
+TSQUERY: Final = SqlType(3615, "tsquery", -1, "U")
+LONG_TYPES: Final = (TEXT, VARCHAR, BPCHAR, JSON, JSONB, BYTEA, TSVECTOR)
 """Their datums are one ``str`` or ``bytes`` of any length, which storage may keep apart."""
 RECORD: Final = SqlType(2249, "record", -1, "P", kind="p")
 UNKNOWN: Final = SqlType(705, "unknown", -2, "X", kind="p")
@@ -168,6 +172,10 @@ _ARRAY_OIDS: Final = (
     (REGTYPE, 2211),
     (REGROLE, 4097),
     (REGNAMESPACE, 4090),
+    (REGCONFIG, 3735),
+    (REGDICTIONARY, 3770),
+    (TSVECTOR, 3643),
+    (TSQUERY, 3645),
     (BPCHAR, 1014),
     (VARCHAR, 1015),
     (DATE, 1182),
@@ -244,6 +252,8 @@ BASE_TYPES: Final = (
     REGTYPE,
     REGROLE,
     REGNAMESPACE,
+    REGCONFIG,
+    REGDICTIONARY,
     BPCHAR,
     VARCHAR,
     DATE,
@@ -256,6 +266,8 @@ BASE_TYPES: Final = (
     UUID,
     JSONB,
     JSONPATH,
+    TSVECTOR,
+    TSQUERY,
     RECORD,
     UNKNOWN,
     VOID,

@@ -23,12 +23,16 @@ from sql.types.catalog import (
     NUMERIC,
     RECORD,
     TIMETZ,
+    TSQUERY,
+    TSVECTOR,
 )
 from sql.types.interval import interval_span
 from sql.types.json import jsonb_order
 from sql.types.methods import ExtensionType
 from sql.types.range import IS_EMPTY, cuts
 from sql.types.record import record_types
+from sql.types.tsquery import tsquery_key
+from sql.types.tsvector import tsvector_key
 
 KeyFunction = Callable[[Datum], Any]
 USECS_PER_SECOND: Final = 1_000_000
@@ -96,6 +100,8 @@ _KEYS: Final[dict[SqlType, KeyFunction]] = {
     INTERVAL: interval_span,
     TIMETZ: _timetz_key,
     JSONB: jsonb_order,
+    TSVECTOR: tsvector_key,
+    TSQUERY: tsquery_key,
 }
 _made: Final[dict[SqlType, KeyFunction]] = {}
 

@@ -53,6 +53,8 @@ from sql.types.catalog import (
     RECORD,
     REFCURSOR,
     REGCLASS,
+    REGCONFIG,
+    REGDICTIONARY,
     REGNAMESPACE,
     REGOPER,
     REGOPERATOR,
@@ -66,6 +68,8 @@ from sql.types.catalog import (
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
+    TSQUERY,
+    TSVECTOR,
     UNKNOWN,
     UUID,
     VARBIT,
@@ -108,6 +112,8 @@ from sql.types.range import range_in, range_out, range_recv, range_send
 from sql.types.record import Fields, RecordValue, record_out, record_types, row_maker
 from sql.types.record_literal import record_fields
 from sql.types.timezone import ABBREVIATION_SETS, session_zone
+from sql.types.tsquery import tsquery_in, tsquery_out, tsquery_recv, tsquery_send
+from sql.types.tsvector import tsvector_in, tsvector_out, tsvector_recv, tsvector_send
 from sql.types.typmod import apply_typmod
 
 TextInput = Callable[[str, int], Datum]
@@ -339,6 +345,8 @@ _PLAIN_INPUT: Final[dict[SqlType, TextInput]] = {
     JSON: _json_input,
     JSONB: _ignoring_typmod(jsonb_in),
     JSONPATH: _ignoring_typmod(jsonpath_in),
+    TSVECTOR: _ignoring_typmod(tsvector_in),
+    TSQUERY: _ignoring_typmod(tsquery_in),
     OID: _ignoring_typmod(_scalar.oid_in),
     XID: _ignoring_typmod(_scalar.lenient_reader(32)),
     CID: _ignoring_typmod(_scalar.lenient_reader(32)),
@@ -370,6 +378,8 @@ _PLAIN_OUTPUT: Final[dict[SqlType, TextOutput]] = {
     JSON: _identity,
     JSONB: _identity,
     JSONPATH: _identity,
+    TSVECTOR: tsvector_out,
+    TSQUERY: tsquery_out,
     VOID: lambda _value: "",
     BOOL: _scalar.bool_out,
     INT2: str,
@@ -435,6 +445,8 @@ _BINARY_INPUT: Final[dict[SqlType, BinaryInput]] = {
     JSON: _binary.json_recv,
     JSONB: _binary.jsonb_recv,
     JSONPATH: jsonpath_recv,
+    TSVECTOR: tsvector_recv,
+    TSQUERY: tsquery_recv,
     DATE: _binary.date_recv,
     TIME: _binary.time_recv,
     TIMETZ: _binary.timetz_recv,
@@ -477,6 +489,8 @@ _BINARY_OUTPUT: Final[dict[SqlType, BinaryOutput]] = {
     MACADDR8: bytes,
     JSONB: _binary.jsonb_send,
     JSONPATH: jsonpath_send,
+    TSVECTOR: tsvector_send,
+    TSQUERY: tsquery_send,
     DATE: _binary.fixed_writer("i"),
     TIME: _binary.fixed_writer("q"),
     TIMETZ: _binary.timetz_send,
@@ -502,6 +516,8 @@ for _oid_like in (
     REGTYPE,
     REGROLE,
     REGNAMESPACE,
+    REGCONFIG,
+    REGDICTIONARY,
 ):
     _BINARY_INPUT[_oid_like] = _oid_recv
     _BINARY_OUTPUT[_oid_like] = _oid_send
@@ -518,6 +534,8 @@ _REG_KINDS: Final = {
     REGTYPE: "type",
     REGROLE: "role",
     REGNAMESPACE: "schema",
+    REGCONFIG: "text search configuration",
+    REGDICTIONARY: "text search dictionary",
 }
 
 

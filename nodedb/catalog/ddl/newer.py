@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from sql.catalog.descriptor import Database, Enum, Role, Schema, Sequence, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.routines import Routine
+from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import BaseType
 from sql.types import catalog as types
 
@@ -40,7 +41,10 @@ _NAMES: Final = {
     for one in (sql_type, sql_type.array)
     if one is not None
 }
-_SEARCH_TYPES: Final = (*types.GEOMETRIC_TYPES,)
+_SEARCH_TYPES: Final = (
+    *types.GEOMETRIC_TYPES,
+    *(types.TSVECTOR, types.TSQUERY, types.REGCONFIG, types.REGDICTIONARY),
+)
 _SEARCH_TYPE_NAMES: Final = {
     one.oid: one.display_name
     for sql_type in _SEARCH_TYPES
@@ -68,6 +72,8 @@ def search_feature(descriptor: AnyDescriptor | None) -> str:
         return "an extension's module"
     if isinstance(descriptor, Extension) and descriptor.home_id:
         return f'extension "{descriptor.name}"'
+    if isinstance(descriptor, TextSearchObject):
+        return f"a {descriptor.NAMES}"
     for need in () if descriptor is None else descriptor.needs():
         if need.on in _SEARCH_TYPE_NAMES:
             return f"type {_SEARCH_TYPE_NAMES[need.on]}"
