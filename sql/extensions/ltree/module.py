@@ -25,7 +25,7 @@ _BINARY_VERSION: Final = 1
 _MATCHING: Final = "RESTRICT = matchingsel, JOIN = matchingjoinsel"
 
 
-def _add_type(name: str, read: Callable[[str], str], order: Order | None) -> None:
+def _add_type(name: str, read: Callable[[str], str], order: Order | None, prefix: str = "") -> None:
     """Add a type whose binary form is a version and its text."""
 
     def receive(data: bytes) -> str:
@@ -38,12 +38,12 @@ def _add_type(name: str, read: Callable[[str], str], order: Order | None) -> Non
     def send(value: str) -> bytes:
         return bytes((_BINARY_VERSION,)) + value.encode()
 
-    MODULE.types[name] = TypeMethods(read, str, receive, send, order)
+    MODULE.types[name] = TypeMethods(read, str, receive, send, order, prefix=prefix)
 
 
 _add_type("ltree", paths.read_path, Order(None, lambda path: path.encode() + b"\0"))
 _add_type("lquery", read_lquery, None)
-_add_type("ltxtquery", read_ltxtquery, None)
+_add_type("ltxtquery", read_ltxtquery, None, "ltxtq_")
 
 
 MODULE.comparisons("ltree")

@@ -4,14 +4,24 @@ Source: PostgreSQL docs, "pg_trgm Functions".
 """
 
 from collections.abc import Callable
-from functools import partial
-from itertools import chain, islice
+from functools import lru_cache, partial
+from itertools import groupby
 from typing import Final, NamedTuple
 
-from sql.extensions.pg_trgm.trigrams import by_word, kept_trigrams, trigrams
+from sql.extensions.pg_trgm.stretches import best_stretch, best_words
+from sql.extensions.pg_trgm.trigrams import (
+    KEPT_TEXT_CHARACTERS_MAX,
+    KEPT_WORD_BYTES_MAX,
+    kept_trigrams,
+    of_word,
+    trigrams,
+    words_of,
+)
 from sql.types.scalar_text import to_float4
 
-_Pass = Callable[[set[bytes], list[tuple[bytes, ...]], float], float]
+_GAP: Final = -1
+_ENOUGH: Final = -2
+_VERDICTS_MAX: Final = 30_000
 
 
 class Measure(NamedTuple):
@@ -71,90 +81,89 @@ def _test_of_wholes(sought: str, threshold: float) -> Callable[[str], bool]:
     return test
 
 
-def _of_parts(best: _Pass, sought: str, text: str) -> float:
-    return best(kept_trigrams(sought), by_word(text), 1.0)
+def _of_stretch(sought: str, text: str) -> float:
+    return best_stretch(kept_trigrams(sought), words_of(text))
 
 
-def _test_of_parts(best: _Pass, sought: str, threshold: float) -> Callable[[str], bool]:
-    wanted = kept_trigrams(sought)
-    least = least_common(len(wanted), threshold)
-
-    def test(text: str) -> bool:
-        words = by_word(text)
-        common = len(wanted.intersection(chain.from_iterable(words)))
-        return common >= least and best(wanted, words, threshold) >= threshold
-
-    return test
+def _of_words(sought: str, text: str) -> float:
+    return best_words(kept_trigrams(sought), words_of(text))
 
 
-# PostgreSQL's answer is not the best of all stretches, but of those that one pass comes to: the
-# stretch grows at its end, and after each step loses as much of its beginning as does it most good.
-# Here it is a dict of its distinct trigrams, in the order of their last occurrences.
+class _WordTest(dict[bytes, int]):
+    """Decides most texts by what it has learnt of their words, without looking for stretches.
 
+    A word is ``_ENOUGH`` by itself, or so unlike that no stretch goes over it (``_GAP``), or has a
+    bit for each sought trigram in it.
+    """
 
-def _best_stretch(wanted: set[bytes], words: list[tuple[bytes, ...]], enough: float) -> float:
-    """Take a step at each wanted trigram; stop at a similarity that is ``enough``."""
-    stretch: dict[bytes, int] = {}
-    best = 0.0
-    for place, trigram in enumerate(chain.from_iterable(words)):
-        if trigram in wanted:
-            stretch.pop(trigram, None)
-            stretch[trigram] = place
-            stretch, reached = _trimmed(stretch, wanted)
-            if reached > best:
-                best = reached
-                if to_float4(best) >= enough:
-                    break
-        elif stretch:
-            stretch.pop(trigram, None)
-            stretch[trigram] = place
-    return to_float4(best)
+    def __init__(self, sought: str, threshold: float, *, is_strict: bool) -> None:
+        self._wanted = kept_trigrams(sought)
+        self._places = {trigram: place for place, trigram in enumerate(self._wanted)}
+        self._threshold = threshold
+        self._least = least_common(len(self._wanted), threshold)
+        self._best = best_words if is_strict else best_stretch
+        self._is_strict = is_strict
 
-
-def _best_words(wanted: set[bytes], words: list[tuple[bytes, ...]], enough: float) -> float:
-    """Take a step at each word; stop at a similarity that is ``enough``."""
-    stretch: dict[bytes, int] = {}
-    best = 0.0
-    for place, word in enumerate(words if wanted else ()):
-        for trigram in word:
-            stretch.pop(trigram, None)
-            stretch[trigram] = place
-        stretch, reached = _trimmed(stretch, wanted)
-        if reached > best:
-            best = reached
-            if to_float4(best) >= enough:
-                break
-    return to_float4(best)
-
-
-def _trimmed(stretch: dict[bytes, int], wanted: set[bytes]) -> tuple[dict[bytes, int], float]:
-    """Return the best end of a stretch and its similarity; trigrams of one place stay together."""
-    common = len(wanted & stretch.keys())
-    total = len(wanted) + len(stretch) - common
-    best, cut, last_place = 0.0, 0, -1
-    for at, (trigram, place) in enumerate(stretch.items()):
+    def __missing__(self, word: bytes) -> int:
+        wanted, in_order = self._wanted, of_word(word)
+        found = set(in_order)
+        common = wanted & found
         if not common:
-            break
-        if place != last_place and common / total > best:
-            best, cut = common / total, at
-        last_place = place
-        if trigram in wanted:
-            common -= 1
+            is_gap = share(len(wanted), len(wanted) + len(found)) < self._threshold
+            verdict = _GAP if is_gap else 0
+        elif len(common) >= self._least and self._is_enough(in_order, len(common), len(found)):
+            verdict = _ENOUGH
         else:
-            total -= 1
-    return dict(islice(stretch.items(), cut, None)) if cut else stretch, best
+            verdict = sum([1 << self._places[trigram] for trigram in common])
+        if len(self) < _VERDICTS_MAX and len(word) <= KEPT_WORD_BYTES_MAX:
+            self[word] = verdict
+        return verdict
+
+    def _is_enough(self, word: tuple[bytes, ...], common: int, count: int) -> bool:
+        """Tell whether a word holds a stretch that will be tried, whatever stands before it."""
+        if self._is_strict:
+            return share(common, len(self._wanted) + count - common) >= self._threshold
+        runs = groupby(word, self._wanted.__contains__)
+        return any(is_wanted and len(set(run)) >= self._least for is_wanted, run in runs)
+
+    def test(self, text: str) -> bool:
+        words = words_of(text)
+        seen = most = 0
+        for verdict in map(self.__getitem__, words):
+            if verdict == _GAP:
+                seen = 0
+            elif verdict == _ENOUGH:
+                return True
+            else:
+                seen |= verdict
+                most = max(most, seen.bit_count())
+        threshold = self._threshold
+        return most >= self._least and self._best(self._wanted, words, threshold) >= threshold
+
+
+@lru_cache(maxsize=4)
+def _kept_test(sought: str, threshold: float, *, is_strict: bool) -> Callable[[str], bool]:
+    # A statement asks for its test with each batch of rows.
+    return _WordTest(sought, threshold, is_strict=is_strict).test
+
+
+def _test_of_parts(sought: str, threshold: float, *, is_strict: bool) -> Callable[[str], bool]:
+    if len(sought) <= KEPT_TEXT_CHARACTERS_MAX:
+        return _kept_test(sought, threshold, is_strict=is_strict)
+    wanted, best = trigrams(sought), best_words if is_strict else best_stretch
+    return lambda text: best(wanted, words_of(text), threshold) >= threshold
 
 
 SIMILARITY: Final = Measure("similarity", 0.3, _of_wholes, _test_of_wholes)
 WORD_SIMILARITY: Final = Measure(
     "word_similarity",
     0.6,
-    partial(_of_parts, _best_stretch),
-    partial(_test_of_parts, _best_stretch),
+    _of_stretch,
+    partial(_test_of_parts, is_strict=False),
 )
 STRICT_WORD_SIMILARITY: Final = Measure(
     "strict_word_similarity",
     0.5,
-    partial(_of_parts, _best_words),
-    partial(_test_of_parts, _best_words),
+    _of_words,
+    partial(_test_of_parts, is_strict=True),
 )

@@ -76,25 +76,26 @@ class _Words(dict[bytes, tuple[bytes, ...]]):
 _FOLDED: Final = _Folded()
 _FOLDED_ASCII: Final = "".join([fold(chr(code)) for code in range(128)]).encode().ljust(256)
 _SHARED: Final = _Shared()
-_of_word: Final = _Words().__getitem__
+of_word: Final = _Words().__getitem__
+"""Gives the trigrams of a word of ``words_of``, in their order."""
 
 
-def by_word(text: str) -> list[tuple[bytes, ...]]:
-    """Return the trigrams of each word, all in their order."""
+def words_of(text: str) -> list[bytes]:
+    """Return the folded words of a text."""
     if text.isascii():
-        return list(map(_of_word, text.encode().translate(_FOLDED_ASCII).split()))
-    return list(map(_of_word, text.translate(_FOLDED).encode().split()))
+        return text.encode().translate(_FOLDED_ASCII).split()
+    return text.translate(_FOLDED).encode().split()
 
 
 def trigrams(text: str) -> set[bytes]:
     """Return the trigrams of a text."""
-    words = by_word(text)
+    words = words_of(text)
     found: set[bytes] = set()
     if len(words) <= _PIECE_WORDS:
-        found.update(*words)
+        found.update(*map(of_word, words))
     else:
         for start in range(0, len(words), _PIECE_WORDS):
-            found.update(*words[start : start + _PIECE_WORDS])
+            found.update(*map(of_word, words[start : start + _PIECE_WORDS]))
     return found
 
 
