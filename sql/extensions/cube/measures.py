@@ -10,8 +10,10 @@ from sql.types.plane import has_nan
 
 
 def aligned(a: Cube, b: Cube) -> tuple[Cube, Cube]:
-    """Return the extents of two cubes in the dimensions that either has."""
-    return extent(a, len(b[0])), extent(b, len(a[0]))
+    """Return the extents of two cubes in the dimensions that either has; that with more first."""
+    if len(a[0]) < len(b[0]):
+        a, b = b, a
+    return extent(a), extent(b, len(a[0]))
 
 
 def contains(outer: Cube, inner: Cube) -> bool:
