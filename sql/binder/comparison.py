@@ -321,14 +321,17 @@ def compare_rows(
         for a, b in zip(left, right, strict=True):
             find_operator(state, name, a.type, b.type, span)
         symbol = symbol.strip("~")
-    if symbol not in _ROW_OPERATORS:
-        find_operator(state, name, left[0].type, right[0].type, span)
+    pairs = list(zip(left, right, strict=True))
+    # The = and < of shapes compare sizes, and belong to no order.
+    shapes = [(a, b) for a, b in pairs if "G" in (a.type.category, b.type.category)]
+    if shapes or symbol not in _ROW_OPERATORS:
+        a, b = (shapes or pairs)[0]
+        find_operator(state, name, a.type, b.type, span)
         raise FeatureNotSupported(
             f"could not determine interpretation of row comparison operator {symbol}",
             span=span,
             hint="Row comparison operators must be associated with btree operator families.",
         )
-    pairs = list(zip(left, right, strict=True))
     if symbol in ("=", "<>"):
         parts = tuple(make_operator(state, name, a, b, span) for a, b in pairs)
         return BoolExpr("and" if symbol == "=" else "or", parts, BOOL, span=span)

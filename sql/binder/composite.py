@@ -20,8 +20,8 @@ from sql.binder.subscripts import (
     subscripted,
 )
 from sql.catalog.row_types import fields_of
-from sql.errors import DatatypeMismatch, UndefinedColumn
-from sql.functions.geometry.parts import PART_TYPES, no_slices, part_setter
+from sql.errors import DatatypeMismatch, FeatureNotSupported, UndefinedColumn
+from sql.functions.geometry.parts import PART_TYPES, part_setter
 from sql.functions.rows import field_setter
 from sql.functions.subscripts import (
     array_element_setter,
@@ -99,7 +99,7 @@ def _by_subscripts(outer: PathStep, subscripts: tuple[Subscript, ...], span: Spa
         return PathStep(outer.name, JSONB, NO_TYPMOD, subscripts)
     if base in PART_TYPES:
         if sliced is not None:
-            raise no_slices()
+            raise FeatureNotSupported("updates on slices of fixed-length arrays not implemented")
         return PathStep(outer.name, PART_TYPES[base], NO_TYPMOD, subscripts)
     if keyed_functions(base):
         return PathStep(outer.name, TEXT, NO_TYPMOD, subscripts)

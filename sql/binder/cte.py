@@ -21,9 +21,10 @@ from sql.ast.query import (
     Update,
     WithClause,
 )
-from sql.binder.bound import CteDefinition, OutputColumn, RulePlan
+from sql.binder.bound import Const, CteDefinition, OutputColumn, RulePlan
 from sql.binder.outputs import check_widths, output_expression, with_types
 from sql.binder.scope import CteEntry
+from sql.binder.sorting import require_equality
 from sql.binder.state import BoundQuery
 from sql.binder.traversal import expand_traversal
 from sql.binder.tree import location
@@ -221,6 +222,8 @@ def _bind_recursive(state: BindState, table: CommonTable, scope: Scope) -> CteEn
         step=step.plan,
         union_all=node.all,
     )
+    for column in () if node.all else columns:
+        require_equality(state, Const(None, column.type), span=node.span)
     return CteEntry(name, cte_id, names, columns, definition)
 
 

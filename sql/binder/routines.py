@@ -25,7 +25,7 @@ from sql.binder.polymorphism import POLYMORPHIC
 from sql.binder.user_calls import instantiate
 from sql.binder.user_routines import check_schema, on_path, parameter_form
 from sql.catalog.routines import Routine
-from sql.catalog.types import find_user_type
+from sql.catalog.types import find_built_in_type, find_user_type
 from sql.catalog.user_types import Multirange, Range
 from sql.errors import (
     AmbiguousFunction,
@@ -46,7 +46,6 @@ from sql.types.catalog import (
     UNKNOWN,
     VOID,
     is_row,
-    type_by_name,
 )
 
 if TYPE_CHECKING:
@@ -189,7 +188,7 @@ def _best(
     exact = next((c for c in candidates if c.types == actual), None)
     if exact is None and len(actual) == 1 and not (any(node.arg_names) or node.routine_id):
         schema, name = _schema_of(node), node.name[-1]
-        target = type_by_name(name) if schema in ("", "pg_catalog") else None
+        target = find_built_in_type(state.catalog, name, schema)
         target = target or find_user_type(state.catalog, name, schema)
         if target is not None and not node.variadic and _is_function_cast(state, actual[0], target):
             return target

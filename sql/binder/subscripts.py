@@ -14,7 +14,7 @@ from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.name_subscript import name_character
 from sql.binder.tree import location
 from sql.errors import DatatypeMismatch, FeatureNotSupported
-from sql.functions.geometry.parts import PART_TYPES, no_slices, part_getter
+from sql.functions.geometry.parts import PART_TYPES, part_getter
 from sql.functions.subscripts import JSONB_GETTERS, check_subscript_count, keyed_functions
 from sql.types.catalog import INT4, JSONB, NAME, TEXT, UNKNOWN
 from sql.types.domains import base_typmod
@@ -90,7 +90,7 @@ def bind_part_subscripts(
     """Bind the subscripts of a geometric value; 0A000 for a slice."""
     check_subscript_count(len(chain))
     if any(part.is_slice for part in chain):
-        raise no_slices()
+        raise FeatureNotSupported("slices of fixed-length arrays not implemented")
     return [bind_subscript_index(state, part.lower, scope) for part in chain if part.lower]
 
 

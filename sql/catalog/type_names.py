@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.catalog.row_types import RowRelation, row_type
-from sql.catalog.types import find_user_type
+from sql.catalog.types import find_built_in_type, find_user_type
 from sql.errors import FeatureNotSupported, InvalidSchemaName, SqlError, UndefinedObject
 from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import type_by_name, type_by_oid
+from sql.types.catalog import type_by_oid
 from sql.types.typmod import typmod_in
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def resolve_type(catalog: Catalog, name: TypeName) -> tuple[SqlType, int]:
     if name.database and name.database != catalog.database_name:
         message = f"cross-database references are not implemented: {_shown(name)}"
         raise FeatureNotSupported(message)
-    base = type_by_name(name.name)
+    base = find_built_in_type(catalog, name.name, name.schema)
     if name.type_id:
         base = _by_id(catalog, name.type_id)
     elif name.schema and name.schema != "pg_catalog":

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.ast.query import TypeName
+from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.row_types import RowRelation, row_type
 from sql.types.catalog import type_by_name, type_by_oid
 
@@ -20,6 +21,29 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.types.base import SqlType
+
+
+def find_built_in_type(catalog: Catalog | None, name: str, schema: str = "") -> SqlType | None:
+    """Return the built-in type that a name means, None if there is none or a user's hides it."""
+    found = type_by_name(name) if schema in ("", "pg_catalog") else None
+    if found is None or schema or catalog is None or not _may_be_hidden(found):
+        return found
+    for schema_id in catalog.search_path_ids():
+        if schema_id == PG_CATALOG_ID:
+            break
+        plain = name.removeprefix("_")
+        relation = catalog.relation_in(schema_id, plain)
+        if isinstance(relation, RowRelation) or catalog.snapshot.user_type(schema_id, plain):
+            return None
+    return found
+
+
+def _may_be_hidden(built_in: SqlType) -> bool:
+    """Tell whether a user's type of the same name wins if it is earlier on the search path.
+
+    Stored trees have the other built-in types by their bare names, so these must always win.
+    """
+    return (built_in.element or built_in).category == "G"
 
 
 def find_user_type(catalog: Catalog, name: str, schema: str = "") -> SqlType | None:
@@ -51,15 +75,18 @@ def stored_type_name(sql_type: SqlType) -> TypeName:
     is_array = sql_type.element is not None and sql_type.element.array is sql_type
     if sql_type.descriptor_id:
         return TypeName("", array_dimensions=int(is_array), type_id=sql_type.descriptor_id)
+    if _may_be_hidden(sql_type):
+        element = sql_type.element or sql_type
+        return TypeName("", array_dimensions=int(is_array), type_id=element.oid)
     return TypeName(sql_type.name[is_array:], array_dimensions=int(is_array))
 
 
 def pinned_type(catalog: Catalog, name: TypeName) -> TypeName:
     """Return a type's name as it is stored: a type that a user has made by its id."""
-    is_builtin = name.schema in ("", "pg_catalog") and type_by_name(name.name) is not None
-    found = None if is_builtin else find_user_type(catalog, name.name, name.schema)
-    if is_builtin and name.schema:
-        return replace(name, schema="", database="")
+    found = find_built_in_type(catalog, name.name, name.schema)
+    if found is not None and not _may_be_hidden(found):
+        return replace(name, schema="", database="") if name.schema else name
+    found = found or find_user_type(catalog, name.name, name.schema)
     if found is None:
         return name
     stored = stored_type_name(found)

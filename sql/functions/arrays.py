@@ -19,6 +19,7 @@ from sql.errors import (
 )
 from sql.functions.context import UNCHECKED_CHARACTERS_MAX, ExecutionContext, check_buffer
 from sql.functions.implementation import implements
+from sql.functions.rows import check_comparable
 from sql.types.array import DIMENSIONS_MAX, ELEMENTS_MAX, EMPTY_ARRAY, ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.compare import equals, hash_key
@@ -38,6 +39,7 @@ def _element_type(array_type: SqlType) -> SqlType:
 
 def _same(types: Types) -> Callable[[Datum, Datum], bool]:
     """Return IS NOT DISTINCT FROM for the elements of the first argument."""
+    check_comparable(_element_type(types[0]), ordered=False)
     equal = equals(_element_type(types[0]))
 
     def same(a: Datum, b: Datum) -> bool:
@@ -300,6 +302,7 @@ def _array_to_string(
 
 
 def _keys(array: ArrayValue, array_type: SqlType) -> list[Datum]:
+    check_comparable(_element_type(array_type), ordered=False)
     key = hash_key(_element_type(array_type))
     values = [element for element in array.elements if element is not None]
     return values if key is None else [key(value) for value in values]

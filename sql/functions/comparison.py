@@ -17,7 +17,7 @@ from typing import Any, Final
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import FUNCTIONS, register
 from sql.functions.inline import inline_global
-from sql.functions.rows import compare_images, compare_records
+from sql.functions.rows import check_comparable, compare_images, compare_records
 from sql.functions.tables import OPERATOR_ROWS, SIGNATURE_BY_OID, OperatorRow
 from sql.functions.zones import session_zone
 from sql.types.base import (
@@ -183,8 +183,10 @@ def _with_compare(
     return lambda a, b: test(compared(a, b), 0)
 
 
-def _polymorphic(test: Callable[[Any, Any], bool]) -> Callable[..., bool]:
+def _polymorphic(test: Callable[[Any, Any], bool], *, ordered: bool) -> Callable[..., bool]:
     def compare_by_type(a: Datum, b: Datum, *, types: tuple[SqlType, ...]) -> bool:
+        if types[0].element is not None:
+            check_comparable(types[0].element, ordered=ordered)
         return test(compare(types[0])(a, b), 0)
 
     return compare_by_type
@@ -220,7 +222,7 @@ def _register_comparison(row: OperatorRow) -> None:
         ordered = row.name not in ("=", "<>")
         register(key, _with_compare(partial(compare_records, ordered=ordered), test))
     elif left in ("anyarray", "anyrange", "anymultirange"):
-        register(key, _polymorphic(test), types=True)
+        register(key, _polymorphic(test, ordered=row.name not in ("=", "<>")), types=True)
     elif left in ("jsonb", "oidvector", "tsvector", "tsquery"):
         sql_type = type_by_name(left)
         assert sql_type is not None

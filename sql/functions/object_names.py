@@ -13,9 +13,10 @@ from sql.catalog.catalog import relation_oid
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import RowRelation
+from sql.catalog.types import find_built_in_type
 from sql.functions.listed import operators_in, routines_in
 from sql.parser.lexer import truncate_identifier
-from sql.types.catalog import ROW_ARRAY_OFFSET, all_types, type_by_name, type_by_oid
+from sql.types.catalog import ROW_ARRAY_OFFSET, all_types, type_by_oid
 from sql.types.typmod import format_type, modifier_of
 
 if TYPE_CHECKING:
@@ -77,7 +78,7 @@ def type_place(catalog: Catalog, oid: int) -> TypePlace | None:
 
 def is_type_visible(catalog: Catalog, place: TypePlace) -> bool:
     """Tell whether the bare name means this type."""
-    built_in = type_by_name(place.name)
+    built_in = find_built_in_type(catalog, place.name)
     if built_in is not None:
         return built_in.oid == place.oid
     for schema_id in catalog.search_path_ids():
@@ -96,6 +97,7 @@ def type_text(
     if built_in is not None:
         text = format_type(built_in, typmod)
         name = built_in.name.removeprefix("_")
+        in_full = in_full or find_built_in_type(catalog, name) is None
         has_schema = in_full and name not in _STANDARD_NAMES and text.strip('"[]') == name
         return f"pg_catalog.{text}" if has_schema else text
     place = type_place(catalog, oid)

@@ -26,6 +26,13 @@ if TYPE_CHECKING:
 _CASTS_MAX: Final = 256
 
 
+def check_comparable(sql_type: SqlType, *, ordered: bool) -> None:
+    """Raise 42883 for a field or an element that has no order, or no equality."""
+    if not is_comparable(sql_type, ordered=ordered):
+        what = "a comparison function" if ordered else "an equality operator"
+        raise UndefinedFunction(f"could not identify {what} for type {sql_type.display_name}")
+
+
 def compare_records(left: Row, right: Row, *, ordered: bool) -> int:
     """Compare by the first fields that differ; NULLs are equal, and above all values.
 
@@ -33,9 +40,7 @@ def compare_records(left: Row, right: Row, *, ordered: bool) -> int:
     """
 
     def by_value(sql_type: SqlType) -> Callable[[Datum, Datum], int]:
-        if not is_comparable(sql_type, ordered=ordered):
-            what = "a comparison function" if ordered else "an equality operator"
-            raise UndefinedFunction(f"could not identify {what} for type {sql_type.display_name}")
+        check_comparable(sql_type, ordered=ordered)
         if is_row(sql_type):
             return lambda one, other: compare_records(one, other, ordered=ordered)
         return compare(sql_type)

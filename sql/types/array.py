@@ -76,7 +76,7 @@ EMPTY_ARRAY: Final = ArrayValue(())
 _BOUNDS: Final = re.compile(r"[ \t\n\r\f\v]*\[([+-]?\d{1,10})(?::([+-]?\d{1,10}))?\]", re.ASCII)
 _NUMBERS: Final = re.compile(r"\{(?:[-0-9a-f.]++,)*+[-0-9a-f.]++\}")
 """A list of keys as drivers write it: numbers or UUIDs, and nothing else to look out for."""
-_NEEDS_QUOTES: Final = re.compile(r'[{}",\\ \t\n\r\f\v]')
+_NEEDS_QUOTES: Final = re.compile(r'[{}"\\ \t\n\r\f\v]')
 
 
 def array_out(value: ArrayValue, element_out: Callable[[Datum], str], delimiter: str = ",") -> str:

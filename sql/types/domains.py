@@ -29,6 +29,7 @@ class DomainType(SqlType):
             member=parent.member,
         )
         self.base = parent.base
+        self.delimiter = parent.delimiter
         self.parent = parent
         self.typmod: int = base_typmod(parent, typmod)
         self.collation: str = collation or type_collation(parent)

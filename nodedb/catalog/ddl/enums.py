@@ -14,7 +14,7 @@ import msgspec
 from nodedb.catalog.ddl.objects import creation_schema, find_in, initial_acl, require_owner
 from nodedb.catalog.ddl.stored_constants import TypeChange, follow_type
 from sql.catalog.descriptor import Enum, EnumLabel, Table, View
-from sql.catalog.types import find_user_type
+from sql.catalog.types import find_built_in_type, find_user_type
 from sql.catalog.user_types import Composite
 from sql.errors import (
     DependentObjectsStillExist,
@@ -28,7 +28,7 @@ from sql.errors import (
     UniqueViolation,
     WrongObjectType,
 )
-from sql.types.catalog import known_type, type_by_name
+from sql.types.catalog import known_type
 from sql.types.enums import FIRST_POSITION, GAP
 
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ def find_enum(
     if name.schema and env.catalog.schema_id(name.schema) is None:
         raise InvalidSchemaName(f'schema "{name.schema}" does not exist')
     found = env.catalog.find_enum(name.name, name.schema)
-    built_in = type_by_name(name.name) if name.schema in ("", "pg_catalog") else None
+    built_in = find_built_in_type(env.catalog, name.name, name.schema)
     if built_in is None:
         return found
     if action == "drop":

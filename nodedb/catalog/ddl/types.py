@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.base import TypeDescriptor
-from sql.catalog.types import find_user_type
+from sql.catalog.types import find_built_in_type, find_user_type
 from sql.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
@@ -26,7 +26,6 @@ from sql.types.catalog import (
     INT8,
     UNKNOWN,
     array_of,
-    type_by_name,
 )
 from sql.types.compare import is_comparable
 from sql.types.domains import type_collation
@@ -61,7 +60,7 @@ def resolve_type(catalog: SessionCatalog | None, name: TypeName) -> tuple[SqlTyp
     UndefinedObject (42704) or the typmod's own errors, at the name's place; InsufficientPrivilege
     (42501) for a type that the role may not use.
     """
-    element = type_by_name(name.name) if name.schema in ("", "pg_catalog") else None
+    element = find_built_in_type(catalog, name.name, name.schema)
     if element is None and catalog is not None:
         if name.schema and catalog.schema_id(name.schema) is None:
             raise InvalidSchemaName(f'schema "{name.schema}" does not exist', span=name.span)

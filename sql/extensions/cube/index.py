@@ -37,9 +37,9 @@ _LIMITS: Final[dict[str, Callable[[float, float], Ranges]]] = {
 
 
 def _tokens(cube: Cube, _key: ClassKey) -> tuple[bytes]:
-    if has_nan(cube[0] + cube[1]):
+    if not cube[0] or has_nan(cube[0] + cube[1]):
         return (IRREGULAR,)
-    lower, upper = (corner[:_DIMENSIONS_MAX] for corner in extent(cube, 1))
+    lower, upper = (corner[:_DIMENSIONS_MAX] for corner in extent(cube))
     return (
         token_of(2 * len(lower) + 1, lower + upper) if cube[1] else token_of(2 * len(lower), lower),
     )

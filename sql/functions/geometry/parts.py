@@ -7,17 +7,12 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Final
 
-from sql.errors import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
+from sql.errors import ArraySubscriptError, NullValueNotAllowed
 from sql.functions.registry import Function
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import BOX, FLOAT8, INT4, LINE, LSEG, POINT
 
 PART_TYPES: Final = {POINT: FLOAT8, LINE: FLOAT8, BOX: POINT, LSEG: POINT}
-
-
-def no_slices() -> FeatureNotSupported:
-    """Return the 0A000 for ``point[0:1]``."""
-    return FeatureNotSupported("slices of fixed-length arrays not implemented")
 
 
 def _parts(shape: tuple[float, ...], part: SqlType) -> Sequence[Datum]:
