@@ -114,6 +114,7 @@ from nodedb.vectors.driver import start_graph
 from nodedb.vectors.graphs import VectorGraphs
 from sql.ast.utility import MoveNode
 from sql.errors import SqlError
+from sql.functions.text_search.files import read_files_with
 
 if TYPE_CHECKING:
     import socket
@@ -350,6 +351,8 @@ class NodeServer:
             self._closers.append(tracer.close)
         memory = self.transactions.memory
         self._client_buffers = ClientBuffers(config.client_buffer_bytes, memory.ensure)
+        if (directory := config.text_search_dir) is not None:
+            read_files_with(lambda name: (directory / name).read_bytes())
         self.sessions = SessionManager(
             transactions=self.transactions,
             metadata=self.metadata,

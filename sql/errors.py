@@ -1035,6 +1035,12 @@ class IoError(SqlError):
     sqlstate = "58030"
 
 
+class ConfigFileError(SqlError):
+    """F0000: a file of the server's configuration cannot be used."""
+
+    sqlstate = "F0000"
+
+
 class RaiseException(SqlError):
     """P0001: RAISE without a condition."""
 

@@ -63,6 +63,7 @@ class NodeConfig:
     certs_dir: Path | None = None
     cluster_secret_file: Path | None = None
     superuser_password_file: Path | None = None
+    text_search_dir: Path | None = None
     hba: tuple[str, ...] = ()
     insecure: bool = False
     insecure_network: tuple[str, ...] = ()

@@ -18,7 +18,10 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog import acl
 from nodedb.context import characteristics, roles
 from nodedb.variables.settings import BY_NAME, CHARACTERISTICS
-from sql.errors import InsufficientPrivilege, SqlError
+from sql.catalog.text_search import TextSearchConfiguration
+from sql.errors import InsufficientPrivilege, InvalidParameterValue, SqlError
+from sql.functions.reg import split_name
+from sql.functions.text_search.names import object_named, shown_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -54,8 +57,20 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
         roles.set_session_authorization(session, value, local=local)
     elif key in CHARACTERISTICS:
         characteristics.change_characteristic(session, key, value)
+    elif key == "default_text_search_config" and value is not None:
+        session.settings.set(name, _configuration_name(session, key, value), local=local)
     else:
         session.settings.set(name, value, local=local)
+
+
+def _configuration_name(session: SessionContext, key: str, value: str) -> str:
+    """Return it with its schema, so that it outlasts a change of the search path."""
+    catalog = session.catalog()
+    try:
+        found = object_named(catalog, TextSearchConfiguration, split_name(value))
+    except SqlError:
+        raise InvalidParameterValue(f'invalid value for parameter "{key}": "{value}"') from None
+    return shown_name(catalog, found, in_full=True)
 
 
 def may_examine(session: SessionContext, name: str) -> bool:

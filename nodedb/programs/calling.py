@@ -19,6 +19,7 @@ from nodedb.programs.compiling import EventCall, ProgramCache
 from nodedb.programs.host import SessionHost
 from sql.errors import (
     FeatureNotSupported,
+    InvalidCursorDefinition,
     InvalidCursorState,
     NullValueNotAllowed,
     QueryCanceled,
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from sql.catalog.routines import Routine
     from sql.functions.ddl_event import DdlEvent
     from sql.functions.programs import RoutineCall, TriggerCall
+    from sql.programs.host import RowReceiver
     from sql.types.base import Datum, Row
 
 
@@ -105,6 +107,21 @@ class SessionPrograms:
                 undoing.callback(settings.end_clauses, start, settings.mark())
             self.host.refresh()
             yield
+
+    def read(self, text: str, context: Any, receive: RowReceiver) -> None:
+        """Run a query for a built-in function."""
+        host = self.host
+
+        def run() -> None:
+            statements = host.parse(text)
+            if len(statements) != 1:
+                raise InvalidCursorDefinition("cannot open multi-query plan as cursor")
+            prepared = host.prepare(text, statements[0], is_dynamic=True)
+            prepared.check_allowed()
+            prepared.stream((), receive)
+
+        host.refresh()
+        host.run(Activation(context, is_volatile=False), run, ())
 
     # Triggers
 

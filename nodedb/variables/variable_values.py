@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.variables.encoding import client_encoding
 from nodedb.variables.written_times import checked_level, checked_time
+from sql.catalog.text_search import LANGUAGES
 from sql.errors import FeatureNotSupported, InvalidParameterValue, UndefinedObject
 from sql.plpgsql.checks import EXTRA_CHECKS
 from sql.types.timezone import ABBREVIATION_SETS
@@ -302,11 +303,9 @@ def _locale(variable: Variable, value: str) -> str:
     return value
 
 
-def _text_search_config(variable: Variable, value: str) -> str:
-    name = value.removeprefix("pg_catalog.")
-    if name not in _TEXT_SEARCH_CONFIGS:
-        raise InvalidParameterValue(f'invalid value for parameter "{variable.name}": "{value}"')
-    return f"pg_catalog.{name}"
+def _text_search_config(_variable: Variable, value: str) -> str:
+    """Qualify a built-in one. SET looks for the others; a stored one may be made later."""
+    return f"pg_catalog.{value}" if value in (*LANGUAGES, "simple") else value
 
 
 def _abbreviations(variable: Variable, value: str) -> str:
@@ -347,13 +346,6 @@ def _without_oids(variable: Variable, value: str) -> str:
 
 
 _LOCALE: Final = re.compile(r"|POSIX|(C|en_US)(\.(UTF-8|utf8))?")
-_TEXT_SEARCH_CONFIGS: Final = frozenset(
-    """
-    arabic armenian basque catalan danish dutch english finnish french german greek hindi hungarian
-    indonesian irish italian lithuanian nepali norwegian portuguese romanian russian serbian simple
-    spanish swedish tamil turkish yiddish
-    """.split()  # noqa: SIM905
-)
 _SPECIAL: Final[dict[str, Callable[[Variable, str], str]]] = {
     "timezone": _time_zone,
     "log_timezone": _time_zone,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Final, Literal
 
 from sql.ast.node import Node
 from sql.ast.query import QualifiedName, TypeName
@@ -34,8 +34,18 @@ ObjectKind = Literal[
     "procedure",
     "routine",
     "rule",
+    "text search configuration",
+    "text search dictionary",
+    "text search parser",
+    "text search template",
     "trigger",
 ]
+TEXT_SEARCH_KINDS: Final[dict[str, ObjectKind]] = {
+    "configuration": "text search configuration",
+    "dictionary": "text search dictionary",
+    "parser": "text search parser",
+    "template": "text search template",
+}
 ForeignKind = Literal[
     "access method",
     "collation",
@@ -47,10 +57,6 @@ ForeignKind = Literal[
     "publication",
     "server",
     "subscription",
-    "text search configuration",
-    "text search dictionary",
-    "text search parser",
-    "text search template",
     "transform",
     "user mapping",
 ]

@@ -36,6 +36,12 @@ from sql.catalog.base import (
 from sql.catalog.extensions import Extension
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
 from sql.catalog.schedules import CronSchedule
+from sql.catalog.text_search import (
+    TextSearchConfiguration,
+    TextSearchDictionary,
+    TextSearchParser,
+    TextSearchTemplate,
+)
 from sql.catalog.trees import read_needs, tree_needs
 from sql.catalog.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
 from sql.catalog.user_types import (
@@ -584,4 +590,8 @@ AnyDescriptor = Union[
     CronSchedule,
     Extension,
     BaseType,
+    TextSearchConfiguration,
+    TextSearchDictionary,
+    TextSearchParser,
+    TextSearchTemplate,
 ]

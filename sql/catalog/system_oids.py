@@ -24,6 +24,10 @@ PG_TRIGGER: Final = 2620
 PG_EXTENSION: Final = 3079
 PG_STATISTIC_EXT: Final = 3381
 PG_EVENT_TRIGGER: Final = 3466
+PG_TS_DICT: Final = 3600
+PG_TS_PARSER: Final = 3601
+PG_TS_CONFIG: Final = 3602
+PG_TS_TEMPLATE: Final = 3764
 _CATALOGS: Final = {
     "cast": PG_CAST,
     "database": PG_DATABASE,
@@ -34,6 +38,10 @@ _CATALOGS: Final = {
     "relation": PG_CLASS,
     "role": PG_AUTHID,
     "schema": PG_NAMESPACE,
+    "text search configuration": PG_TS_CONFIG,
+    "text search dictionary": PG_TS_DICT,
+    "text search parser": PG_TS_PARSER,
+    "text search template": PG_TS_TEMPLATE,
     "type": PG_TYPE,
 }
 

@@ -100,7 +100,7 @@ class TriggerCode:
         times = context.cache.get(TRIGGER_TIMES)
         started = 0 if times is None else context.clock()
         if call.routine_id in BUILT_IN_TRIGGERS:
-            row = BUILT_IN_TRIGGERS[call.routine_id](call, old, new)
+            row = BUILT_IN_TRIGGERS[call.routine_id](call, context, old, new)
         else:
             row = context.session.programs.fire(call, context, old, new, old_rows, new_rows)
         if times is not None:

@@ -70,6 +70,7 @@ from sql.functions.tables import (
     SIGNATURE_BY_KEY,
     Signature,
 )
+from sql.functions.text_search import documents, inspection, values
 from sql.functions.updatable import register_updatability
 from sql.types.base import SqlType
 from sql.types.catalog import (
@@ -132,6 +133,7 @@ MODULES: Final = (
     transitions,
     trigger_definitions,
     type_functions,
+    *(documents, inspection, values),
 )
 _VOLATILITY: Final[dict[str, Volatility]] = {"i": "immutable", "s": "stable", "v": "volatile"}
 _CONTEXT: Final[dict[str, CastContext]] = {"i": "implicit", "a": "assignment", "e": "explicit"}

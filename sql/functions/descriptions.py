@@ -24,6 +24,7 @@ from sql.catalog.system_oids import (
     PLPGSQL_EXTENSION,
     catalog_of,
 )
+from sql.catalog.text_search import built_in_objects
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements
 
@@ -48,7 +49,9 @@ def built_in_comments(snapshot: CatalogSnapshot, database_id: int) -> dict[tuple
     for name, comment in _LANGUAGE_COMMENTS.items():
         stored = snapshot.find(ProceduralLanguage, database_id, name)
         found[PG_LANGUAGE, LANGUAGE_OIDS[name]] = (stored and stored.comment) or comment
-    return found
+    return found | {
+        (catalog_of(each), oid): each.comment for oid, each in built_in_objects().items()
+    }
 
 
 def comments_of(owner: Descriptor) -> dict[tuple[int, int], str]:

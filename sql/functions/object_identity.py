@@ -16,11 +16,13 @@ from sql.catalog.key_triggers import find_trigger
 from sql.catalog.listed_parts import listed_parts
 from sql.catalog.row_types import attributes_in
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
+from sql.catalog.text_search import KINDS
 from sql.catalog.user_types import Composite, Domain
 from sql.functions.implementation import implements
 from sql.functions.listed import built_in_casts, cast_of, operator_by_oid, routine_by_oid
 from sql.functions.object_names import qualified, signature_text, type_place, type_text
 from sql.functions.reg import RegResolver
+from sql.functions.text_search.names import object_by_oid, shown_name
 from sql.types.array import ArrayValue
 from sql.types.catalog import REGCLASS
 
@@ -136,6 +138,15 @@ def _overload(catalog: Catalog, found: Routine | UserOperator, kind: str) -> Obj
     return ObjectIdentity(kind, schema, None, identity, description, (schema, found.name), types)
 
 
+def _text_search(kind: str, catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = object_by_oid(catalog, KINDS[kind], oid)
+    if found is None:
+        return None
+    schema, name = catalog.schema_name(found.schema_id), found.name
+    texts = shown_name(catalog, found, in_full=True), f"{kind} {shown_name(catalog, found)}"
+    return ObjectIdentity(kind, schema, name, *texts, (schema, name))
+
+
 def _cast(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     found = cast_of(catalog.snapshot.get(oid)) or built_in_casts().get(oid)
     if found is None:
@@ -206,6 +217,15 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
     oids.PG_PROC: ("routine", _routine),
     oids.PG_OPERATOR: ("operator", _operator),
     oids.PG_CAST: ("cast", _cast),
+    **{
+        class_id: (f"text search {word}", partial(_text_search, f"text search {word}"))
+        for class_id, word in (
+            (oids.PG_TS_CONFIG, "configuration"),
+            (oids.PG_TS_DICT, "dictionary"),
+            (oids.PG_TS_PARSER, "parser"),
+            (oids.PG_TS_TEMPLATE, "template"),
+        )
+    },
     oids.PG_TRIGGER: ("trigger", _trigger),
     oids.PG_REWRITE: ("rule", _rule),
     oids.PG_CONSTRAINT: ("constraint", partial(_part, oids.PG_CONSTRAINT)),

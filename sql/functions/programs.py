@@ -122,6 +122,11 @@ class Programs(RoutineCaller, Protocol):
     def wait(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         """Run a coroutine to its end from a plain function of a statement that may wait."""
 
+    def read(
+        self, text: str, context: Any, receive: Callable[[RowFields, Sequence[Row]], None]
+    ) -> None:
+        """Run a query that changes nothing for a built-in function, which gets each batch."""
+
     def fire_event(self, routine_id: int, event: str, tag: str) -> None:
         """Run an event trigger's function."""
 

@@ -194,10 +194,6 @@ for _kind in (
     "conversion",
     "opclass",
     "opfamily",
-    "ts_config",
-    "ts_dict",
-    "ts_parser",
-    "ts_template",
 ):
     register(f"pg_{_kind}_is_visible(oid)", lambda _oid: True)
 

@@ -5,11 +5,16 @@ Source: PostgreSQL docs, "Trigger Functions".
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import TriggerProtocolViolated
+from sql.functions.text_search.triggers import update_vector
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sql.functions.context import ExecutionContext
     from sql.functions.programs import TriggerCall
     from sql.types.base import Row
 
@@ -28,7 +33,9 @@ def _misused(how: str) -> TriggerProtocolViolated:
     return TriggerProtocolViolated(f"suppress_redundant_updates_trigger: must be called {how}")
 
 
-def _suppress_redundant_updates(call: TriggerCall, old: Row | None, new: Row | None) -> Row | None:
+def _suppress_redundant_updates(
+    call: TriggerCall, _context: ExecutionContext, old: Row | None, new: Row | None
+) -> Row | None:
     if call.operation != "UPDATE":
         raise _misused("on update")
     if call.timing != "BEFORE":
@@ -43,5 +50,9 @@ def called_directly() -> None:
     raise _misused("as trigger")
 
 
-BUILT_IN_TRIGGERS: Final = {1291: _suppress_redundant_updates}
+BUILT_IN_TRIGGERS: Final[dict[int, Callable[..., Row | None]]] = {
+    1291: _suppress_redundant_updates,
+    3752: partial(update_vector, by_column=False),
+    3753: partial(update_vector, by_column=True),
+}
 """By their OIDs in pg_proc."""

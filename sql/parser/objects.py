@@ -28,7 +28,7 @@ from sql.ast.ddl import (
     StorageOption,
     Truncate,
 )
-from sql.ast.drops import DropDetail, ObjectKind
+from sql.ast.drops import TEXT_SEARCH_KINDS, DropDetail, ObjectKind
 from sql.ast.utility import AlterSystem, Statement
 from sql.errors import FeatureNotSupported, SqlSyntaxError
 from sql.parser.cursor import NON_RESERVED, qualified
@@ -436,6 +436,9 @@ class ObjectParser(DropParser):
             name = self.parse_dotted_name()
         elif self.accept_words("event", "trigger"):
             kind, name = "event trigger", self.parse_single_name()
+        elif self.accept_words("text", "search"):
+            kind = TEXT_SEARCH_KINDS[self.expect_any(TEXT_SEARCH_KINDS)]
+            name = self.parse_dotted_name()
         elif word in _COMMENT_FORMS and not (
             word == "operator" and self.kinds[self.pos + 1] in ("class", "family")
         ):

@@ -10,7 +10,16 @@ from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation,
 from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser import collections, definitions, enums, extensions, routines, schedules, triggers
+from sql.parser import (
+    collections,
+    definitions,
+    enums,
+    extensions,
+    routines,
+    schedules,
+    text_search,
+    triggers,
+)
 from sql.parser.cursor import Productions
 from sql.parser.lexer import FREED_TOKENS
 from sql.parser.nesting import too_deep
@@ -34,7 +43,7 @@ class Parser(
     schedules.ScheduleParser,
     collections.CollectionParser,
     routines.RoutineParser,
-    definitions.DefinitionParser,
+    text_search.TextSearchParser,
     triggers.TriggerParser,
 ):
     """Every statement."""
@@ -188,6 +197,7 @@ _PRODUCTIONS: Final[Productions] = {
     **extensions.PRODUCTIONS,
     **definitions.PRODUCTIONS,
     **triggers.PRODUCTIONS,
+    **text_search.PRODUCTIONS,
 }
 _BEGINNINGS: Final = frozenset(
     words.rsplit(" ", cut)[0] for words in _PRODUCTIONS for cut in range(words.count(" ") + 1)

@@ -35,6 +35,7 @@ from sql.ast.query import QualifiedName
 from sql.catalog.base import TypeDescriptor
 from sql.catalog.descriptor import AnyDescriptor, Table, View
 from sql.catalog.routines import EventTrigger, Routine, UserOperator
+from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import Composite, Domain
 from sql.errors import (
     DuplicateFunction,
@@ -65,7 +66,7 @@ async def alter_object(
     match statement:
         case Rename():
             require_owner(env, found)
-            if isinstance(found, Routine):
+            if isinstance(found, Routine | TextSearchObject):
                 require_create(env, found.schema_id, found.name)
             _put_as(env, replace(found, name=statement.new_name), is_moved=False)
         case SetSchema():
@@ -98,7 +99,7 @@ def _put_as(env: DdlEnvironment, new: AnyDescriptor, *, is_moved: bool) -> None:
         shown = f"{new.NAMES} {new.name}({shown_types(env, *new.signature)})"
         raise DuplicateFunction(f"{shown} already exists{where}")
     relation = find_in(env, new.parent_id, new.name) if isinstance(new, TypeDescriptor) else None
-    taken = f'"{new.name}" already exists{where * is_moved}'
+    taken = f'"{new.name}" already exists{where * (is_moved or isinstance(new, TextSearchObject))}'
     is_taken = holder is not None or isinstance(relation, Table | View)
     is_relation = relation is not None or isinstance(holder, Composite)
     if isinstance(new, Composite) and is_relation and not (is_moved and is_taken):

@@ -37,9 +37,6 @@ _BUILT_IN: Final[dict[str, frozenset[str]]] = {
     "access method": frozenset(("heap", "btree", "hash", "gist", "gin", "spgist", "brin")),
     "collation": frozenset(("default", "C", "POSIX", "ucs_basic")),
     "language": frozenset(("internal", "c", "sql")),
-    "text search dictionary": frozenset(("simple",)),
-    "text search parser": frozenset(("default",)),
-    "text search template": frozenset(("simple", "synonym", "ispell", "thesaurus", "snowball")),
 }
 _TABLESPACES: Final = frozenset(("pg_default", "pg_global"))
 _NOUNS: Final = {"foreign data wrapper": "foreign-data wrapper", "statistics": "statistics object"}
@@ -51,10 +48,6 @@ _IN_SCHEMAS: Final = frozenset(
         "operator class",
         "operator family",
         "statistics",
-        "text search configuration",
-        "text search dictionary",
-        "text search parser",
-        "text search template",
     )
 )
 

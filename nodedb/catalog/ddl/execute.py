@@ -21,6 +21,7 @@ from nodedb.catalog.ddl import (
     routines,
     rules,
     schedules,
+    text_search,
     triggers,
 )
 from nodedb.catalog.ddl.alter import alter_table
@@ -111,6 +112,7 @@ _HANDLERS: Final[Handlers] = {
     **event_triggers.HANDLERS,
     **schedules.HANDLERS,
     **collections.HANDLERS,
+    **text_search.HANDLERS,
 }
 
 

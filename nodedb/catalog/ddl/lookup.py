@@ -25,8 +25,10 @@ from sql.catalog.base import Descriptor, TypeDescriptor
 from sql.catalog.descriptor import AnyDescriptor, Table, View, is_materialized
 from sql.catalog.routines import EventTrigger, UserCast
 from sql.catalog.snapshot import IndexPlace
+from sql.catalog.text_search import KINDS
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedObject, WrongObjectType
 from sql.functions.tables import CAST_ROWS
+from sql.functions.text_search.names import name_parts, object_named
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:
@@ -39,7 +41,9 @@ if TYPE_CHECKING:
 ROUTINE_KINDS: Final = frozenset(("function", "procedure", "routine", "aggregate"))
 TYPE_KINDS: Final = frozenset(("type", "domain"))
 PART_KINDS: Final = frozenset(("trigger", "rule"))
-OBJECT_KINDS: Final = ROUTINE_KINDS | TYPE_KINDS | {"operator", "cast", "event trigger", "language"}
+OBJECT_KINDS: Final = (
+    ROUTINE_KINDS | TYPE_KINDS | {"operator", "cast", "event trigger", "language", *KINDS}
+)
 """What ``find_object`` finds."""
 
 
@@ -51,6 +55,8 @@ def find_object(
         return find_routine(env, kind, name, detail)
     if kind in TYPE_KINDS:
         return _own_descriptor(env, find_sql_type(env, kind, name, detail))
+    if kind in KINDS:
+        return object_named(env.catalog, KINDS[kind], name_parts(name))
     if kind == "operator":
         return operator_for(env, name, operand_oids(env, detail))
     if kind == "language":

@@ -31,6 +31,7 @@ from sql.catalog.descriptor import (
 from sql.catalog.extensions import Extension
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
+from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import Composite
 from sql.errors import (
     DependentObjectsStillExist,
@@ -45,6 +46,7 @@ from sql.errors import (
 )
 from sql.functions.object_names import signature_text
 from sql.functions.reg import RegResolver
+from sql.functions.text_search import names as text_search_names
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
@@ -158,6 +160,8 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
         return f"{descriptor.NAMES} {signature_text(env.catalog, descriptor)}"
     if isinstance(descriptor, Extension):
         return f"extension {descriptor.name}"
+    if isinstance(descriptor, TextSearchObject):
+        return f"{descriptor.NAMES} {text_search_names.shown_name(env.catalog, descriptor)}"
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"

@@ -24,6 +24,7 @@ def virtual_tables() -> VirtualTables:
         standard_types,
         static,
         statistics,
+        text_search,
         triggers,
         types,
         views,
@@ -31,4 +32,5 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
+    assert text_search
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

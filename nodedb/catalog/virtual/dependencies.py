@@ -40,6 +40,7 @@ from sql.catalog.system_oids import (
     default_oid,
     rule_oid,
 )
+from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.functions.listed import cast_of, routines_of
 from sql.types.catalog import ROW_ARRAY_OFFSET
@@ -102,6 +103,9 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
         case UserCast() | EventTrigger():
             yield own, "n", users_objects(PG_TYPE, *subject.signature)
             yield own, "n", users_objects(PG_PROC, subject.function_id)
+        case TextSearchObject():
+            needed = filter(None, (snapshot.get(need.on) for need in subject.needed))
+            yield own, "n", [Reference(catalog_of(each), each.id) for each in needed]
         case Extension():
             for member in filter(None, map(snapshot.get, subject.member_ids)):
                 yield Reference(catalog_of(member), member.id), "e", [own]

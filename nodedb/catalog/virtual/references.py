@@ -11,7 +11,15 @@ from nodedb.catalog.virtual.relations import attribute_numbers
 from sql.ast.query import FieldSelect, FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import walk
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_KEY_PLACE, Table
-from sql.catalog.system_oids import PG_CLASS, PG_CONSTRAINT, PG_OPERATOR, PG_PROC, PG_TYPE
+from sql.catalog.system_oids import (
+    PG_CLASS,
+    PG_CONSTRAINT,
+    PG_OPERATOR,
+    PG_PROC,
+    PG_TS_CONFIG,
+    PG_TS_DICT,
+    PG_TYPE,
+)
 from sql.functions.listed import routines_of
 from sql.types.catalog import known_type
 
@@ -29,6 +37,8 @@ _NAMED: Final = {
     "regoperator": PG_OPERATOR,
     "regproc": PG_PROC,
     "regprocedure": PG_PROC,
+    "regconfig": PG_TS_CONFIG,
+    "regdictionary": PG_TS_DICT,
 }
 
 

@@ -18,6 +18,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.ast.query import QualifiedName
     from sql.catalog.catalog import Catalog
 
 ObjectT = TypeVar("ObjectT", bound=TextSearchObject)
@@ -38,6 +39,11 @@ def object_in(catalog: Catalog, kind: type[ObjectT], schema_id: int, name: str) 
 def _along_path(catalog: Catalog, kind: type[ObjectT], name: str) -> ObjectT | None:
     found = (object_in(catalog, kind, each, name) for each in catalog.search_path_ids())
     return next(filter(None, found), None)
+
+
+def name_parts(name: QualifiedName) -> list[str]:
+    """Return the parts that are written."""
+    return [part for part in (name.catalog, name.schema) if part] + [name.name]
 
 
 def object_named(catalog: Catalog, kind: type[ObjectT], parts: Sequence[str]) -> ObjectT:

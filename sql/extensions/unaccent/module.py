@@ -1,0 +1,97 @@
+"""The template, the dictionary and the functions of unaccent.
+
+Source: PostgreSQL docs, "unaccent".
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from functools import cache
+from typing import TYPE_CHECKING, Final
+
+from sql.catalog.modules import LIBRARY_FOLDER, Module
+from sql.catalog.text_search import TextSearchDictionary
+from sql.errors import UndefinedObject
+from sql.extensions.unaccent.rule_table import DECOMPOSED, REPLACED
+from sql.functions.text_search.dictionaries import Dictionary, Lexeme, Lexemes, Options
+from sql.functions.text_search.files import lines_of
+from sql.functions.text_search.loading import dictionary_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sql.catalog.text_search import DictionaryOption
+    from sql.functions.context import ExecutionContext
+
+MODULE: Final = Module("unaccent")
+_STABLE: Final = "STABLE STRICT PARALLEL SAFE"
+
+
+@cache
+def _standard_rules() -> dict[str, str]:
+    rules = {}
+    for written in DECOMPOSED.split():
+        first, _, last = written.partition("-")
+        for char in map(chr, range(int(first, 16), int(last or first, 16) + 1)):
+            parts = unicodedata.normalize("NFKD", char)
+            rules[char] = "".join(p for p in parts if unicodedata.category(p)[0] != "M")
+    for written in REPLACED.split():
+        code, _, replacement = written.partition(":")
+        rules[chr(int(code, 16))] = replacement
+    return rules
+
+
+class Unaccent(Dictionary):
+    """Replaces the longest matches of its rules; knows no word in which there is none."""
+
+    is_filter = True
+
+    def __init__(self, given: Iterable[DictionaryOption]) -> None:
+        name = Options(given, "Unaccent", "Rules").text("Rules")
+        if name == MODULE.name:
+            self._rules = _standard_rules()
+        else:
+            rows = [line.split() for line in lines_of(name, "rules", "unaccent")]
+            self._rules = {row[0]: "".join(row[1:]) for row in reversed(rows) if 0 < len(row) <= 2}
+        longer = sorted((each for each in self._rules if len(each) > 1), key=len, reverse=True)
+        single = "".join(re.escape(each) for each in self._rules if len(each) == 1)
+        choices = [*map(re.escape, longer), f"[{single}]" if single else "(?!)"]
+        self._pattern = re.compile("|".join(choices))
+        self._keeps_ascii = not any(map(str.isascii, self._rules))
+
+    def lexize(self, word: str) -> Lexemes:
+        """Return the word without accents."""
+        if self._keeps_ascii and word.isascii():
+            return None
+        text, count = self._pattern.subn(lambda match: self._rules[match[0]], word)
+        return (Lexeme(text),) if count else None
+
+
+@MODULE.function("unaccent(regdictionary, text) RETURNS text", options=_STABLE, context=True)
+def _by_dictionary(context: ExecutionContext, dictionary: int, text: str) -> str:
+    found = dictionary_of(context, dictionary).lexize(text)
+    return found[0].text if found else text
+
+
+@MODULE.function("unaccent(text) RETURNS text", options=_STABLE, context=True)
+def _by_default(context: ExecutionContext, text: str) -> str:
+    """Use the dictionary in the function's schema, whatever the search path is."""
+    catalog = context.catalog
+    for routine in catalog.routines_named(MODULE.name):
+        if routine.library.removeprefix(LIBRARY_FOLDER) == MODULE.name:
+            found = catalog.snapshot.find(TextSearchDictionary, routine.schema_id, MODULE.name)
+            if found is not None:
+                return _by_dictionary(context, found.id, text)
+    raise UndefinedObject(f'text search dictionary "{MODULE.name}" does not exist')
+
+
+MODULE.function("unaccent_init(internal) RETURNS internal", options="PARALLEL SAFE")(Unaccent)
+MODULE.function(
+    "unaccent_lexize(internal, internal, internal, internal) RETURNS internal",
+    options="PARALLEL SAFE",
+)(Unaccent.lexize)
+MODULE.script += (
+    "CREATE TEXT SEARCH TEMPLATE unaccent (INIT = unaccent_init, LEXIZE = unaccent_lexize)",
+    "CREATE TEXT SEARCH DICTIONARY unaccent (TEMPLATE = unaccent, RULES = 'unaccent')",
+)
