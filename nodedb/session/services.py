@@ -15,6 +15,7 @@ from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
+from nodedb.vectors.search import GraphSearch
 from nodedb.views import activity_rows, statement_rows, system_rows
 from nodedb.views.lock_rows import has_transaction_id
 from nodedb.waiter import Waiter
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
 
     from nodedb.context.context import SessionContext
     from nodedb.programs.call_stack import CallStack
+    from sql.executor.nearest import VectorSource
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
 _ROW_BYTES: Final = 64
@@ -251,6 +254,19 @@ class Services:
         if transaction is None or not has_transaction_id(self._session):
             return None
         return _number_of(transaction.life, transaction.id)
+
+    def nearest_search(self, source: VectorSource, context: ExecutionContext) -> GraphSearch | None:
+        """Return the way to a graph of vectors; None where none can serve."""
+        session = self._session
+        graphs = session.node.vector_graphs
+        if graphs is None or session.reads_newest:
+            return None
+        # Leaders of an earlier cluster version have no change logs, and stale reads need no leader.
+        if context.store.is_routed and (
+            session.is_stale_read or not session.node.transactions.has_lives
+        ):
+            return None
+        return GraphSearch(graphs, source, context, session.interrupts)
 
     def relation_size(self, relation_id: int) -> int:
         """Return bytes stored for a relation, approximately."""

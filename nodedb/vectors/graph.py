@@ -42,6 +42,8 @@ STALE_KEYS_MAX: Final = 50_000
 RECENT_KEYS: Final = 4096
 UNSURE_KEYS_MAX: Final = 10_000
 """A statement that would have to read more rows beside the nearest ones scans the table."""
+_SWEEPS_MAX: Final = 2
+"""That one statement waits for."""
 _MOVED: Final = "vshards have moved since the snapshot"
 
 
@@ -106,8 +108,10 @@ class Graph:
 
     async def find(self, reader: GraphReader, request: m.FindNearest) -> m.GraphAnswer:
         """Return the worker's answer, with the rows that it may not know. Raises NoProposals."""
-        versions = reader.versions
+        versions, last_sweep = reader.versions, self.sweep_count + _SWEEPS_MAX
         while True:
+            if self.sweep_count > last_sweep:
+                raise NoProposals("rows change faster than the graph follows")
             if versions.timestamp < versions.last_cut:
                 raise NoProposals(_MOVED)
             if versions.timestamp < self._floor:

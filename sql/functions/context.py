@@ -144,6 +144,9 @@ class SessionServices(Protocol):
     def assigned_transaction_id(self) -> int | None:
         """Return the transaction's number if it has one (txid_current_if_assigned)."""
 
+    def nearest_search(self, source: Any, context: ExecutionContext) -> Any:
+        """Return a ``sql.executor.nearest.NearestSearch``; None where no graph can serve."""
+
     def relation_size(self, relation_id: int) -> int:
         """Return bytes stored for a relation, approximately."""
 
