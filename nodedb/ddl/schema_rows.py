@@ -20,6 +20,7 @@ from nodedb.txn.deferred import keys_to_check
 from sql.ast import query as q
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
+from sql.binder.user_routines import own_operators
 from sql.errors import CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation
 from sql.functions.column_rights import may_read_key
 from sql.functions.context import ExecutionContext
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.txn.store import StatementStore
+    from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
 
     PlanCheck = Callable[[PreparedPlan], None]
@@ -268,12 +270,16 @@ async def any_row(
     return False
 
 
-def _refers(referenced: Column, own: str) -> q.Expression:
-    """Compare a key's column with the one that refers to it, by the key's collation."""
+def _refers(catalog: Catalog, referenced: Column, own: str) -> q.Expression:
+    """Compare a key's column with the one that refers to it, by the key's type and collation."""
     key: q.Expression = q.ColumnRef(("p", referenced.name))
     if referenced.collation:
         key = q.Collate(key, (referenced.collation,))
-    return q.BinaryOp(q.OperatorName("="), key, q.ColumnRef(("c", own)))
+    equals = q.OperatorName("=", "pg_catalog")
+    for each in own_operators(catalog, "=", referenced.type):
+        if each.left_oid == each.right_oid == referenced.type.base.oid:
+            equals = q.OperatorName("=", operator_id=each.id)
+    return q.BinaryOp(equals, key, q.ColumnRef(("c", own)))
 
 
 async def validate_foreign_key(
@@ -292,7 +298,10 @@ async def validate_foreign_key(
     ]
     referenced = [parent.columns[position] for position in foreign_key.referenced_columns]
     condition = q.And(
-        tuple(_refers(column, own) for column, (own, _) in zip(referenced, pairs, strict=True))
+        tuple(
+            _refers(catalog, column, own)
+            for column, (own, _) in zip(referenced, pairs, strict=True)
+        )
     )
     given = tuple(q.IsNull(q.ColumnRef(("c", a)), negated=True) for a, _ in pairs)
     is_asked = q.Or(given) if foreign_key.match_full else q.And(given)

@@ -17,6 +17,7 @@ from sql.binder.user_routines import (
     comparison_of,
     function_for,
     on_path,
+    own_operators,
     type_of,
 )
 from sql.catalog.routines import UserOperator
@@ -80,10 +81,17 @@ def _choose(
 ) -> Operator | UserOperator | Literal["ambiguous"] | None:
     catalog, resolver = state.catalog, state.resolver
     if name.operator_id:
-        return catalog.snapshot.operator(name.operator_id)
+        pinned = catalog.snapshot.operator(name.operator_id)
+        # A comparison of rows has one pin for all its fields.
+        if pinned is None or resolver.choose_operator(
+            [Candidate(pinned, _operand_types(pinned))], left, right
+        ):
+            return pinned
     sees_builtins = name.schema in ("", "pg_catalog")
     builtin = resolver.operator(name.name, left, right) if sees_builtins else None
-    if state.is_stored and builtin:
+    # USING, NULLIF and their like have no place for a pin, and citext must not pass for text there.
+    own = own_operators(catalog, name.name, left, right) if state.is_stored else ()
+    if state.is_stored and builtin and not own:
         return builtin
     named = state.operators.get(name.name)
     if named is None:
@@ -92,7 +100,7 @@ def _choose(
         return builtin
     placed = [
         (place, Candidate(each, _operand_types(each)))
-        for place, each in on_path(catalog, named, name.schema)
+        for place, each in [(1, each) for each in own] or on_path(catalog, named, name.schema)
     ]
     if sees_builtins:
         placed += [(0, each) for each in resolver.operator_candidates(name.name)]

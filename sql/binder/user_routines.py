@@ -16,6 +16,7 @@ from sql.binder.resolve import Resolver
 from sql.binder.tree import called_function
 from sql.catalog.base import SchemaObject
 from sql.catalog.descriptor import PG_CATALOG_ID
+from sql.catalog.extensions import Extension
 from sql.catalog.modules import load_module
 from sql.errors import (
     FeatureNotSupported,
@@ -31,13 +32,14 @@ from sql.functions.tables import LISTED_FUNCTIONS
 from sql.functions.user_ranges import multirange_cast
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BOOL, INT4, type_by_oid
+from sql.types.methods import ExtensionType
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from sql.binder.polymorphism import Deduction
     from sql.catalog.catalog import Catalog
-    from sql.catalog.routines import Routine, RoutineArgument
+    from sql.catalog.routines import Routine, RoutineArgument, UserOperator
     from sql.span import Span
     from sql.types.base import Datum, SqlType
 
@@ -85,6 +87,19 @@ def on_path(catalog: Catalog, named: Sequence[_Named], schema: str) -> list[tupl
         for each in named
         if each.schema_id in path and each.schema_id != temporary
     ]
+
+
+def own_operators(catalog: Catalog, name: str, *types: SqlType | None) -> list[UserOperator]:
+    """Return the operators of a name that came with extensions' types, on the path or not."""
+    snapshot = catalog.snapshot
+    members = {
+        member_id
+        for each in types
+        if each is not None and isinstance(each.base, ExtensionType)
+        for extension in snapshot.users(each.base.oid, Extension)
+        for member_id in extension.member_ids
+    }
+    return [each for each in catalog.operators_named(name) if each.id in members] if members else []
 
 
 def type_of(oid: int) -> SqlType:

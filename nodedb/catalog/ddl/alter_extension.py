@@ -78,7 +78,7 @@ async def move_extension(env: DdlEnvironment, statement: MoveExtension) -> None:
             " because the extension contains the schema"
         )
     home = env.catalog.schema_name(extension.home_id)
-    members = [env.overlay.snapshot.get(each) for each in extension.member_ids]
+    members = [env.overlay.snapshot.get(each) for each in reversed(extension.member_ids)]
     for member in members if target != extension.home_id else ():
         if not isinstance(member, SchemaObject) or (
             isinstance(member, Sequence) and member.owned_by

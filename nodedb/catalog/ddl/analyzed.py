@@ -334,6 +334,13 @@ def _case(node: q.Case, bound: b.BoundExpr) -> q.Expression:
     return q.Case(operand, whens, default)
 
 
+def _subscript(node: q.Subscript, bound: b.BoundExpr) -> q.Expression:
+    is_keyed = isinstance(bound, b.CallExpr) and bound.function.name == "key_subscript"
+    if not isinstance(bound, b.CallExpr) or not is_keyed or node.lower is None:
+        return node
+    return msgspec.structs.replace(node, lower=analyzed(node.lower, bound.args[1], implicit=True))
+
+
 def _compared(condition: b.BoundExpr) -> b.BoundExpr:
     """Return what a branch of ``CASE operand`` compares with."""
     return condition.args[1] if isinstance(condition, b.CallExpr) else condition
@@ -358,6 +365,7 @@ _CHANGES: dict[type, Callable[[Any, Any], q.Expression]] = {
     q.Coalesce: _coalesce,
     q.MinMax: _coalesce,
     q.Case: _case,
+    q.Subscript: _subscript,
     q.RowConstructor: _row,
     q.FieldSelect: _field,
     q.IsDistinctFrom: _distinct,
