@@ -77,6 +77,8 @@ class TriggerCode:
     condition: LoopCode | None
     is_condition_pure: bool
     """Whether WHEN may be evaluated ahead of its time, and again."""
+    source_columns: frozenset[int] = NO_COLUMNS
+    """Like those of UPDATE OF, but its built-in function's own."""
 
     def holds(self, old: Row | None, new: Row | None, context: ExecutionContext) -> bool:
         """Evaluate WHEN."""
@@ -129,6 +131,7 @@ class TableTriggers:
             code
             for code in found
             if not code.trigger.columns or not assigned.isdisjoint(code.trigger.columns)
+            if not code.source_columns or not assigned.isdisjoint(code.source_columns)
         ]
 
     @property

@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from sql.catalog.descriptor import Table
 from sql.errors import TriggerProtocolViolated
 from sql.functions.text_search.triggers import update_vector
 
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _PLAIN: Final = frozenset((int, str, bytes, bool))
+_BY_COLUMN: Final = {3752: False, 3753: True}
+"""The two that keep a tsvector, and whether a column names the configuration."""
 
 
 def are_identical(before: Row, after: Row) -> bool:
@@ -45,6 +48,14 @@ def _suppress_redundant_updates(
     return None if are_identical(old, new) else new
 
 
+def source_columns(call: TriggerCall) -> frozenset[int]:
+    """Return the columns of which an UPDATE must assign one for a function to act; none for any."""
+    if call.routine_id not in _BY_COLUMN or not isinstance(call.relation, Table):
+        return frozenset()
+    columns = [call.relation.column_by_name.get(name) for name in call.arguments[2:]]
+    return frozenset(each.position for each in columns if each and None not in columns)
+
+
 def called_directly() -> None:
     """Refuse suppress_redundant_updates_trigger() in an expression (39P01)."""
     raise _misused("as trigger")
@@ -52,7 +63,6 @@ def called_directly() -> None:
 
 BUILT_IN_TRIGGERS: Final[dict[int, Callable[..., Row | None]]] = {
     1291: _suppress_redundant_updates,
-    3752: partial(update_vector, by_column=False),
-    3753: partial(update_vector, by_column=True),
+    **{oid: partial(update_vector, by_column=is_so) for oid, is_so in _BY_COLUMN.items()},
 }
 """By their OIDs in pg_proc."""

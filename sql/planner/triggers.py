@@ -17,6 +17,7 @@ from sql.executor.join import LoopCode
 from sql.executor.triggers import RowShape, TableTriggers, TriggerCode
 from sql.functions.builtin import REGISTRY
 from sql.functions.programs import TriggerCall
+from sql.functions.trigger_functions import source_columns
 from sql.planner.codegen import condition_function, positions
 from sql.planner.plan import code
 from sql.planner.walk import called_functions
@@ -54,7 +55,7 @@ def plan_triggers(table: Table, catalog: Catalog) -> TableTriggers | None:
                 new_table=trigger.new_table,
             )
             planned.codes.setdefault((call.timing, call.level, call.operation), []).append(
-                TriggerCode(trigger, call, planned.shape, condition, is_pure)
+                TriggerCode(trigger, call, planned.shape, condition, is_pure, source_columns(call))
             )
     return planned
 

@@ -33,9 +33,10 @@ _ENTRY: Final = re.compile(
     rf"[{SPACES}]*+(?:{QUOTED}|((?:[^'\\]|\\.)(?:[^:\\{SPACES}]|\\.)*+))(?::([^{SPACES}]*))?",
     re.DOTALL,
 )
-_MARK: Final = re.compile(r"([0-9]+)((?:[dD][0-9]*)*)(?:([a-cA-C*])[0-9]*)?")
+_MARK: Final = re.compile(r"([0-9]+)(?:[dD][0-9]*)*(?:([a-cA-C*])[0-9]*)?")
 _ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
 _ESCAPE_OR_QUOTE: Final = re.compile(r"[\\'](.)", re.DOTALL)
+_CUT_ESCAPE: Final = re.compile(r"\s*(?:'(?:[^'\\]|\\.|'')*+)?\\", re.DOTALL)
 _MARK_TEXTS_MAX: Final = 8192
 
 
@@ -102,7 +103,7 @@ def unescaped(quoted: str | None, bare: str) -> str:
 
 def syntax_error(type_name: str, text: str, rest: str = "") -> SqlSyntaxError:
     """Return the error for a text; ``rest`` is the lexeme that could not be read, and all after."""
-    if (len(rest) - len(rest.rstrip("\\"))) % 2:
+    if _CUT_ESCAPE.fullmatch(rest):
         return SqlSyntaxError(f'there is no escaped character: "{text}"')
     return SqlSyntaxError(f'syntax error in {type_name}: "{text}"')
 
@@ -127,13 +128,13 @@ def tsvector_in(text: str) -> bytes:
 
 
 def _read_mark(written: str, text: str) -> int:
-    match = _MARK.fullmatch(written)
-    if match is None:
-        raise syntax_error("tsvector", text)
-    digits = match[1].lstrip("0")
-    if not digits:
+    match = _MARK.match(written)
+    digits = match[1].lstrip("0") if match else ""
+    if match and not digits:
         raise SqlSyntaxError(f'wrong position info in tsvector: "{text}"')
-    weight = WEIGHTS.index((match[3] or "D").upper().replace("*", "A"))
+    if match is None or match.end() < len(written):
+        raise syntax_error("tsvector", text)
+    weight = WEIGHTS.index((match[2] or "D").upper().replace("*", "A"))
     return min(int(digits[:6]), POSITION_MAX) << 2 | weight
 
 

@@ -119,6 +119,7 @@ def headline(
     """Return the headline of a document."""
     evaluator = Evaluator(items_of(query))
     tokens: list[_Token] = []
+    operands = list(enumerate(evaluator.operands))[::-1]
     position = 0
     for phrase, lexemes in analyzer.phrases(text, on_long_word):
         tokens += [_Token(*each) for each in phrase]
@@ -126,7 +127,7 @@ def headline(
         last, at = len(tokens) - 1, position
         for lexeme in lexemes or ():
             at += lexeme.is_next
-            for number, (wanted, _, is_prefix) in enumerate(evaluator.operands):
+            for number, (wanted, _, is_prefix) in operands:
                 if lexeme.text.startswith(wanted) if is_prefix else lexeme.text == wanted:
                     hit = tokens[last]._replace(position=min(at, POSITION_MAX), operand=number)
                     if tokens[last].is_hit:

@@ -24,6 +24,7 @@ from sql.functions.text_search.loading import dictionary_of
 from sql.functions.text_search.names import is_visible, object_by_oid, object_named
 from sql.functions.text_search.parser import TOKEN_TYPES, tokens_of
 from sql.functions.text_search.rewriting import rewritten
+from sql.functions.text_search.values import result_row
 from sql.types.array import ArrayValue
 from sql.types.catalog import TSQUERY, TSVECTOR
 from sql.types.tsvector import WEIGHTS, entries_of, unpack_marks
@@ -62,13 +63,13 @@ def _require_parser(context: ExecutionContext, parser: int | str) -> None:
 @implements("ts_token_type(oid)", "ts_token_type(text)", context=True)
 def _token_types(context: ExecutionContext, parser: int | str) -> Iterable[Row]:
     _require_parser(context, parser)
-    return TOKEN_TYPES
+    return map(result_row("ts_token_type(oid)"), TOKEN_TYPES)
 
 
 @implements("ts_parse(oid,text)", "ts_parse(text,text)", context=True)
 def _parse(context: ExecutionContext, parser: int | str, text: str) -> Iterable[Row]:
     _require_parser(context, parser)
-    return tokens_of(text)
+    return map(result_row("ts_parse(oid,text)"), tokens_of(text))
 
 
 @implements("ts_lexize(regdictionary,text)", context=True)
@@ -80,13 +81,14 @@ def _lexize(context: ExecutionContext, dictionary: int, word: str) -> ArrayValue
 def _debug(context: ExecutionContext, configuration: int, text: str) -> Iterator[Row]:
     """Ask each dictionary about each token by itself: filters and phrases are not followed."""
     found = object_by_oid(context.catalog, TextSearchConfiguration, configuration)
+    make_row = result_row("ts_debug(text)")
     mapping = {} if found is None else found.mapping
     for token_type, token in tokens_of(text) if found else ():
         ids = mapping.get(token_type, [])
         answers = ((each, _lexize(context, each, token)) for each in ids)
         unknown = (ids[0] if ids else None, None)
         answer = next((each for each in answers if each[1] is not None), unknown)
-        yield *TOKEN_TYPES[token_type - 1][1:], token, ArrayValue(tuple(ids)), *answer
+        yield make_row((*TOKEN_TYPES[token_type - 1][1:], token, ArrayValue(tuple(ids)), *answer))
 
 
 register_configured("ts_debug", "text", _debug)
@@ -111,7 +113,8 @@ def _statistics(context: ExecutionContext, query: str, letters: str = "") -> lis
 
     context.session.programs.read(query, context, count)
     lexemes = sorted(documents, reverse=True)
-    return [(each.decode(), documents[each], occurrences[each]) for each in lexemes]
+    make_row = result_row("ts_stat(text)")
+    return [make_row((each.decode(), documents[each], occurrences[each])) for each in lexemes]
 
 
 @implements("ts_rewrite(tsquery,text)", context=True)

@@ -68,12 +68,17 @@ def _normal(node: _Node) -> _Node:
     return _node(node.item, _sorted(found))
 
 
+def _in_order(node: _Node) -> _Node:
+    children = [_in_order(child) for child in node.children]
+    return _node(node.item, _sorted(children) if _is_chain(node.item) else children)
+
+
 def _replaced(node: _Node, target: _Node, substitute: _Node | None) -> _Node | None:
     if node.key == target.key:
         return substitute
     if not node.children:
         return node
-    children = node.children
+    children, placed = node.children, None
     if _is_chain(node.item) and node.item == target.item:
         wanted = Counter(child.key for child in target.children)
         others = []
@@ -82,10 +87,9 @@ def _replaced(node: _Node, target: _Node, substitute: _Node | None) -> _Node | N
             if wanted[child.key] < 0:
                 others.append(child)
         if max(wanted.values()) <= 0:
-            children = _sorted(filter(None, (*others, substitute)))
-    found = (
-        each if each is substitute else _replaced(each, target, substitute) for each in children
-    )
+            placed = substitute and _in_order(substitute)
+            children = _sorted(filter(None, (*others, placed)))
+    found = (each if each is placed else _replaced(each, target, substitute) for each in children)
     children = list(filter(None, found))
     if len(children) > 1 or (children and node.item == NOT):
         return _node(node.item, children)

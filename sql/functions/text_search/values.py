@@ -15,6 +15,7 @@ from sql.errors import (
 )
 from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
+from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.functions.text_search.matching import matcher
 from sql.functions.text_search.ranking import (
     DEFAULT_WEIGHTS,
@@ -24,6 +25,8 @@ from sql.functions.text_search.ranking import (
 )
 from sql.functions.text_search.rewriting import rewritten
 from sql.types.array import ArrayValue
+from sql.types.base import NO_TYPMOD
+from sql.types.record import row_maker
 from sql.types.tsquery import (
     AND,
     NOT,
@@ -55,10 +58,10 @@ from sql.types.tsvector import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from sql.functions.text_search.ranking import Weights
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row
 
 _RANKERS: Final = {"ts_rank": frequency_ranker, "ts_rank_cd": cover_ranker}
 
@@ -178,13 +181,19 @@ def _of_weights(vector: bytes, letters: ArrayValue) -> bytes:
     return joined(entry for entry in entries if entry[1])
 
 
+def result_row(signature: str) -> Callable[[Iterable[Datum]], Row]:
+    """Return what makes a function's rows, which know their types where they are taken whole."""
+    return row_maker(tuple((*column, NO_TYPMOD) for column in SIGNATURE_BY_KEY[signature].columns))
+
+
 @implements("unnest(tsvector)")
 def _unnest(vector: bytes) -> Iterator[Row]:
+    make_row = result_row("unnest(tsvector)")
     for lexeme, packed in entries_of(vector):
         marks = unpack_marks(packed)
         positions = ArrayValue(tuple(mark >> 2 for mark in marks))
         weights = ArrayValue(tuple(WEIGHTS[mark & 3] for mark in marks))
-        yield lexeme.decode(), positions or None, weights or None
+        yield make_row((lexeme.decode(), positions or None, weights or None))
 
 
 @implements("tsvector_to_array(tsvector)")
