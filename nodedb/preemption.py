@@ -87,6 +87,7 @@ _PATHS: Final = (
     (str(_ROOT / "sql" / "functions" / "long_calls.py"), _SQL),
     (str(_ROOT / "sql" / "functions") + "/", _VALUES),
     (str(_ROOT / "sql" / "types") + "/", _VALUES),
+    (str(_ROOT / "sql" / "indexes") + "/", _VALUES),
     (str(_ROOT / "sql" / "extensions") + "/", _VALUES),
     *((str(_ROOT / "sql" / name), _VALUES) for name in _VALUE_FILES),
     (str(_ROOT / "sql" / "catalog") + "/", _CATALOG),

@@ -17,7 +17,7 @@ that are on their way, which are a matter of moments.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.msgpack import Ext
 
@@ -37,6 +37,9 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
     from sql.executor.store import TableAccess
+
+TOKEN_ENTRIES_MAX: Final = 8192
+"""A batch of an inverted index ends with the row that brings it to so many entries."""
 
 
 class Contended(NamedTuple):
@@ -71,7 +74,7 @@ async def fill_batch(
     scan = store.scan_keys([(max(start, position), end)], limit=limit)
     items = await scan.next_batch()
     batch = await _fill_items(store, transaction, access, index_id, items)
-    if batch.contended is not None or scan.is_done:
+    if batch.position is not None or scan.is_done:
         return batch
     return batch._replace(position=items[-1][0] + b"\0")
 
@@ -132,7 +135,13 @@ async def _fill_items(
             assert fetched is not None, "it is locked"
             row = fetched
         values = index_values(index, makers, row)
-        if values is not None:
+        if index.tokens is not None:
+            keys, vshard = list(index.tokens.keys(values, key)), places[number][1]
+            pointer = index.tokens.pointer(key, vshard)
+            transaction.put_all(keys, [pointer] * len(keys), [vshard] * len(keys))
+            if len(transaction.undo) >= TOKEN_ENTRIES_MAX and number + 1 < count:
+                return BackfillBatch(number + 1, items[number + 1][0])
+        elif values is not None:
             clustering = codec.clustering_of(row)
             found.append(_Entry(number, values, clustering, *index.entry_key(values, clustering)))
     unique = [(entry.key, vshard_of(entry.key[PREFIX.size :])) for entry in found if entry.is_alone]

@@ -379,6 +379,8 @@ class IndexBuild:
         access, index_id = self._target()
         codec = codec_of(access.table)
         index = codec.index_by_id[index_id]
+        if index.tokens is not None:
+            return None  # A row's entries lie all over the index.
         if index.columns is None:
             return None  # An expression would be computed twice, and of rows that are gone.
         return OrderedStretch(codec, index, record.position, self._manager.memory)

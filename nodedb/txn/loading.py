@@ -70,6 +70,11 @@ def _put(
             values = index_values(index, makers, row)
             if values is None:
                 continue
+            if index.tokens is not None:
+                vshard = codec.vshard(key, clustering)
+                for entry in index.tokens.keys(values, key):
+                    put(entry, index.tokens.pointer(key, vshard), vshard)
+                continue
             entry, is_exclusive = index.entry_key(values, clustering)
             shared = index.shared_key(values) if index.is_deferrable else None
             put(entry, pointer, codec.entry_vshard(entry if is_exclusive else shared, clustering))

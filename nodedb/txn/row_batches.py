@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.kv.keys import vshard_of, vshards_of_keys
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, ROW_UPDATE
-from nodedb.txn.table_codec import index_values
+from nodedb.txn.table_codec import index_values, token_changes
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -87,6 +87,37 @@ class BatchWriter:
         entries = self._all_entries((index,), rows, vshards)
         return entries is not None and self._write(entries, is_alone=is_alone)
 
+    def put_tokens(self, index: IndexCodec, rows: Sequence[Row]) -> None:
+        """Write an inverted index's entries of rows that nobody changes; raises as it comes."""
+        keys = self._codec.keys_of(rows)
+        changes = [
+            token_changes(index, self._makers, None, new) for new in zip(keys, rows, strict=True)
+        ]
+        self._write(_token_writes(index, changes, keys, self._codec.vshards_of(keys, rows)))
+
+    def _changed_tokens(
+        self,
+        index: IndexCodec,
+        olds: Sequence[Row] | None,
+        news: Sequence[Row] | None,
+        vshards: list[int],
+    ) -> list[_Writes] | None:
+        """Return an inverted index's writes as rows go, come or both; None if it fails for one."""
+        keys = self._codec.keys_of(news or olds or ())
+        before, after = (
+            [None] * len(keys) if rows is None else list(zip(keys, rows, strict=True))
+            for rows in (olds, news)
+        )
+        try:
+            changes = [
+                token_changes(index, self._makers, *row) for row in zip(before, after, strict=True)
+            ]
+        except SqlError as error:
+            if error.sqlstate[:2] in _NO_ROWS_FAULT:
+                raise
+            return None
+        return _token_writes(index, changes, keys, vshards)
+
     def update(self, olds: Sequence[Row], news: Sequence[Row]) -> bool:
         """Replace locked rows that keep their keys."""
         codec = self._codec
@@ -99,6 +130,11 @@ class BatchWriter:
         gone: list[_Writes] = []
         come = [_Writes(keys, list(map(codec.encode, news)), vshards, is_unique=False)]
         for index in codec.indexes:
+            if index.tokens is not None:
+                if (tokens := self._changed_tokens(index, olds, news, vshards)) is None:
+                    return False
+                come += tokens
+                continue
             before = self._values(index, olds)
             if before is None or (after := self._values(index, news)) is None:
                 return False
@@ -146,6 +182,12 @@ class BatchWriter:
     ) -> list[_Writes] | None:
         found: list[_Writes] = []
         for index in indexes:
+            if index.tokens is not None:
+                olds, news = (rows, None) if go else (None, rows)
+                if (tokens := self._changed_tokens(index, olds, news, vshards)) is None:
+                    return None
+                found += tokens
+                continue
             values = None
             if index.columns is None and (values := self._values(index, rows)) is None:
                 return None
@@ -200,6 +242,22 @@ class BatchWriter:
         for keys, payloads, vshards, is_unique in everything:
             transaction.put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
         return True
+
+
+def _token_writes(
+    index: IndexCodec,
+    changes: list[tuple[set[bytes], set[bytes]]],
+    row_keys: list[bytes],
+    vshards: list[int],
+) -> list[_Writes]:
+    """Return the writes for what goes and comes with each row."""
+    assert index.tokens is not None
+    writes = _Writes([], [], [], is_unique=False)
+    for (gone, come), key, vshard in zip(changes, row_keys, vshards, strict=True):
+        writes.keys.extend((*gone, *come))
+        writes.payloads.extend([b""] * len(gone) + [index.tokens.pointer(key, vshard)] * len(come))
+        writes.vshards.extend([vshard] * (len(gone) + len(come)))
+    return [writes] if writes.keys else []
 
 
 def _are_at_hand(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:

@@ -31,6 +31,7 @@ from nodedb.txn.scan import (
 )
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of
 from nodedb.txn.table_versions import RoutedVersions, TableVersions
+from nodedb.txn.token_search import TokenSearch
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.errors import FeatureNotSupported
 
@@ -251,6 +252,19 @@ class RowReads(RowLocks):
             return entries
         read = partial(self._read_rows, codec)
         return IndexScan(source, codec, read, self.read_run, columns, self.fetching)
+
+    def searcher(self, table: Table) -> TokenSearch:
+        """Return what answers token queries from a table's inverted indexes."""
+        return TokenSearch(self, codec_of(table))
+
+    async def read_at(
+        self, keys: list[bytes], vshards: list[int] | None
+    ) -> tuple[list[bytes | None], int]:
+        """Return what keys hold, and how many bytes to skip in each; routed ones need vshards."""
+        if self._routed is None:
+            return self.read_payloads(keys)
+        assert vshards is not None
+        return await self._routed.read_keys(list(zip(keys, vshards, strict=True))), 0
 
     async def get_by_index(
         self,

@@ -11,6 +11,7 @@ because the lock on the key (present or absent) makes that state final for us.
 
 from __future__ import annotations
 
+from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
@@ -25,7 +26,14 @@ from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_batches import BATCH_ROWS_MIN, BatchWriter
 from nodedb.txn.row_ids import RowIds
 from nodedb.txn.row_locks import STRENGTHS
-from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, codec_of, index_values
+from nodedb.txn.table_codec import (
+    IndexCodec,
+    TableCodec,
+    Values,
+    codec_of,
+    index_values,
+    token_changes,
+)
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP, UniqueCheck
 from nodedb.txn.violations import entry_violation, primary_violation, reads_have_changed
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
@@ -36,7 +44,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import AsyncIterator, Callable, Sequence
 
     from nodedb.txn.presumed_keys import PresumedKeys
     from sql.executor.store import (
@@ -47,6 +55,8 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _NO_MAKERS: Final[dict[int, Any]] = {}
+TOKEN_ROWS_MAX: Final = 128
+"""Rows of a table with an inverted index that are written in one turn."""
 
 
 class StatementStore(RowIds):
@@ -153,6 +163,10 @@ class StatementStore(RowIds):
     async def _insert(
         self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row], *, is_fresh: bool
     ) -> None:
+        if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
+            async for part in self._portions(len(rows)):
+                await self._insert(codec, makers, rows[part], is_fresh=is_fresh)
+            return
         if is_fresh and not codec.filled_indexes:
             # Nobody else can know fresh row ids: there is nothing to lock or to look up.
             self._put_fresh(codec, codec.keys_of(rows), rows)
@@ -168,6 +182,13 @@ class StatementStore(RowIds):
             await self.acquire(*self.contended)
             if self._routed is not None and self._manager.has_lives:
                 await self._routed.lock_to_write(codec, makers, (), rows[at : at + 1])
+
+    async def _portions(self, count: int) -> AsyncIterator[slice]:
+        """Cut up rows that may have hundreds of entries each; others run in between."""
+        for start in range(0, count, TOKEN_ROWS_MAX):
+            if start:
+                await self.let_others_run()
+            yield slice(start, start + TOKEN_ROWS_MAX)
 
     def _is_batch(self, rows: Sequence[Row]) -> bool:
         """Tell whether rows are worth a try of ``nodedb.txn.row_batches``."""
@@ -251,6 +272,7 @@ class StatementStore(RowIds):
         if (
             len(keys) >= BATCH_ROWS_MIN
             and not makers
+            and not codec.table.has_unordered_indexes
             and self._routed is None
             and not self._group.has_keys(min(keys), max(keys))
         ):
@@ -318,10 +340,15 @@ class StatementStore(RowIds):
         """
         clustering = codec.clustering_of(row)
         vshard = codec.vshard(key, clustering)
+        tokens: tuple[tuple[bytes, bytes], ...] = ()
         entries: list[tuple[bytes, int]] = []
         for index in codec.filled_indexes:
             values = index_values(index, makers, row)
             if values is None:
+                continue
+            if index.tokens is not None:
+                pointer = index.tokens.pointer(key, vshard)
+                tokens += tuple(zip(index.tokens.keys(values, key), repeat(pointer)))
                 continue
             entry_key, exclusive = index.entry_key(values, clustering)
             if exclusive:
@@ -343,6 +370,8 @@ class StatementStore(RowIds):
         payload = codec.encode_clustering(clustering)
         for entry_key, entry_vshard in entries:
             self._transaction.put(entry_key, payload, entry_vshard)
+        for entry_key, pointer in tokens:
+            self._transaction.put(entry_key, pointer, vshard)
         return True
 
     def _check_later(
@@ -373,6 +402,10 @@ class StatementStore(RowIds):
         """
         codec = codec_of(access.table)
         index, makers = codec.index_by_id[index_id], dict(access.makers)
+        if index.tokens is not None:
+            async for part in self._portions(len(rows)):
+                self._batches(codec, makers).put_tokens(index, rows[part])
+            return
         if (
             len(rows) >= BATCH_ROWS_MIN
             and self._routed is None
@@ -483,6 +516,10 @@ class StatementStore(RowIds):
         old_rows: Sequence[Row],
         new_rows: Sequence[Row],
     ) -> None:
+        if len(old_rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
+            async for part in self._portions(len(old_rows)):
+                await self._update(codec, makers, old_rows[part], new_rows[part])
+            return
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, old_rows, new_rows)
         if self._is_batch(old_rows) and self._batches(codec, makers).update(old_rows, new_rows):
@@ -518,6 +555,11 @@ class StatementStore(RowIds):
             change.gone.append((old_key, codec.vshard(old_key, old_clustering)))
         change.come.append((key, codec.encode(new), vshard))
         for index in codec.indexes:
+            if index.tokens is not None:
+                gone, come = token_changes(index, makers, (old_key, old), (key, new))
+                change.gone += zip(gone, repeat(codec.vshard(old_key, old_clustering)))
+                change.come += zip(come, repeat(index.tokens.pointer(key, vshard)), repeat(vshard))
+                continue
             before = index_values(index, makers, old)
             after = index_values(index, makers, new)
             if before == after and key == old_key:
@@ -609,6 +651,10 @@ class StatementStore(RowIds):
         await long.write(self._delete(codec, makers, rows))
 
     async def _delete(self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row]) -> None:
+        if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
+            async for part in self._portions(len(rows)):
+                await self._delete(codec, makers, rows[part])
+            return
         if self._routed is not None:
             await self._routed.lock_to_write(codec, makers, rows, ())
         if self._is_batch(rows) and self._batches(codec, makers).delete(rows):
@@ -625,6 +671,10 @@ class StatementStore(RowIds):
             return False
         change = _Change()
         for index in codec.indexes:
+            if index.tokens is not None:
+                gone, _ = token_changes(index, makers, (key, row), None)
+                change.gone += zip(gone, repeat(codec.vshard(key, clustering)))
+                continue
             values = index_values(index, makers, row)
             if values is not None and not self._change_entry(
                 codec, index, values, None, (row, row), change

@@ -10,7 +10,8 @@ key's values
 A unique entry with a NULL in its key (and NULLs distinct) takes the second form, for it conflicts
 with nothing. So do the entries of a deferrable unique constraint, which two rows may share until it
 is checked (``nodedb.txn.deferred``). Unique entries are distributed by their own key, as are those
-of a deferrable constraint; the others live with their row (ARCHITECTURE section 4).
+of a deferrable constraint; the others live with their row (ARCHITECTURE section 4). Those of
+inverted indexes: ``nodedb.txn.token_entries``.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ from nodedb.storage.key_codec import (
 )
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
+from nodedb.txn.token_entries import TokenEntries
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
     from sql.executor.store import KeySpan
 
 Values = tuple[Datum, ...]
+KeyedRow = tuple[bytes, Row]
 _KEYS_MIN: Final = 2
 _NUMBERS: Final = (["int2"], ["int4"], ["int8"])
 _CACHE_KEY: Final = "_nodedb_codec"
@@ -158,6 +161,7 @@ class IndexCodec:
         "nulls_distinct",
         "own_columns",
         "positions",
+        "tokens",
     )
 
     def __init__(self, table: Table, index: Index) -> None:
@@ -176,8 +180,11 @@ class IndexCodec:
         )
         self.positions = (*positions, *table.clustering_key)
         """Of the columns of ``entries`` in a row; -1 for an expression."""
+        self.tokens = None if index.is_ordered else TokenEntries(table, index)
+        """What makes the entries of an inverted index; nothing below is for those."""
         own = [
-            KeyColumn(_key_type(table, key), key.descending, key.nulls_first) for key in index.keys
+            KeyColumn(_key_type(table, key), key.descending, key.nulls_first)
+            for key in (index.keys if index.is_ordered else ())
         ]
         clustering = [
             KeyColumn(stored_type(table.columns[p].type), nullable=False)
@@ -420,3 +427,16 @@ def index_values(index: IndexCodec, makers: dict[int, Any], row: Row) -> Values 
         return index.columns(row)
     values: Values | None = makers[index.index_id](row)
     return values
+
+
+def token_changes(
+    index: IndexCodec, makers: dict[int, Any], old: KeyedRow | None, new: KeyedRow | None
+) -> tuple[set[bytes], set[bytes]]:
+    """Return the keys of an inverted index that go, and those that come, as a row changes."""
+    tokens = index.tokens
+    assert tokens is not None
+    if old and new and old[0] == new[0] and tokens.is_untouched(old[1], new[1]):
+        return set(), set()
+    before = tokens.keys(index_values(index, makers, old[1]), old[0]) if old else set()
+    after = tokens.keys(index_values(index, makers, new[1]), new[0]) if new else set()
+    return before - after, after - before if index.is_filled else set()

@@ -453,6 +453,7 @@ class IndexElement(Node, frozen=True):
     collation: tuple[str, ...] = ()
     operator_class: str = ""
     span: Span = NO_SPAN
+    class_options: tuple[StorageOption, ...] = ()
 
 
 class CreateIndex(Node, frozen=True):

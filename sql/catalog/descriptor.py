@@ -34,6 +34,7 @@ from sql.catalog.base import (
     TypeDescriptor,
 )
 from sql.catalog.extensions import Extension
+from sql.catalog.operator_classes import ChosenClass
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
 from sql.catalog.schedules import CronSchedule
 from sql.catalog.text_search import (
@@ -187,6 +188,10 @@ class IndexKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """As given, unless it is the one of the column or expression itself."""
     operator_class: str = ""
     """As given, unless it is the type's default one."""
+    chosen_class: ChosenClass | None = None
+    """None for the built-in classes of btree and hash, which all order alike."""
+    typmod: int = NO_TYPMOD
+    """Of an expression."""
 
 
 IndexState = Literal["delete_only", "write_only", "public", "invisible"]
@@ -224,6 +229,11 @@ class Index(Descriptor, frozen=True, kw_only=True):
     method: str = "btree"
     options: tuple[tuple[str, str], ...] = ()
     constraint_comment: str = ""
+
+    @property
+    def is_ordered(self) -> bool:
+        """Tell whether it has one entry for a row, in the order of the keys; else see ADR 0066."""
+        return self.method in ("btree", "hash")
 
 
 class ForeignKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
@@ -372,6 +382,11 @@ class Table(SchemaObject, frozen=True, kw_only=True):
         return tuple(c for c in self.columns if not c.hidden and not c.dropped)
 
     @cached_property
+    def has_unordered_indexes(self) -> bool:
+        """Whether one of its indexes is neither btree nor hash."""
+        return not all(index.is_ordered for index in self.indexes)
+
+    @cached_property
     def column_by_name(self) -> dict[str, Column]:
         """Live, visible columns by name."""
         return {c.name: c for c in self.visible_columns}
@@ -394,6 +409,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
         for index in self.indexes:
             trees = (key.expression for key in index.keys)
             yield from tree_needs(index.predicate, *trees, kind="index", part=index.index_id)
+            for chosen in filter(None, (key.chosen_class for key in index.keys)):
+                yield Need(chosen.extension_id, "index", index.index_id)
         for each in self.statistics_objects:
             trees = (key.expression for key in each.keys)
             yield from tree_needs(*trees, kind="statistics", part=each.id)

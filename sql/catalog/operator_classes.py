@@ -8,7 +8,9 @@ Source: PostgreSQL docs, "Interfacing Extensions to Indexes".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import msgspec
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -21,11 +23,12 @@ if TYPE_CHECKING:
 
 
 class Option(NamedTuple):
-    """A whole number that is given in parentheses behind a class, or in an index's WITH."""
+    """A number that is given in parentheses behind a class, or in an index's WITH."""
 
-    default: int
-    least: int
-    most: int
+    default: float
+    """An ``int`` unless fractions are allowed."""
+    least: float
+    most: float
     multiple_of: int = 1
 
 
@@ -34,7 +37,7 @@ class ClassKey(NamedTuple):
 
     type: SqlType
     """No domain."""
-    options: Mapping[str, int]
+    options: Mapping[str, Any]
     """All of the class's."""
     encoder: Callable[[SqlType], Callable[[Datum], bytes]]
     """Gives for a type what makes bytes that compare as its values do; none begins another."""
@@ -69,9 +72,18 @@ class AccessMethod(NamedTuple):
 
     name: str
     options: Mapping[str, Option] = {}
-    """Of an extension's method."""
+    """Those that are numbers."""
     can_multi_column: bool = False
     can_include: bool = False
     can_exclude: bool = False
     check: Callable[[SqlType, int, Mapping[str, int]], None] | None = None
     """Given a key's type, its modifier and all options, raises if it cannot be indexed so."""
+
+
+class ChosenClass(msgspec.Struct, frozen=True, array_like=True):
+    """An index key's class as the catalog keeps it; ``module`` is "" for a built-in one."""
+
+    name: str
+    options: tuple[tuple[str, str], ...] = ()
+    module: str = ""
+    extension_id: int = 0

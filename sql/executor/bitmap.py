@@ -11,6 +11,7 @@ from sql.types.compare import sort_key
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.executor.search import SearchScanNode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -20,7 +21,7 @@ class BitmapOrNode(PlanNode):
 
     name = "BitmapOr"
 
-    def __init__(self, scans: Sequence[TableScanNode]) -> None:
+    def __init__(self, scans: Sequence[TableScanNode | SearchScanNode]) -> None:
         super().__init__(scans[0].layout, scans)
         table = scans[0].table
         self._keys = [(p, sort_key(table.columns[p].type)) for p in table.clustering_key]
@@ -54,7 +55,7 @@ class BitmapOrNode(PlanNode):
 class BitmapScanNode(StagedNode):
     """Takes the rows that one of several conditions is true for."""
 
-    def __init__(self, scans: Sequence[TableScanNode]) -> None:
+    def __init__(self, scans: Sequence[TableScanNode | SearchScanNode]) -> None:
         child = BitmapOrNode(scans)
         super().__init__(child.layout, (child,))
         self.table = scans[0].table

@@ -22,6 +22,7 @@ from sql.executor.modify import ModifyNode
 from sql.executor.nearest import NOTES, RoundsNode
 from sql.executor.node import INSTRUMENTATION, Measure, PlanNode
 from sql.executor.scan import OneRowNode, StageNode, TableScanNode
+from sql.executor.search import SearchScanNode, ShownNode
 from sql.executor.triggers import TRIGGER_TIMES
 
 if TYPE_CHECKING:
@@ -39,7 +40,14 @@ _JOIN_TYPES = {
 }
 
 
-_DETAIL_RANK = {"Output": 0, "Group Key": 1, "Index Cond": 2, "Filter": 9}
+_DETAIL_RANK = {
+    "Output": 0,
+    "Group Key": 1,
+    "Index Cond": 2,
+    "Recheck Cond": 2,
+    "Order By": 3,
+    "Filter": 9,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -337,6 +345,8 @@ def _node_properties(
         out["Join Type"] = _JOIN_TYPES[kind]
     if isinstance(node, TableScanNode) and title != "Hash":
         out |= _scan_properties(node, title)
+    elif isinstance(node, SearchScanNode | ShownNode) and title != "Hash":
+        out |= node.properties()
     if options.costs:
         out |= {
             "Startup Cost": round(node.startup_cost, 2),

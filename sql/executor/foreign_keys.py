@@ -658,6 +658,7 @@ def _child_index(child: Table, columns: tuple[int, ...]) -> tuple[int, list[int]
     for index in child.indexes:
         if (
             index.state == "public"
+            and index.is_ordered
             and index.predicate is None
             and not any(k.expression for k in index.keys)
         ):

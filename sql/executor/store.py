@@ -16,10 +16,11 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import AsyncGenerator, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
-    from sql.types.base import Datum, Row
+    from sql.catalog.tokens import Between, TokenQuery
+    from sql.types.base import Datum, Row, SqlType
 
     KeysOf = Callable[[Sequence[Datum]], set[str] | None]
 
@@ -107,6 +108,37 @@ class GroupCursor(Protocol):
         """
 
 
+class Searcher(Protocol):
+    """One table's inverted indexes. Tokens are tagged (``sql.indexes.classes``).
+
+    A *pointer* stands for a row of this statement's snapshot.
+    """
+
+    def encoder(self, sql_type: SqlType, /) -> Callable[[Datum], bytes]:
+        """Return what makes bytes that compare as the type's values do."""
+
+    async def find(
+        self, query: TokenQuery, *, most: float = ..., is_exact: bool = True
+    ) -> set[bytes] | None:
+        """Return the pointers of a query's rows; without ``is_exact`` maybe others too.
+
+        None where that needs all rows, or reading more than ``most`` entries of one part.
+        """
+
+    async def extent(self, query: Between) -> tuple[bytes, bytes]:
+        """Return the least and the greatest token of a stretch that has some."""
+
+    def rows(
+        self, pointers: set[bytes], columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        """Yield the rows of pointers in the order of their keys, ``columns`` as ``Store.scan``."""
+
+    def other_rows(
+        self, pointers: set[bytes], columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        """Yield all rows of the table but those of some pointers, in the same way."""
+
+
 class IndexEntryMaker(NamedTuple):
     """How one index's key is made of a row, compiled by the planner.
 
@@ -188,6 +220,9 @@ class Store(Protocol):
         columns: frozenset[int] | None = None,
     ) -> Cursor:
         """Scan a secondary index in its order; yields the table's rows, ``columns`` as ``scan``."""
+
+    def searcher(self, table: Table) -> Searcher:
+        """Return what answers token queries from a table's inverted indexes."""
 
     def first_rows(
         self,

@@ -15,8 +15,9 @@ from sql.ast.query import (
     NullIf,
     Select,
 )
-from sql.catalog.catalog import VirtualTable
+from sql.catalog.catalog import Catalog, VirtualTable
 from sql.catalog.descriptor import ForeignKey, Index, IndexKey, Table, View
+from sql.catalog.extensions import Extension
 from sql.catalog.user_types import Domain
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements
@@ -93,8 +94,27 @@ def _key_definition(context: ExecutionContext, table: Table, oid: int) -> str | 
     return None
 
 
-def key_text(table: Table, key: IndexKey, *, ordered: bool, pretty: bool) -> str:
-    """Return a key as definitions have it, with OIDs for users' objects."""
+def _class_text(key: IndexKey, catalog: Catalog | None) -> str:
+    """Return a key's operator class with its options, "" if it goes without saying."""
+    chosen = key.chosen_class
+    if chosen is None or not (key.operator_class or chosen.options):
+        return key.operator_class and f" {quote_identifier(key.operator_class)}"
+    name = quote_identifier(chosen.name)
+    extension = None if catalog is None else catalog.snapshot.get(chosen.extension_id)
+    home = extension.home_id if isinstance(extension, Extension) else 0
+    if catalog is not None and home and home not in catalog.search_path_ids():
+        name = f"{quote_identifier(catalog.schema_name(home))}.{name}"
+    options = ", ".join(f"{option}='{value}'" for option, value in chosen.options)
+    return f" {name} ({options})" if options else f" {name}"
+
+
+def key_text(
+    table: Table, key: IndexKey, *, ordered: bool, pretty: bool, catalog: Catalog | None = None
+) -> str:
+    """Return a key as definitions have it, with OIDs for users' objects.
+
+    With a catalog, an operator class that its search path does not find has its schema.
+    """
     if key.expression is None:
         text = quote_identifier(table.columns[key.position].name)
     elif isinstance(key.expression, FunctionCall | ColumnRef | Coalesce | MinMax | NullIf):
@@ -105,8 +125,7 @@ def key_text(table: Table, key: IndexKey, *, ordered: bool, pretty: bool) -> str
         return text
     if key.collation:
         text += f" COLLATE {quote_identifier(key.collation)}"
-    if key.operator_class:
-        text += f" {quote_identifier(key.operator_class)}"
+    text += _class_text(key, catalog)
     if key.descending:
         return text + (" DESC" if key.nulls_first else " DESC NULLS LAST")
     return text + (" NULLS FIRST" if key.nulls_first else "")
@@ -137,7 +156,10 @@ def _index_definition(
     if pretty and table.schema_id in context.catalog.search_path_ids():
         schema = ""
     unique = "UNIQUE " if index.unique else ""
-    columns = ", ".join(key_text(table, key, ordered=True, pretty=pretty) for key in index.keys)
+    columns = ", ".join(
+        key_text(table, key, ordered=True, pretty=pretty, catalog=context.catalog)
+        for key in index.keys
+    )
     text = (
         f"CREATE {unique}INDEX {quote_identifier(index.name)} ON {schema}"
         f"{quote_identifier(table.name)} USING {quote_identifier(index.method)} ({columns})"

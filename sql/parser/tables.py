@@ -616,12 +616,19 @@ class TableParser(SessionParser):
         expression = self.parse_index_expression()
         collation = self.parse_any_name() if self.accept("collate") else ()
         operator_class = ""
+        options: tuple[StorageOption, ...] = ()
         if self.kinds[self.pos] in COL_ID:
             operator_class = ".".join(self.parse_any_name())
             if self.kinds[self.pos] == "(":
-                self.parse_storage_options()
+                options = self.parse_storage_options()
         descending = self.accept_any(("asc", "desc")) == "desc"
         nulls_first = self.parse_nulls_order()
         return IndexElement(
-            expression, descending, nulls_first, collation, operator_class, self.span(start)
+            expression,
+            descending,
+            nulls_first,
+            collation,
+            operator_class,
+            self.span(start),
+            options,
         )

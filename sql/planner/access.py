@@ -363,7 +363,5 @@ def match_index(
 def usable_indexes(table: Table) -> list[Index]:
     """Return the indexes that hold every row; ``sql.planner.indexes`` finds partial ones too."""
     return [
-        i
-        for i in table.indexes
-        if i.state == "public" and i.predicate is None and i.method == "btree"
+        i for i in table.indexes if i.state == "public" and i.predicate is None and i.is_ordered
     ]

@@ -52,7 +52,7 @@ def readable_indexes(
     catalog: Catalog, scan: b.TableScan, conditions: list[Any], origins: ColumnOrigins
 ) -> ReadableIndexes:
     """Return the indexes that may serve a scan with these conditions."""
-    public = [i for i in scan.table.indexes if i.state == "public" and i.method == "btree"]
+    public = [i for i in scan.table.indexes if i.state == "public" and i.is_ordered]
     special = [i for i in public if i.predicate is not None or any(k.position < 0 for k in i.keys)]
     if not special or not conditions:
         return ReadableIndexes([i for i in public if i.predicate is None], conditions)

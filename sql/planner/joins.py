@@ -41,6 +41,7 @@ from sql.planner.loops import (
     unmatched_function,
 )
 from sql.planner.plan import ANY_ORDER, NOTHING, Planner, Want, code
+from sql.planner.rules_search import plan_searched_side
 from sql.planner.system_probes import probe_system_tables
 from sql.planner.tables import table_access
 from sql.planner.walk import (
@@ -414,6 +415,15 @@ def join_nodes(
         output += [c for c in right.layout if c in needed]
     rows = _join_rows(planner, kind, left, right, conditions)
     node: PlanNode
+    if planner.searchable and not keys and not depends_on and kind not in {"full", "right"}:
+        searched = plan_searched_side(planner, left, right, conditions)
+        if searched is None and kind == "inner":
+            searched = plan_searched_side(planner, right, left, conditions)
+            left = left if searched is None else right
+        if searched is not None:
+            right, logical, taken = searched
+            conditions = [c for c in conditions if not any(c is each for each in taken)]
+            depends_on = used_columns(tuple(taken)) & set(left.layout)
     if depends_on:
         node = _dependent(planner, kind, left, right, conditions, output, depends_on, logical)
     else:

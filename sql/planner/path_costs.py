@@ -71,7 +71,7 @@ def path_cost(
         cost += fetched * est.RANDOM_PAGE
     reverse = False
     if want.order:
-        forward, backward = _order_matches(path, want.order)
+        forward, backward = order_matches(path, want.order)
         if forward or backward:
             reverse = not forward
             if want.first_rows:
@@ -87,11 +87,12 @@ def path_cost(
 def avoided_cost(planner: Planner, path: AccessPath, want: Want) -> float:
     """Return what a path costs on top where ``enable_seqscan`` or ``enable_indexscan`` is off."""
     is_plain = path.index is None and not path.used
-    is_sequential = is_plain and not (want.order and any(_order_matches(path, want.order)))
+    is_sequential = is_plain and not (want.order and any(order_matches(path, want.order)))
     return AVOIDED_COST * planner.avoids("seqscan" if is_sequential else "indexscan")
 
 
-def _order_matches(path: AccessPath, wanted: tuple[OrderKey, ...]) -> tuple[bool, bool]:
+def order_matches(path: AccessPath, wanted: tuple[OrderKey, ...]) -> tuple[bool, bool]:
+    """Tell whether a path has an order when it is read forward, and when backward."""
     constants = path.constants()
     not_null = {k.column for k in path.keys if k.not_null}
     have = [k for k in path.order() if k[0] not in constants]

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from math import log2
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.executor.join import LoopCode
@@ -73,6 +73,14 @@ NOTHING: Final = Want()
 ANY_ORDER: Final = Want(any_order=True)
 
 
+class ScanRequest(NamedTuple):
+    """A table's scan as it was asked for."""
+
+    scan: b.TableScan
+    conditions: list[Any]
+    needed: set[int]
+
+
 @dataclass(slots=True)
 class PendingStage:
     """A filter and projection that wait to be compiled into their node."""
@@ -128,6 +136,10 @@ class Planner:
         """Columns of the tables whose rows are locked, with the strength."""
         self.sub_plans: dict[int, SubPlan] = {}
         self.sort_items: dict[int, Sequence[b.SortItem]] = {}
+        self.sorted_scans: dict[int, Sequence[b.SortItem]] = {}
+        """The sorts above logical scans that are being planned; a scan takes one that it does."""
+        self.searchable: dict[int, tuple[ScanRequest, tuple[Any, ...]]] = {}
+        """Nodes that read a table with inverted indexes, with ``applied_to`` as it was then."""
         self.keep: list[Any] = []
         self.calls = CallRules()
         self._last_column = _OWN_COLUMNS
@@ -304,6 +316,11 @@ class Planner:
         assert known >= set(wanted), (wanted, node.layout)
         variables = [b.ColumnVar(c, _ANY_TYPE) for c in wanted]
         return self.project(node, wanted, variables)
+
+    def applied_to(self, node: PlanNode) -> tuple[Any, ...]:
+        """Return what changes when a filter or a projection is fused into a node."""
+        stage = self.stages.get(id(node))
+        return (node.layout, stage and (len(stage.conditions), stage.expressions is None))
 
     def sealed(self, node: PlanNode) -> PlanNode:
         """Return the node as a child of one that is no stage.

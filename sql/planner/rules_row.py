@@ -36,6 +36,7 @@ from sql.planner.plan import (
 )
 from sql.planner.portable import ScanPushdown
 from sql.planner.rules_scan import function_call
+from sql.planner.rules_search import plan_sorted_input
 from sql.planner.walk import (
     conjuncts,
     has_subquery,
@@ -215,7 +216,10 @@ def plan_sort(
     if METRICS and want.first_rows and (near := plan_nearest(self, plan, conditions, below)):
         return near
     wanted = Want(self.order_keys(plan.keys), want.first_rows)
-    child = self.plan(plan.input, conditions, below, wanted)
+    child, is_sorted = plan_sorted_input(self, plan, conditions, below, wanted)
+    if is_sorted:
+        self.mark_ordered(child)
+        return child
     return self.sort(child, plan.keys)
 
 

@@ -37,7 +37,9 @@ from sql.planner.indexes import readable_indexes
 from sql.planner.lookup import finish_scan
 from sql.planner.path_choice import PathChoice, choose_paths
 from sql.planner.path_costs import path_share
+from sql.planner.plan import ScanRequest
 from sql.planner.prefixes import WHOLES
+from sql.planner.rules_search import plan_search
 from sql.planner.spans import span_maker
 from sql.planner.tables import statistics_keys, table_access
 from sql.planner.walk import (
@@ -97,10 +99,12 @@ def plan_table_scan(
         return needed | used_columns(rest)
 
     choice = choose_paths(self, plan, readable, found, pushed, want, read_by)
+    request = ScanRequest(plan, conditions, needed) if table.has_unordered_indexes else None
+    search = request and plan_search(self, request, want, choice)
     for sargable in looked_up:
-        if not any(sargable in path.fixed for path in choice.paths):
+        if search or not any(sargable in path.fixed for path in choice.paths):
             self.sub_plans.pop(id(sargable.values[0]))
-    node = _read_paths(self, plan, choice, read_by)
+    node = search[0] if search else _read_paths(self, plan, choice, read_by)
     not_null = frozenset(
         c.id
         for c, d in zip(plan.columns, table.columns, strict=True)
@@ -113,9 +117,16 @@ def plan_table_scan(
         return self.filter_once(node, [b.Const(False, never[0].type)])  # noqa: FBT003
     done = choice.fulfilled
     rest = [c for c in conditions if not any(c is each for each in done)]
-    if free_columns(choice.used) <= own:
-        return finish_scan(self, node, rest)
-    return self.finish(node, rest)
+    if search:
+        node = self.finish(node, search[1])
+    elif free_columns(choice.used) <= own:
+        node = finish_scan(self, node, rest)
+    else:
+        node = self.finish(node, rest)
+    if request:
+        self.nodes.append(node)
+        self.searchable[id(node)] = request, self.applied_to(node)
+    return node
 
 
 def _read_paths(

@@ -25,6 +25,7 @@ from nodedb.catalog.ddl.columns import (
 from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key, primary_positions
 from nodedb.catalog.ddl.dependency import DropPlan, constraint_name
 from nodedb.catalog.ddl.editor import TableEditor
+from nodedb.catalog.ddl.index_classes import index_options
 from nodedb.catalog.ddl.objects import find_any, kind_of, require_owner, require_table
 from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options
 from nodedb.catalog.ddl.places import without_position
@@ -583,7 +584,7 @@ def _alter_index_options(
         return
     options = dict(found.definition.options)
     if isinstance(action, SetOptions):
-        options |= dict(check_options("index", action.options))
+        options |= dict(index_options(env, found.definition.method, action.options))
     else:
         options = {k: v for k, v in options.items() if k not in action.names}
     changed = msgspec.structs.replace(found.definition, options=tuple(options.items()))

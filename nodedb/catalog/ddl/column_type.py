@@ -14,6 +14,7 @@ from nodedb.catalog.ddl.binding import bind_over
 from nodedb.catalog.ddl.columns import check_identity_type
 from nodedb.catalog.ddl.constraints import require_comparable
 from nodedb.catalog.ddl.dependency import describe_address, index_uses
+from nodedb.catalog.ddl.index_classes import check_by_method, retyped
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.relabel import is_relabel
 from nodedb.catalog.ddl.rewrite import columns_in
@@ -22,7 +23,6 @@ from nodedb.catalog.ddl.statistics import with_new_type
 from nodedb.catalog.ddl.types import (
     check_collation,
     check_column_type,
-    check_indexable,
     resolve_type,
 )
 from sql.ast.deparse_names import quote_identifier
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import AlterColumnType
+    from sql.catalog.descriptor import Index
     from sql.types.base import SqlType
 
 
@@ -78,8 +79,6 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
             hint=f'You might need to specify "USING {quote_identifier(column.name)}::{shown}".',
         )
     _refuse_dependents(editor, column)
-    if any(index_uses(table, i, column.position) for i in table.indexes):
-        check_indexable(new_type)
     changed = editor.change_column(
         column.position,
         type_oid=new_type.oid,
@@ -89,6 +88,7 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
         layouts=layouts_of(editor.env.catalog, new_type),
     )
     editor.change(statistics_objects=with_new_type(editor.env, editor.table, changed))
+    editor.change(indexes=tuple(_retyped(editor, i, changed) for i in editor.table.indexes))
     _check_foreign_keys(editor, changed)
     if column.default is not None:
         _convert_default(editor, column, changed)
@@ -116,8 +116,30 @@ def _keeps_values(
     return column.type_oid == changed.type_oid or not any(
         index_uses(editor.table, index, column.position)
         for index in editor.table.indexes
-        if index.predicate is not None or any(k.expression is not None for k in index.keys)
+        if index.predicate is not None
+        or any(k.expression is not None or k.chosen_class is not None for k in index.keys)
     )
+
+
+def _retyped(editor: TableEditor, index: Index, column: Column) -> Index:
+    """Return an index with the types and operator classes that follow from a column's new type."""
+    env, table = editor.env, editor.table
+    if not index_uses(table, index, column.position):
+        return index
+    keys = []
+    for key in index.keys:
+        if key.expression is None:
+            keys.append(retyped(env, key, table.columns[key.position].type, index.method))
+            continue
+        with without_position():
+            bound = bind_over(
+                env, key.expression, table.visible_columns, relation=table.name, purpose="index"
+            )
+        typed = msgspec.structs.replace(key, type_oid=bound.type.oid, typmod=bound.typmod)
+        keys.append(retyped(env, typed, bound.type, index.method))
+    changed = msgspec.structs.replace(index, keys=tuple(keys))
+    check_by_method(env, table, changed)
+    return changed
 
 
 def _check_foreign_keys(editor: TableEditor, changed: Column) -> None:

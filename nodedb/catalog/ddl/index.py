@@ -12,6 +12,13 @@ import msgspec
 from nodedb.catalog.ddl.binding import bind_over
 from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.environment import PendingBuild
+from nodedb.catalog.ddl.index_classes import (
+    access_method,
+    check_abilities,
+    check_by_method,
+    index_options,
+    with_class,
+)
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     find_any,
@@ -22,10 +29,8 @@ from nodedb.catalog.ddl.objects import (
     require_owner,
     undefined,
 )
-from nodedb.catalog.ddl.operator_classes import check_operator_class
-from nodedb.catalog.ddl.options import check_options
 from nodedb.catalog.ddl.rewrite import columns_in, storable
-from nodedb.catalog.ddl.types import check_collation, check_column_type, check_indexable
+from nodedb.catalog.ddl.types import check_collation, check_column_type
 from sql.ast.query import ColumnRef, Expression
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
 from sql.catalog.snapshot import IndexPlace
@@ -43,7 +48,6 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import CreateIndex, IndexElement, Reindex
 
-_OTHER_METHODS = frozenset(("gin", "gist", "spgist", "brin"))
 _KEYS_MAX = 32
 
 
@@ -54,7 +58,9 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
             "CREATE INDEX CONCURRENTLY cannot run inside a transaction block"
         )
     table = _table_to_index(env, statement)
-    _check_method(statement)
+    method = access_method(env, statement.method)
+    includes = bool(statement.include)
+    check_abilities(method, statement.elements, is_unique=statement.unique, includes=includes)
     if statement.tablespace not in ("", "pg_default"):
         raise UndefinedObject(f'tablespace "{statement.tablespace}" does not exist')
     if not env.catalog.is_superuser:
@@ -69,9 +75,11 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
         raise TooManyColumns(f"cannot use more than {_KEYS_MAX} columns in an index")
     editor = TableEditor(env, table, table)
     include = tuple(_column(table, name).position for name in statement.include)
-    keys = tuple(_key(env, table, element, statement.method) for element in statement.elements)
+    keys = tuple(_key(env, table, element, method.name) for element in statement.elements)
     predicate = _predicate(env, table, statement.where)
-    options = tuple(o for o in check_options("index", statement.options) if o[0] != "global")
+    options = tuple(
+        o for o in index_options(env, method.name, statement.options) if o[0] != "global"
+    )
     if statement.name and is_relation_name_taken(env, table.schema_id, statement.name):
         if not statement.if_not_exists:
             raise DuplicateTable(f'relation "{statement.name}" already exists')
@@ -90,11 +98,12 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
         nulls_not_distinct=statement.nulls_not_distinct,
         include=include,
         predicate=predicate,
-        method=statement.method,
+        method=method.name,
         options=options,
         is_global=is_global,
         state="delete_only" if is_online else "public",
     )
+    check_by_method(env, table, index)
     editor.add_index(index, fill=not is_online)
     await editor.store()
     if is_online:
@@ -116,29 +125,6 @@ def _table_to_index(env: DdlEnvironment, statement: CreateIndex) -> Table:
         )
     require_owner(env, found)
     return found
-
-
-def _check_method(statement: CreateIndex) -> None:
-    method = statement.method
-    if method in _OTHER_METHODS:
-        raise FeatureNotSupported(f'access method "{method}" is not supported')
-    if method not in ("btree", "hash"):
-        raise UndefinedObject(f'access method "{method}" does not exist')
-    if method != "hash":
-        return
-    if statement.unique:
-        raise FeatureNotSupported('access method "hash" does not support unique indexes')
-    if statement.include:
-        raise FeatureNotSupported('access method "hash" does not support included columns')
-    if len(statement.elements) > 1:
-        raise FeatureNotSupported('access method "hash" does not support multicolumn indexes')
-    for element in statement.elements:
-        if element.descending:
-            raise FeatureNotSupported('access method "hash" does not support ASC/DESC options')
-        if element.nulls_first is not None:
-            raise FeatureNotSupported(
-                'access method "hash" does not support NULLS FIRST/LAST options'
-            )
 
 
 def _column(table: Table, name: str) -> Column:
@@ -167,18 +153,16 @@ def _key(env: DdlEnvironment, table: Table, element: IndexElement, method: str) 
             position=-1,
             expression=storable(env, expression, bound, table),
             type_oid=key_type.oid,
+            typmod=bound.typmod,
             descending=element.descending,
             nulls_first=nulls_first,
         )
     check_collation(env, element.collation, key_type)
-    check_indexable(key_type, method)
     collation = element.collation[-1] if element.collation else ""
     if collation == _own_collation(table, expression):
         collation = ""
-    operator_class = ""
-    if element.operator_class:
-        operator_class = check_operator_class(env, element.operator_class, method, key_type)
-    return msgspec.structs.replace(result, collation=collation, operator_class=operator_class)
+    result = msgspec.structs.replace(result, collation=collation)
+    return with_class(env, result, key_type, method, element.operator_class, element.class_options)
 
 
 def _own_collation(table: Table, expression: Expression) -> str:

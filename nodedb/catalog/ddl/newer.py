@@ -72,6 +72,8 @@ def search_feature(descriptor: AnyDescriptor | None) -> str:
         return "an extension's module"
     if isinstance(descriptor, Extension) and descriptor.home_id:
         return f'extension "{descriptor.name}"'
+    if isinstance(descriptor, Table) and descriptor.has_unordered_indexes:
+        return "an index other than btree and hash"
     if isinstance(descriptor, TextSearchObject):
         return f"a {descriptor.NAMES}"
     for need in () if descriptor is None else descriptor.needs():

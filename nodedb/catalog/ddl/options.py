@@ -18,8 +18,11 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sql.ast.ddl import OptionValue, StorageOption
     from sql.catalog.descriptor import Table
+    from sql.catalog.operator_classes import AccessMethod, Option
 
 DISTRIBUTE_BY: Final = "distribute_by"
 WRITER_NODE: Final = "writer_node"
@@ -66,6 +69,12 @@ _ENUMS: Final[dict[str, dict[str, tuple[str, ...]]]] = {
     "index": {},
     "view": {CHECK_OPTION: ("local", "cascaded")},
 }
+_INDEX_BOOLEANS: Final = {
+    "btree": _BOOLEANS["index"],
+    "hash": _BOOLEANS["index"],
+    "gin": {"fastupdate"},
+    "brin": {"autosummarize"},
+}
 _BOOLEAN_WORDS: Final = frozenset(
     "true tru tr t yes ye y on 1 false fals fal fa f no n off of 0".split()  # noqa: SIM905 - short
 )
@@ -98,14 +107,61 @@ def check_options(kind: str, options: tuple[StorageOption, ...]) -> tuple[tuple[
         elif name in _ENUMS[kind]:
             _check_enum(name, text, _ENUMS[kind][name])
         elif name in _BOOLEANS[kind]:
-            if text.lower() not in _BOOLEAN_WORDS:
-                raise InvalidParameterValue(f'invalid value for boolean option "{name}": {text}')
+            _check_boolean(name, text)
         elif name != DISTRIBUTE_BY or kind != "table":
             raise InvalidParameterValue(f'unrecognized parameter "{name}"')
         if option.name in result:
             raise InvalidParameterValue(f'parameter "{name}" specified more than once')
         result[option.name] = text
     return tuple(result.items())
+
+
+def check_index_options(
+    method: AccessMethod, options: tuple[StorageOption, ...]
+) -> tuple[tuple[str, str], ...]:
+    """Do the same for an index of any method."""
+    numbers = []
+    for option in options:
+        if option.name in _INDEX_BOOLEANS.get(method.name, ()):
+            _check_boolean(option.name, option_text(option.value))
+        elif (method.name, option.name) == ("gist", "buffering"):
+            _check_enum(option.name, option_text(option.value), ("on", "off", "auto"))
+        else:
+            numbers.append(option)
+    check_given_options(method.options, tuple(numbers))
+    return _each_once(options)
+
+
+def check_given_options(
+    known: Mapping[str, Option], options: tuple[StorageOption, ...]
+) -> tuple[tuple[str, str], ...]:
+    """Do the same for numbers that an access method or an operator class knows."""
+    for option in options:
+        name, text = option.name, option_text(option.value)
+        if name not in known:
+            raise InvalidParameterValue(f'unrecognized parameter "{name}"')
+        default, least, most, step = known[name]
+        if isinstance(default, int):
+            _check_integer(name, text, (int(least), int(most)))
+            if int(text) % step:
+                raise InvalidParameterValue(f"{name} value must be a multiple of {step}")
+        else:
+            _check_real(name, text, (least, most))
+    return _each_once(options)
+
+
+def _each_once(options: tuple[StorageOption, ...]) -> tuple[tuple[str, str], ...]:
+    result: dict[str, str] = {}
+    for option in options:
+        if option.name in result:
+            raise InvalidParameterValue(f'parameter "{option.name}" specified more than once')
+        result[option.name] = option_text(option.value)
+    return tuple(result.items())
+
+
+def _check_boolean(name: str, text: str) -> None:
+    if text.lower() not in _BOOLEAN_WORDS:
+        raise InvalidParameterValue(f'invalid value for boolean option "{name}": {text}')
 
 
 def _check_enum(name: str, text: str, known: tuple[str, ...]) -> None:

@@ -103,12 +103,17 @@ def check_column_type(column_name: str, sql_type: SqlType) -> None:
 def check_indexable(sql_type: SqlType, method: str = "btree", *, noun: str = "index") -> None:
     """UndefinedObject (42704) for a type without an ordering."""
     if not is_comparable(sql_type, ordered=True):
-        raise UndefinedObject(
-            f"data type {sql_type.display_name} has no default operator class"
-            f' for access method "{method}"',
-            hint=f"You must specify an operator class for the {noun} or define a default"
-            f" operator class for the {'data type' if noun == 'index' else 'subtype'}.",
-        )
+        raise no_default_class(sql_type, method, noun)
+
+
+def no_default_class(sql_type: SqlType, method: str, noun: str = "index") -> UndefinedObject:
+    """Return the error for a type that a method has no default operator class for."""
+    return UndefinedObject(
+        f"data type {sql_type.display_name} has no default operator class"
+        f' for access method "{method}"',
+        hint=f"You must specify an operator class for the {noun} or define a default"
+        f" operator class for the {'data type' if noun == 'index' else 'subtype'}.",
+    )
 
 
 def check_collation(env: DdlEnvironment, collation: tuple[str, ...], sql_type: SqlType) -> str:

@@ -1,0 +1,345 @@
+"""Answers token queries (``sql.catalog.tokens``) with sets of pointers, and fetches their rows.
+
+Nothing is known beforehand of how common a token is. The parts of a conjunction are read side by
+side, most of the one that has come farthest among the rows, until one ends. The others only thin
+out its rows: by reading on where those are many, else by looking each one up.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import Counter
+from itertools import compress, islice
+from math import inf
+from typing import TYPE_CHECKING, Final, Protocol
+
+from nodedb.kv.keys import PREFIX, storage_prefix, vshard_of
+from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.postings import FIRST_POINTERS, KeyReader, Postings, SiftedPostings
+from nodedb.txn.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
+from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
+from nodedb.txn.token_entries import (
+    has_vshard_in_pointer,
+    token_in,
+    token_key,
+    token_range,
+    value_encoder,
+)
+from sql.catalog.tokens import AtLeast, Between, Sifted, Without
+from sql.indexes.classes import is_bounded
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Sequence
+
+    from nodedb.txn.long_reads import LongRows
+    from nodedb.txn.table_codec import TableCodec
+    from sql.catalog.descriptor import Table
+    from sql.catalog.tokens import TokenQuery
+    from sql.types.base import Row
+
+POINTERS_IN_TURN: Final = 16_384
+"""Others run after so many were read or counted."""
+_POINTER_BYTES: Final = 120
+"""What one takes in a list and a set."""
+_LOOKUP_COST: Final = 4
+"""Looking one entry up takes as long as reading so many."""
+_FETCH_COST: Final = 16
+"""And so does testing a row."""
+_USELESS_MAX: Final = 2
+"""After so many parts in a row that removed hardly a row, the test of the rows is left to do it."""
+
+
+class SearchedRows(KeyReader, Protocol):
+    """What a search needs of a statement's view."""
+
+    async def read_at(
+        self, keys: list[bytes], vshards: list[int] | None
+    ) -> tuple[list[bytes | None], int]:
+        """Return what keys hold, and how many bytes to skip in each."""
+
+    def fetching(
+        self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None
+    ) -> LongRows:
+        """Return what completes rows whose long values are missing."""
+
+    async def let_others_run(self) -> None:
+        """Pause."""
+
+    def ensure_memory(self, byte_count: int) -> None:
+        """Raise OutOfMemory (53200) unless the node has room."""
+
+
+class TokenSearch:
+    """Implements ``sql.executor.store.Searcher`` for one table; it keeps what it has read."""
+
+    encoder = staticmethod(value_encoder)
+
+    def __init__(self, store: SearchedRows, codec: TableCodec) -> None:
+        self._store = store
+        self._codec = codec
+        self._storage = storage_prefix(codec.table.storage_id)
+        self._has_vshard = has_vshard_in_pointer(codec.table)
+        self._postings: dict[TokenQuery, Postings] = {}
+        self._counts: dict[tuple[TokenQuery, ...], Counter[bytes] | None] = {}
+        self._unpaused = 0
+
+    async def find(
+        self, query: TokenQuery, *, most: float = inf, is_exact: bool = True
+    ) -> set[bytes] | None:
+        """Return the pointers of a query's rows; without ``is_exact`` maybe others too.
+
+        None where that needs all rows, or postings longer than ``most``.
+        """
+        if not is_bounded(query):
+            return None
+        return await self._find(query, most, is_exact=is_exact)
+
+    async def extent(self, query: Between) -> tuple[bytes, bytes]:
+        """Return the least and the greatest token of a stretch that has some."""
+        first, last = [
+            await self._store.scan_keys([self._range(query)], reverse=reverse, limit=1).next_batch()
+            for reverse in (False, True)
+        ]
+        return token_in(first[0][0]), token_in(last[0][0])
+
+    async def _find(self, query: TokenQuery, most: float, *, is_exact: bool) -> set[bytes] | None:
+        if (postings := self._postings_of(query)) is not None:
+            while not postings.is_done and postings.read_count <= most:
+                await self._work(await postings.read_some())
+            return await self._as_set(postings.pointers) if postings.is_done else None
+        if isinstance(query, Without):
+            kept = await self._find(query.kept, most, is_exact=is_exact)
+            return kept and await self._without(query, kept)
+        assert isinstance(query, AtLeast)
+        if query.count not in (1, len(query.parts)) and most == inf:
+            # Nearest neighbours ask for ever fewer of the same parts.
+            if query.parts in self._counts and all(map(is_bounded, query.parts)):
+                counts = await self._count_all(query.parts)
+                return {pointer for pointer, count in counts.items() if count >= query.count}
+            self._counts[query.parts] = None
+        return await self._find_among(query, most, is_exact=is_exact)
+
+    async def _count_all(self, parts: tuple[TokenQuery, ...]) -> Counter[bytes]:
+        counts = self._counts[parts]
+        if counts is None:
+            counts = self._counts[parts] = Counter()
+            for part in parts:
+                counts.update(await self._find(part, inf, is_exact=True) or ())
+        await self._work(len(counts))
+        return counts
+
+    async def _find_among(
+        self, query: AtLeast, most: float, *, is_exact: bool
+    ) -> set[bytes] | None:
+        """Find all rows of so many parts that each row of the answer is in one of them."""
+        parts, needed = query.parts, len(query.parts) - query.count + 1
+        waiting = [number for number, part in enumerate(parts) if is_bounded(part)]
+        found: dict[int, set[bytes]] = {}
+        budget = most if needed == len(waiting) else min(most, FIRST_POINTERS - 1)
+        while len(found) < needed:
+            favoured = waiting[: needed - len(found)]
+            for number in waiting:
+                share = budget if number in favoured else budget / 8
+                pointers = await self._find(parts[number], share, is_exact=is_exact)
+                if pointers is not None:
+                    found[number] = pointers
+                    if len(found) == needed:
+                        break
+            waiting = [number for number in waiting if number not in found]
+            waiting.sort(key=lambda number: self._progress(parts[number]), reverse=True)
+            if len(found) < needed and budget >= most:
+                return None
+            budget = min(most, budget * 4)
+        rest = [parts[number] for number in waiting] + [p for p in parts if not is_bounded(p)]
+        if needed == 1:
+            return await self._keep_all(rest, found.popitem()[1], is_exact=is_exact)
+        if not rest:
+            return set().union(*found.values())
+        counts: Counter[bytes] = Counter()
+        for pointers in found.values():
+            counts.update(pointers)
+            await self._work(len(pointers))
+        return await self._keep_counted(query.count, rest, counts, set(counts), is_exact=is_exact)
+
+    def _progress(self, query: TokenQuery) -> bytes:
+        """Return how far among the rows a part has come: the farther, the rarer it is."""
+        postings = self._postings.get(query) if isinstance(query, bytes) else None
+        return postings.pointers[-1] if postings and postings.pointers else b""
+
+    async def _keep(self, query: TokenQuery, rows: set[bytes], *, is_exact: bool) -> set[bytes]:
+        """Return those of some rows that a query finds."""
+        if not rows:
+            return rows
+        if isinstance(query, bytes):
+            return await self._keep_token(query, rows)
+        if isinstance(query, Without):
+            return await self._without(query, await self._keep(query.kept, rows, is_exact=is_exact))
+        if isinstance(query, AtLeast):
+            if query.count == len(query.parts):
+                return await self._keep_all(query.parts, rows, is_exact=is_exact)
+            if not any(isinstance(part, Between) for part in query.parts) or (
+                self._postings_of(query) is None
+            ):
+                parts = query.parts
+                return await self._keep_counted(
+                    query.count, parts, Counter(), rows, is_exact=is_exact
+                )
+        most = inf if is_exact else _FETCH_COST * len(rows)
+        found = await self._find(query, most, is_exact=is_exact)
+        return rows if found is None else rows & found
+
+    async def _without(self, query: Without, rows: set[bytes]) -> set[bytes]:
+        return rows - await self._keep(query.removed, rows, is_exact=True)
+
+    async def _keep_all(
+        self, parts: Sequence[TokenQuery], rows: set[bytes], *, is_exact: bool
+    ) -> set[bytes]:
+        useless = 0
+        for part in parts:
+            if not is_exact and useless == _USELESS_MAX:
+                break
+            before = len(rows)
+            rows = await self._keep(part, rows, is_exact=is_exact)
+            useless = useless + 1 if 8 * len(rows) > 7 * before else 0
+        return rows
+
+    async def _keep_counted(
+        self,
+        count: int,
+        parts: Sequence[TokenQuery],
+        counts: Counter[bytes],
+        rows: set[bytes],
+        *,
+        is_exact: bool,
+    ) -> set[bytes]:
+        """Return the rows that reach ``count`` with what some more parts add to their counts."""
+        for number, part in enumerate(parts, 1):
+            counts.update(await self._keep(part, rows, is_exact=is_exact))
+            least = count - (len(parts) - number)
+            if least > 0:
+                rows = set(compress(rows, map(least.__le__, map(counts.__getitem__, rows))))
+            await self._work(len(rows))
+        return rows if parts or count <= 0 else set()
+
+    async def _keep_token(self, token: bytes, rows: set[bytes]) -> set[bytes]:
+        postings = self._postings_of(token)
+        assert postings is not None
+        pointers, left = postings.pointers, None
+        while not postings.is_done:
+            if left is None:
+                left = await self._in_order(rows)
+            before = len(left)
+            if pointers:
+                del left[: bisect_right(left, pointers[-1])]
+            passed, count = before - len(left), min(len(pointers), BATCH_ROWS)
+            if not left or (pointers and min(passed, len(left)) * _LOOKUP_COST < count):
+                return rows.intersection(pointers) | await self._look_up(token, left)
+            await self._work(await postings.read_some())
+        await self._work(len(pointers))
+        return rows.intersection(pointers)
+
+    async def _look_up(self, token: bytes, pointers: list[bytes]) -> set[bytes]:
+        head, found = token_range(self._storage, token)[0], set[bytes]()
+        for at in range(0, len(pointers), BATCH_ROWS):
+            part = pointers[at : at + BATCH_ROWS]
+            found.update(compress(part, (await self._read(head, part))[0]))
+            await self._work(_LOOKUP_COST * len(part))
+        return found
+
+    async def _read(self, head: bytes, pointers: list[bytes]) -> tuple[list[bytes | None], int]:
+        """Read the keys that rows have behind ``head``."""
+        vshards = None
+        if self._has_vshard:
+            vshards = [int.from_bytes(pointer[-2:]) for pointer in pointers]
+            pointers = [pointer[:-2] for pointer in pointers]
+        elif self._store.is_routed:
+            vshards = list(map(vshard_of, pointers))
+        return await self._store.read_at(list(map(head.__add__, pointers)), vshards)
+
+    def _postings_of(self, query: TokenQuery) -> Postings | None:
+        """Return the postings that answer a query by themselves, if there are such."""
+        parts = query.parts if isinstance(query, AtLeast) and query.count == 1 else (query,)
+        if isinstance(query, Sifted):
+            if query not in self._postings:
+                self._postings[query] = SiftedPostings(self._store, self._storage, query)
+        elif not all(isinstance(part, bytes | Between) for part in parts):
+            return None
+        elif query not in self._postings:
+            self._postings[query] = Postings(self._store, list(map(self._range, parts)))
+        return self._postings[query]
+
+    def _range(self, query: TokenQuery) -> tuple[bytes, bytes]:
+        if isinstance(query, bytes):
+            return token_range(self._storage, query)
+        assert isinstance(query, Between)
+        assert query.end is not None, "it is tagged"
+        return token_key(self._storage, query.start), token_key(self._storage, query.end)
+
+    async def _work(self, pointer_count: int) -> None:
+        self._unpaused += pointer_count + FIRST_POINTERS
+        if self._unpaused >= POINTERS_IN_TURN:
+            self._store.ensure_memory(self._unpaused * _POINTER_BYTES)
+            self._unpaused = 0
+            await self._store.let_others_run()
+
+    async def _as_set(self, pointers: list[bytes]) -> set[bytes]:
+        found = set(pointers[:POINTERS_IN_TURN])
+        for at in range(POINTERS_IN_TURN, len(pointers), POINTERS_IN_TURN):
+            await self._work(POINTERS_IN_TURN)
+            found.update(pointers[at : at + POINTERS_IN_TURN])
+        return found
+
+    async def _in_order(self, pointers: set[bytes]) -> list[bytes]:
+        if len(pointers) <= RUN_KEYS:
+            return sorted(pointers)
+        ordered: list[bytes] = []
+        for piece in in_sorted_pieces(pointers):
+            ordered += piece
+            await self._work(len(piece) or RUN_KEYS)
+        return ordered
+
+    async def rows(
+        self, pointers: set[bytes], columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        """Yield the rows of pointers in the order of their keys, ``columns`` as in a scan."""
+        if columns is not None and not columns:
+            blank = (None,) * len(self._codec.table.columns)
+            for at in range(0, len(pointers), BATCH_ROWS):
+                yield [blank] * min(BATCH_ROWS, len(pointers) - at)
+            return
+        source, limit = iter(await self._in_order(pointers)), FIRST_BATCH_ROWS
+        while part := list(islice(source, limit)):
+            found, skipped = await self._read(self._codec.rows.prefix, part)
+            payloads = list(filter(None, found))
+            assert len(payloads) == len(part), "an index entry without its row"
+            fitting = BATCH_BYTES * len(part) // sum(map(len, payloads))
+            limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
+            async for batch in self._decoded(payloads, skipped, columns):
+                yield batch
+
+    async def other_rows(
+        self, pointers: set[bytes], columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        """Yield all rows of the table but those of some pointers, in the same way."""
+        known = {pointer[:-2] for pointer in pointers} if self._has_vshard else pointers
+        scan = self._store.scan_keys([self._codec.rows.whole()])
+        while items := await scan.next_batch():
+            payloads = [payload for key, payload in items if key[PREFIX.size :] not in known]
+            await self._work(len(items))
+            async for batch in self._decoded(payloads, 0, columns):
+                yield batch
+
+    async def _decoded(
+        self, payloads: list[bytes], skipped: int, columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        if not payloads:
+            return
+        try:
+            rows = self._codec.batch_decoder(columns)(payloads, skipped)
+        except HasLongValues as error:
+            long = self._store.fetching(self._codec.table, error.rows, columns)
+        else:
+            yield rows
+            return
+        while long:
+            yield await long.next_batch()

@@ -1,0 +1,152 @@
+"""ORDER BY a distance, through an inverted index (ADR 0066).
+
+Regions are read in the order of their bounds. A row is given out once no region that is left can
+have one as near, so rows with equal distances meet, and further sort keys decide among them.
+"""
+
+from __future__ import annotations
+
+from heapq import heappop, heappush
+from itertools import count
+from math import inf, isnan
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from sql.catalog.tokens import Between
+from sql.executor.node import Batches, RowMeter, chunks, close_generator
+from sql.executor.ordering import sorted_positions
+from sql.executor.search import SearchScanNode, called
+from sql.indexes.classes import TAG_BYTES, tagged
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Sequence
+
+    from sql.catalog.descriptor import Table
+    from sql.catalog.operator_classes import Distance
+    from sql.catalog.tokens import Region
+    from sql.executor.join import LoopCode
+    from sql.executor.ordering import SortSpec
+    from sql.executor.search import Searched, SearchedKey
+    from sql.executor.store import Searcher
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, Row
+
+REGION_ROWS_MAX: Final = 31
+"""A region with more is replaced by its parts."""
+FEW_CANDIDATES: Final = 256
+"""No more rows than these are sorted as they are."""
+
+
+class DistanceOrder(NamedTuple):
+    """ORDER BY ``key operator operand``, and maybe more."""
+
+    key: SearchedKey
+    distance: Distance
+    operand: LoopCode
+    sort_keys: LoopCode
+    specs: Sequence[SortSpec]
+    as_number: Callable[[Datum], Any]
+    """Makes of a distance what compares with bounds."""
+
+
+class _Regions:
+    """Those that are still to be read."""
+
+    def __init__(self, searcher: Searcher, tag: bytes) -> None:
+        self._searcher = searcher
+        self._tag = tag
+        self._heap: list[tuple[float, int, Region]] = []
+        self._numbers = count()
+
+    def add(self, regions: Iterable[Region], least: float = -inf) -> None:
+        for region in regions:
+            bound = least if isnan(region.bound) else max(region.bound, least)
+            heappush(self._heap, (bound, next(self._numbers), region))
+
+    @property
+    def bound(self) -> float:
+        """No row that has not been found yet is nearer."""
+        return self._heap[0][0] if self._heap else inf
+
+    async def read_next(self) -> set[bytes] | None:
+        """Return the rows of the nearest region; None: any row may be next."""
+        if not self._heap:
+            return None
+        bound, _, region = heappop(self._heap)
+        searcher, query = self._searcher, tagged(self._tag, region.query)
+        if region.parts is not None and isinstance(query, Between):
+            found = await searcher.find(query, most=REGION_ROWS_MAX)
+            if found is not None:
+                return found
+            first, last = await searcher.extent(query)
+            if first != last:
+                self.add(region.parts(first[TAG_BYTES:], last[TAG_BYTES:]), bound)
+                return set()
+        return await searcher.find(query)
+
+
+class DistanceScanNode(SearchScanNode):
+    """Yields a table's rows, or those that some conditions are true of, in a sort's order."""
+
+    def __init__(
+        self,
+        layout: Sequence[int],
+        table: Table,
+        alias: str,
+        searched: Sequence[Searched],
+        order: DistanceOrder,
+    ) -> None:
+        super().__init__(layout, table, alias, searched)
+        self._order = order
+
+    async def run(self, context: ExecutionContext) -> Batches:
+        """Yield the rows, through the stage."""
+        searcher: Searcher = context.store.searcher(self.table)
+        order, found = self._order, await self.candidates(searcher, context)
+        regions = _Regions(searcher, order.key.tag)
+        operand = await called(order.operand, context)
+        if operand is not None and (found.pointers is None or len(found.pointers) > FEW_CANDIDATES):
+            regions.add(order.distance(operand, order.key.facts(searcher, context)))
+        seen: set[bytes] = set()
+        waiting: list[tuple[Any, int, Row, tuple[Datum, ...]]] = []
+        meter, numbers, is_last = RowMeter(context), count(), False
+        try:
+            while not is_last:
+                near = await regions.read_next()
+                is_last = near is None
+                if found.pointers is not None:
+                    near = found.pointers if near is None else near & found.pointers
+                if near is None:
+                    batches = searcher.other_rows(seen, found.columns)
+                else:
+                    batches = searcher.rows(near - seen, found.columns)
+                    seen |= near
+                try:
+                    async for batch in batches:
+                        rows = await self.rechecked(batch, found, context)
+                        meter.add(batch)
+                        sort_keys = await called(order.sort_keys, rows, context)
+                        for row, keys in zip(rows, sort_keys, strict=True):
+                            heappush(waiting, (self._number(keys[0]), next(numbers), row, keys))
+                        await context.checkpoint()
+                finally:
+                    close_generator(batches)
+                for rows in chunks(self._ready(waiting, None if is_last else regions.bound)):
+                    if batch := await self.staged(rows, context):
+                        yield batch
+                    await context.checkpoint()
+        finally:
+            meter.release(waiting)
+
+    def _number(self, distance: Datum) -> Any:
+        number = inf if distance is None else self._order.as_number(distance)
+        return inf if isnan(number) else number
+
+    def _ready(
+        self, waiting: list[tuple[Any, int, Row, tuple[Datum, ...]]], bound: float | None
+    ) -> list[Row]:
+        """Take the rows that are nearer than a bound, None: all; in their order."""
+        ready = waiting if bound is None else []
+        while bound is not None and waiting and waiting[0][0] < bound:
+            ready.append(heappop(waiting))
+        positions = sorted_positions([each[3] for each in ready], self._order.specs)
+        return [ready[at][2] for at in positions]
