@@ -28,7 +28,7 @@ from sql.errors import (
     NoActiveSqlTransaction,
     StatementCompletionUnknown,
 )
-from sql.executor.foreign_keys import DeferredChecks, DeferredMark
+from sql.executor.foreign_keys import Deferrable, DeferredChecks, DeferredMark
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -41,8 +41,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Mark, Transaction
     from nodedb.variables.settings import Settings
     from nodedb.waiter import Interrupts, Waiter
-    from sql.catalog.descriptor import ForeignKey, Index, Table
-    from sql.catalog.triggers import Trigger
+    from sql.catalog.descriptor import Index, Table
 
 PLAIN_WRITES_MAX: Final = 256
 """A transaction of more writes is committed by a coroutine, which lets others in between."""
@@ -568,7 +567,7 @@ class TransactionBlock:
 
     # Deferred constraints
 
-    def _is_deferred(self, key: ForeignKey | Trigger) -> bool:
+    def _is_deferred(self, key: Deferrable) -> bool:
         return self._defers(key.id, initially=key.initially_deferred)
 
     def _is_index_deferred(self, index: Index) -> bool:

@@ -265,19 +265,19 @@ class RowSink:
             await self._session.checkpoint()
 
     async def _store_some(self, rows: Sequence[Row], lines: Lines) -> None:
-        session, store = self._session, self._context.store
+        session, context = self._session, self._context
         transaction = session.block.transaction
         assert transaction is not None
         mark = transaction.mark()
         try:
-            await store.insert(self._access, rows)
+            await self._target.insert(rows, context)
         except SqlError as error:
             if error.sqlstate[:2] in _NOBODYS_FAULT:
                 raise
             session.node.transactions.rollback_to(transaction, mark, release_locks=False)
             for at, row in enumerate(rows):
                 try:
-                    await store.insert(self._access, (row,))
+                    await self._target.insert((row,), context)
                 except SqlError as fault:
                     raise self._located(self._with_schema(fault), lines, at).error from None
         if self._changes is not None:
@@ -292,10 +292,11 @@ class RowSink:
             self._session.end_command()
         except UniqueViolation as error:
             raise self._with_schema(error) from None
-        if self._changes is not None:
+        if self._changes is not None or self._target.exclusions:
             context = self._context
             context.store = (await admission.new_context(self._session, (), None)).store
-            await self._changes.end(context)
+            if self._changes is not None:
+                await self._changes.end(context)
             await after_queue(context).run(context)
 
     def _with_schema(self, error: SqlError) -> SqlError:

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
-    from sql.ast.ddl import OptionValue
+    from sql.ast.indexes import OptionValue
     from sql.ast.query import Expression, Query
     from sql.binder.bound import OutputColumn
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table

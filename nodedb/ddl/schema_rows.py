@@ -25,6 +25,7 @@ from sql.errors import CheckViolation, ForeignKeyViolation, NotNullViolation, Un
 from sql.functions.column_rights import may_read_key
 from sql.functions.context import ExecutionContext
 from sql.planner.codegen import batch_function
+from sql.planner.exclusion import plan_exclusions
 from sql.planner.modify import verify_rows_function
 from sql.planner.tables import bind_defaults, bind_target, table_access
 from sql.planner.walk import is_volatile
@@ -141,6 +142,16 @@ async def rewrite_table(
         await session.checkpoint()
     _check_keys(session, new)
     session.end_command()
+    await _check_exclusions(session, new, new.indexes)
+
+
+async def _check_exclusions(session: SessionContext, table: Table, made: Sequence[Index]) -> None:
+    """Check the rows against the exclusion constraints among indexes that are made anew."""
+    if any(index.operators for index in made):
+        catalog, context = session.catalog(), await admission.new_context(session, (), None)
+        for exclusion in plan_exclusions(table_access(catalog, table), catalog):
+            if exclusion.definition in made:
+                await exclusion.validate(context)
 
 
 def _check_keys(session: SessionContext, table: Table) -> None:
@@ -189,6 +200,7 @@ async def backfill_index(
     changes.show(progress)
     try:
         await _backfill(session, table, index, progress)
+        await _check_exclusions(session, table, (index,))
     finally:
         changes.hide(progress)
 

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
     from nodedb.context.context import SessionContext
     from nodedb.context.prepared import ParsedSimple, Portal
+    from sql.ast.indexes import StorageOption
     from sql.ast.utility import Statement
     from sql.errors import SqlError
     from sql.types.base import Datum, SqlType
@@ -70,7 +71,7 @@ def level_of(session: SessionContext, statement: Statement | None) -> int:
             return _DDL if type(statement).__module__ == d.__name__ else _ALL
 
 
-def _is_analyze(option: d.StorageOption) -> bool:
+def _is_analyze(option: StorageOption) -> bool:
     return option.name == "analyze" and str(option.value).lower() not in ("false", "off", "0")
 
 

@@ -31,7 +31,7 @@ from sql.planner.tables import statistics_makers
 if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
-    from sql.ast.ddl import StorageOption
+    from sql.ast.indexes import StorageOption
     from sql.ast.query import QualifiedName
     from sql.types.base import Row
 

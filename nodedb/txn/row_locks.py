@@ -11,12 +11,13 @@ Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Iso
 
 from __future__ import annotations
 
+from hashlib import blake2b
 from inspect import CO_COROUTINE, currentframe
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.fibers import own_fiber
-from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX
+from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX, index_prefix
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, ROW_UPDATE, LockTable
 from nodedb.lives.calls import started
 from nodedb.storage.long_values import HasLongValues
@@ -24,6 +25,7 @@ from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.moves import follow, follow_own
 from nodedb.txn.row_batches import BATCH_ROWS_MIN
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
+from nodedb.txn.token_entries import value_encoder
 from nodedb.txn.transaction import COMMAND_MAX, Transaction
 from sql.catalog.keys import key_positions
 from sql.errors import LockNotAvailable, SerializationFailure
@@ -42,8 +44,9 @@ if TYPE_CHECKING:
     from nodedb.txn.running import RunningTransactions
     from nodedb.waiter import Waiter
     from sql.catalog.descriptor import Table
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row, SqlType
 
+_DIGEST_BYTES: Final = 16
 STRENGTHS: Final[dict[str, int]] = {
     "key share": ROW_KEY_SHARE,
     "share": ROW_SHARE_LOCK,
@@ -241,6 +244,14 @@ class RowLocks:
             await self._routed.acquire(key, mode, purpose)
         elif not self._manager.locks.try_acquire(self._transaction, key, mode):
             await self._manager.wait_for_lock(self._transaction, key, mode, purpose)
+
+    async def lock_values(
+        self, table: Table, index_id: int, values: Sequence[tuple[SqlType, Datum]]
+    ) -> None:
+        """Lock values in the name of an index: whoever asks for equal ones waits."""
+        encoded = b"".join([value_encoder(sql_type)(value) for sql_type, value in values])
+        digest = blake2b(encoded, digest_size=_DIGEST_BYTES).digest()
+        await self.acquire(index_prefix(table.storage_id, index_id) + digest, ROW_UPDATE)
 
     def _reads_beside(self, key: bytes) -> ReadSet | None:
         """Return where a serializable transaction takes down that it has read a key."""

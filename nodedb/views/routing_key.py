@@ -21,7 +21,7 @@ from sql.types.io import text_input
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
-    from sql.ast.ddl import OptionValue
+    from sql.ast.indexes import OptionValue
     from sql.ast.query import QualifiedName
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Literal, Union
 
 from sql.ast.drops import DropDetail, ForeignKind, ObjectKind
+from sql.ast.indexes import ExclusionConstraint, IndexElement, OptionValue, StorageOption
 from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
@@ -16,18 +17,6 @@ from sql.span import NO_SPAN, Span
 
 ReferentialAction = Literal["no action", "restrict", "cascade", "set null", "set default"]
 DropBehavior = Literal["restrict", "cascade"]
-OptionValue = Union[str, int, float, bool, None]
-
-
-class StorageOption(Node, frozen=True):
-    """``name = value`` in WITH (...) or SET (...).
-
-    The value as written, folded, None when absent.
-    """
-
-    name: str
-    value: OptionValue = None
-    span: Span = NO_SPAN
 
 
 class NotNullConstraint(Node, frozen=True):
@@ -123,7 +112,9 @@ ColumnConstraint = Union[
     UniqueConstraint,
     ForeignKeyConstraint,
 ]
-TableConstraint = Union[CheckConstraint, UniqueConstraint, ForeignKeyConstraint]
+TableConstraint = Union[
+    CheckConstraint, UniqueConstraint, ExclusionConstraint, ForeignKeyConstraint
+]
 
 
 class ColumnDefinition(Node, frozen=True):
@@ -148,9 +139,7 @@ class LikeClause(Node, frozen=True):
     span: Span = NO_SPAN
 
 
-TableElement = Union[
-    ColumnDefinition, CheckConstraint, UniqueConstraint, ForeignKeyConstraint, LikeClause
-]
+TableElement = Union[ColumnDefinition, TableConstraint, LikeClause]
 
 
 class CreateTable(Node, frozen=True):
@@ -442,18 +431,6 @@ class Truncate(Node, frozen=True):
     restart_identity: bool = False
     behavior: DropBehavior = "restrict"
     span: Span = NO_SPAN
-
-
-class IndexElement(Node, frozen=True):
-    """One key of an index: a column (``ColumnRef`` expression) or an expression, with its order."""
-
-    expression: Expression
-    descending: bool = False
-    nulls_first: bool | None = None
-    collation: tuple[str, ...] = ()
-    operator_class: str = ""
-    span: Span = NO_SPAN
-    class_options: tuple[StorageOption, ...] = ()
 
 
 class CreateIndex(Node, frozen=True):

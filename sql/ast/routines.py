@@ -2,8 +2,8 @@
 
 from typing import Literal
 
-from sql.ast.ddl import OptionValue
 from sql.ast.drops import DropDetail, ObjectKind, WrittenType
+from sql.ast.indexes import OptionValue
 from sql.ast.node import Node, ObjectDdl
 from sql.ast.query import Expression, QualifiedName, Target, TypeName
 from sql.ast.triggers import Firing

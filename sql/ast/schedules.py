@@ -1,6 +1,7 @@
 """CREATE, ALTER and DROP SCHEDULE."""
 
-from sql.ast.ddl import RoleSpec, StorageOption
+from sql.ast.ddl import RoleSpec
+from sql.ast.indexes import StorageOption
 from sql.ast.node import ObjectDdl
 from sql.span import NO_SPAN, Span
 

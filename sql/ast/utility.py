@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Final, Literal, Union
+from typing import TYPE_CHECKING, Final, Literal, Union
 
-from sql.ast.ddl import CreateTableAs, DdlStatement, OptionValue, StorageOption
+from sql.ast.ddl import CreateTableAs, DdlStatement
 from sql.ast.node import Node
 from sql.ast.query import DmlStatement, Expression, FunctionCall, QualifiedName, TypeName
 from sql.span import NO_SPAN, Span
+
+if TYPE_CHECKING:
+    from sql.ast.indexes import OptionValue, StorageOption
 
 INTERNAL_SCHEMA: Final = "nodedb_internal"
 SHOW_SOURCES: Final = {

@@ -218,7 +218,7 @@ class Index(Descriptor, frozen=True, kw_only=True):
     predicate: Expression | None = None
     state: IndexState = "public"
     constraint: bool = False
-    """Backs a UNIQUE or PRIMARY KEY constraint of the same name.
+    """Backs a UNIQUE, PRIMARY KEY or EXCLUDE constraint of the same name.
 
     pg_constraint's oid is ``constraint_id``.
     """
@@ -229,6 +229,8 @@ class Index(Descriptor, frozen=True, kw_only=True):
     method: str = "btree"
     options: tuple[tuple[str, str], ...] = ()
     constraint_comment: str = ""
+    operators: tuple[str, ...] = ()
+    """Of an exclusion constraint, one for each key."""
 
     @property
     def is_ordered(self) -> bool:

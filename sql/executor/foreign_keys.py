@@ -38,7 +38,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 
     from sql.catalog.catalog import Catalog
-    from sql.catalog.triggers import Trigger
     from sql.executor.join import LoopCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -94,11 +93,27 @@ class Constraint:
         return lambda row: known.get(compared(_pick(row, columns)))
 
 
+class Deferrable(Protocol):
+    """A constraint, as SET CONSTRAINTS knows it."""
+
+    @property
+    def id(self) -> int:
+        """Its OID."""
+
+    @property
+    def deferrable(self) -> bool:
+        """Whether it may wait."""
+
+    @property
+    def initially_deferred(self) -> bool:
+        """Whether it does unless told otherwise."""
+
+
 class DeferredEvent(Protocol):
     """Something that a deferred constraint has to do."""
 
     @property
-    def constraint(self) -> ForeignKey | Trigger:
+    def constraint(self) -> Deferrable:
         """Whose it is."""
 
     @property
@@ -123,12 +138,12 @@ class DeferredChecks:
     ``is_deferred`` tells whether a constraint waits just now.
     """
 
-    def __init__(self, is_deferred: Callable[[ForeignKey | Trigger], bool] | None = None) -> None:
+    def __init__(self, is_deferred: Callable[[Deferrable], bool] | None = None) -> None:
         self._is_deferred = is_deferred or (lambda key: key.initially_deferred)
         self._events: list[DeferredEvent] = []
         self._byte_count = 0
 
-    def defers(self, constraint: ForeignKey | Trigger) -> bool:
+    def defers(self, constraint: Deferrable) -> bool:
         """Tell whether the events of this constraint wait."""
         return constraint.deferrable and self._is_deferred(constraint)
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 from sql.binder.conflict import no_arbiter
 from sql.errors import CardinalityViolation, ObjectNotInPrerequisiteState, SqlError
 from sql.executor.after_queue import AFTER
+from sql.executor.exclusion import first_violation, is_excluded
 from sql.executor.join import LoopCode, run_code
 from sql.executor.node import Batches, PlanNode, RowMeter, RunningNode, chunks, close_generator
 from sql.executor.store import LockedRow, LockStrength
@@ -95,8 +96,8 @@ class ModifyNode(PlanNode):
             context.cache[AFFECTED, self] = count
             if changes is not None:
                 await changes.end(context)
-                if AFTER in context.cache:
-                    await context.cache[AFTER].run(context)
+            if AFTER in context.cache:
+                await context.cache[AFTER].run(context)
             for batch in chunks(returned):
                 yield batch
         finally:
@@ -204,7 +205,7 @@ class InsertNode(ModifyNode):
         if self._conflict is not None:
             return await self._insert_each(rows, self._conflict, context, changes)
         rows, fault = await self.accepted(rows, context)
-        await context.store.insert(target.access, rows)
+        await target.insert(rows, context)
         if fault is not None:
             raise fault
         if changes is not None:
@@ -239,10 +240,20 @@ class InsertNode(ModifyNode):
     ) -> Row | None:
         target = self.target
         store = context.store
+        violation = None
+        if target.exclusions:
+            ids, does_update = conflict.arbiters, conflict.assign is not None
+            arbiters = [e for e in target.exclusions if not ids or e.definition.index_id in ids]
+            if await is_excluded(arbiters, row, context, does_update=does_update):
+                return None
+            others = [each for each in target.exclusions if each not in arbiters]
+            violation = await first_violation(others, None, row, context)
         existing = await store.insert_or_conflict(
             target.access, row, conflict.arbiters, conflict.strength
         )
         if existing is None:
+            if violation is not None:
+                raise violation
             if self.view_check is not None:
                 await run_code(self.view_check, row, context)
             if changes is not None:
@@ -271,7 +282,7 @@ class InsertNode(ModifyNode):
             if new is None:
                 return None
         new = await run_code(target.verify, new, context)
-        await store.update(target.access, [existing], [new])
+        await target.update([existing], [new], context)
         if self.view_check is not None:
             await run_code(self.view_check, new, context)
         if changes is not None:
@@ -491,7 +502,7 @@ class UpdateNode(ChangeNode):
         news, fault = await self.accepted(assigned, context)
         if fault is not None:
             olds = olds[: len(news)]
-        await context.store.update(self.target.access, olds, news)
+        await self.target.update(olds, news, context)
         if fault is not None:
             raise fault
         if changes is not None:

@@ -264,6 +264,11 @@ class Store(Protocol):
         ``purpose`` is what for, as errors say it: "locking", "updating" or "deleting".
         """
 
+    async def lock_values(
+        self, table: Table, index_id: int, values: Sequence[tuple[SqlType, Datum]]
+    ) -> None:
+        """Lock values in the name of an index: whoever asks for equal ones waits."""
+
     async def insert(self, access: TableAccess, rows: Sequence[Row]) -> None:
         """Insert rows with their index entries; UniqueViolation (23505).
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 from sql.catalog.keys import key_positions
 from sql.errors import SqlError
 from sql.executor.after_queue import after_queue
+from sql.executor.exclusion import Exclusion, first_violation
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.join import LoopCode
 from sql.executor.node import chunks
@@ -64,6 +65,7 @@ class TargetCode:
     """Adds to the columns that a referential action sets those that are generated from them."""
     participle: str = ""
     """What errors say is to be done to a row, where the operation does not tell."""
+    exclusions: tuple[Exclusion, ...] = ()
 
     @property
     def table(self) -> Table:
@@ -79,6 +81,32 @@ class TargetCode:
         a duplicate key of an earlier row is reported rather than a NULL of a later one.
         """
         return await until_fault(self.verify, rows, context)
+
+    async def insert(self, rows: Sequence[Row], context: ExecutionContext) -> None:
+        """Store verified rows; 23505, 23P01."""
+        if not self.exclusions:
+            await context.store.insert(self.access, rows)
+            return
+        for row in rows:
+            violation = await first_violation(self.exclusions, None, row, context)
+            await context.store.insert(self.access, (row,))
+            if violation is not None:
+                raise violation
+            await context.checkpoint()
+
+    async def update(
+        self, olds: Sequence[Row], news: Sequence[Row], context: ExecutionContext
+    ) -> None:
+        """Store verified rows in place of locked ones; 23505, 23P01."""
+        if not self.exclusions:
+            await context.store.update(self.access, olds, news)
+            return
+        for old, new in zip(olds, news, strict=True):
+            violation = await first_violation(self.exclusions, old, new, context)
+            await context.store.update(self.access, (old,), (new,))
+            if violation is not None:
+                raise violation
+            await context.checkpoint()
 
     def begin(
         self, operations: Mapping[str, frozenset[int]], context: ExecutionContext
@@ -224,7 +252,7 @@ class TargetCode:
         news, fault = await self.verified(news, context)
         if fault is not None:
             raise fault
-        await context.store.update(self.access, olds, news)
+        await self.update(olds, news, context)
         if changes is not None:
             changes.updated(olds, news, assigned)
 

@@ -68,6 +68,22 @@ def _unique(table: Table, index: Index) -> str:
     return text + _timing(deferrable=index.deferrable, deferred=index.initially_deferred)
 
 
+def _exclusion(context: ExecutionContext, table: Table, index: Index, *, pretty: bool) -> str:
+    keys = (
+        key_text(table, k, ordered=True, pretty=pretty, catalog=context.catalog) for k in index.keys
+    )
+    pairs = ", ".join(f"{key} WITH {name}" for key, name in zip(keys, index.operators, strict=True))
+    text = f"EXCLUDE USING {quote_identifier(index.method)} ({pairs})"
+    if index.include:
+        text += f" INCLUDE ({_column_list(table, index.include)})"
+    if index.options:
+        text += " WITH (" + ", ".join(f"{name}='{value}'" for name, value in index.options) + ")"
+    if index.predicate is not None:
+        text += f" WHERE ({tree_text(index.predicate, bare=pretty)})"
+    timing = _timing(deferrable=index.deferrable, deferred=index.initially_deferred)
+    return shown(context, text + timing)
+
+
 @implements("pg_get_constraintdef(oid)", "pg_get_constraintdef(oid,bool)", context=True)
 def _constraint_definition(context: ExecutionContext, oid: int, pretty: bool = False) -> str | None:  # noqa: FBT001, FBT002
     owner = context.catalog.snapshot.owner_of_part(oid)
@@ -76,10 +92,12 @@ def _constraint_definition(context: ExecutionContext, oid: int, pretty: bool = F
     for check in owner.checks:
         if check.id == oid:
             return shown(context, f"CHECK {check_text(owner, check, bare=pretty)}")
-    return _key_definition(context, owner, oid) if isinstance(owner, Table) else None
+    return _key_definition(context, owner, oid, pretty=pretty) if isinstance(owner, Table) else None
 
 
-def _key_definition(context: ExecutionContext, table: Table, oid: int) -> str | None:
+def _key_definition(
+    context: ExecutionContext, table: Table, oid: int, *, pretty: bool
+) -> str | None:
     if table.primary_name and oid == table.primary_id + 1:
         return f"PRIMARY KEY ({_column_list(table, table.clustering_key)})"
     for each in table.triggers:
@@ -90,7 +108,11 @@ def _key_definition(context: ExecutionContext, table: Table, oid: int) -> str | 
             return _foreign_key(context, table, key)
     for index in table.indexes:
         if index.constraint and index.constraint_id == oid:
-            return _unique(table, index)
+            return (
+                _exclusion(context, table, index, pretty=pretty)
+                if index.operators
+                else _unique(table, index)
+            )
     return None
 
 

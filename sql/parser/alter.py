@@ -39,7 +39,7 @@ from sql.ast.sequences import SequenceOptions
 from sql.ast.triggers import Firing, SetFiring
 from sql.ast.user_types import SetTableType
 from sql.errors import SqlError
-from sql.parser.tables import CONSTRAINT_STARTS, TableParser
+from sql.parser.tables import TableParser
 
 if TYPE_CHECKING:
     from sql.ast.drops import ObjectKind
@@ -151,7 +151,7 @@ class AlterParser(TableParser):
         return method(self)
 
     def _add(self) -> AlterTableAction:
-        if self.kinds[self.pos] in CONSTRAINT_STARTS:
+        if self.at_table_constraint():
             return AddConstraint(self.parse_table_constraint())
         self.accept("column")
         if_not_exists = self.accept_if_not_exists()

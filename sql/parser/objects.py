@@ -17,7 +17,6 @@ from sql.ast.ddl import (
     CreateStatistics,
     CreateView,
     DdlStatement,
-    OptionValue,
     RefreshView,
     Reindex,
     Rename,
@@ -25,10 +24,10 @@ from sql.ast.ddl import (
     SchemaElement,
     SetSchema,
     SetStatisticsTarget,
-    StorageOption,
     Truncate,
 )
 from sql.ast.drops import TEXT_SEARCH_KINDS, DropDetail, ObjectKind
+from sql.ast.indexes import OptionValue, StorageOption
 from sql.ast.utility import AlterSystem, Statement
 from sql.errors import FeatureNotSupported, SqlSyntaxError
 from sql.parser.cursor import NON_RESERVED, qualified

@@ -17,7 +17,6 @@ from sql.ast.ddl import (
     DropRole,
     Grant,
     GrantRole,
-    OptionValue,
     Privilege,
     ReassignOwned,
     Rename,
@@ -25,6 +24,7 @@ from sql.ast.ddl import (
     RoleSpec,
 )
 from sql.ast.drops import DropDetail, ObjectKind
+from sql.ast.indexes import OptionValue
 from sql.ast.query import QualifiedName
 from sql.errors import ReservedName, SqlError
 from sql.parser.signatures import SignatureParser

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from msgspec.structs import replace
 
-from sql.ast.ddl import OptionValue
+from sql.ast.indexes import OptionValue
 from sql.ast.query import FunctionCall, Target
 from sql.ast.routines import (
     AlterRoutine,

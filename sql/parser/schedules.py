@@ -4,7 +4,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from sql.ast.ddl import StorageOption
+from sql.ast.indexes import StorageOption
 from sql.ast.schedules import AlterSchedule, CreateSchedule, DropSchedule
 from sql.ast.utility import ShowCluster
 from sql.parser.cluster import ClusterParser

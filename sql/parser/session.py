@@ -5,7 +5,8 @@ Each ``parse_*`` starts at the statement's first word. Source: PostgreSQL docs, 
 
 from typing import Final, Literal
 
-from sql.ast.ddl import CreateTableAs, OptionValue, StorageOption
+from sql.ast.ddl import CreateTableAs
+from sql.ast.indexes import OptionValue, StorageOption
 from sql.ast.query import (
     Delete,
     DmlStatement,

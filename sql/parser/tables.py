@@ -19,29 +19,26 @@ from sql.ast.ddl import (
     ForeignKeyConstraint,
     GeneratedConstraint,
     IdentityConstraint,
-    IndexElement,
     LikeClause,
     NotNullConstraint,
     NullConstraint,
-    OptionValue,
     ReferentialAction,
-    StorageOption,
     TableConstraint,
     TableElement,
     UniqueConstraint,
     UnsupportedDdl,
 )
-from sql.ast.query import QualifiedName, Select, TypeName
+from sql.ast.indexes import ExclusionConstraint, IndexElement, OptionValue, StorageOption
+from sql.ast.query import OperatorName, QualifiedName, Select, TypeName
 from sql.ast.sequences import SequenceOptions
 from sql.ast.utility import CreateFromPrepared
 from sql.errors import FeatureNotSupported
 from sql.parser.cursor import COL_ID
+from sql.parser.expressions import OPERATOR_TOKENS
 from sql.parser.session import SessionParser
 from sql.span import NO_SPAN, Span
 
-CONSTRAINT_STARTS: Final = frozenset(
-    ("constraint", "check", "unique", "primary", "exclude", "foreign")
-)
+_CONSTRAINT_STARTS: Final = frozenset(("constraint", "check", "unique", "primary", "foreign"))
 _LIKE_WHAT: Final = (
     "comments",
     "compression",
@@ -249,12 +246,12 @@ class TableParser(SessionParser):
         kind = self.kinds[self.pos]
         if kind == "like":
             return self._like_clause()
-        if kind in CONSTRAINT_STARTS:
+        if self.at_table_constraint():
             return self.parse_table_constraint()
         return self.parse_column_definition()
 
     def _typed_table_element(self) -> TableElement:
-        if self.kinds[self.pos] in CONSTRAINT_STARTS:
+        if self.at_table_constraint():
             return self.parse_table_constraint()
         start = self.pos
         name = self.parse_name()
@@ -411,7 +408,6 @@ class TableParser(SessionParser):
             nulls_not_distinct = self._nulls_not_distinct()
         columns: tuple[str, ...] = ()
         include: tuple[str, ...] = ()
-        options: tuple[StorageOption, ...] = ()
         if not is_column:
             if self.accept("using"):
                 self.expect("index")
@@ -420,12 +416,7 @@ class TableParser(SessionParser):
                 )
             columns = self.parse_paren_names()
             include = self.parse_paren_names() if self.accept("include") else ()
-        if self.kinds[self.pos] == "with":
-            self.pos += 1
-            options = self.parse_storage_options()
-        if self.accept("using"):
-            self.expect_all("index", "tablespace")
-            self.parse_name()
+        options = self._index_parameters()
         return UniqueConstraint(
             is_primary,
             columns,
@@ -435,6 +426,13 @@ class TableParser(SessionParser):
             options=options,
             span=self.span(start),
         )
+
+    def _index_parameters(self) -> tuple[StorageOption, ...]:
+        options = self.parse_storage_options() if self.accept("with") else ()
+        if self.accept("using"):
+            self.expect_all("index", "tablespace")
+            self.parse_name()
+        return options
 
     def _nulls_not_distinct(self) -> bool:
         if not self.accept("nulls"):
@@ -505,6 +503,12 @@ class TableParser(SessionParser):
 
     # --- table constraints ---
 
+    def at_table_constraint(self) -> bool:
+        """Tell a constraint from a column, which may be called ``exclude``."""
+        if self.kinds[self.pos] == "exclude":
+            return self.kinds[self.pos + 1] in ("(", "using")
+        return self.kinds[self.pos] in _CONSTRAINT_STARTS
+
     def parse_table_constraint(self) -> TableConstraint:
         """TableConstraint with its attributes."""
         start = self.pos
@@ -517,7 +521,7 @@ class TableParser(SessionParser):
             self.expect(")")
             constraint = CheckConstraint(condition, name, span=self.span(start))
         elif kind == "exclude":
-            raise self.not_supported("an exclusion constraint", self.pos - 1)
+            constraint = self._exclusion_constraint(name, start)
         elif kind == "foreign":
             self.expect("key")
             columns = self.parse_paren_names()
@@ -526,6 +530,35 @@ class TableParser(SessionParser):
         else:
             constraint = self._unique(name, start, kind, is_column=False)
         return self._with_attributes(constraint, kind)
+
+    def _exclusion_constraint(self, name: str, start: int) -> ExclusionConstraint:
+        """Parse what is behind the word EXCLUDE."""
+        method = self.parse_name() if self.accept("using") else "btree"
+        self.expect("(")
+        elements, operators = zip(*self.parse_list(self._exclusion_element), strict=True)
+        self.expect(")")
+        include = self.parse_paren_names() if self.accept("include") else ()
+        options = self._index_parameters()
+        where = None
+        if self.accept("where"):
+            self.expect("(")
+            where = self.parse_expression()
+            self.expect(")")
+        return ExclusionConstraint(
+            elements, operators, name, method, include, options, where, span=self.span(start)
+        )
+
+    def _exclusion_element(self) -> tuple[IndexElement, OperatorName]:
+        element = self._index_element()
+        self.expect("with")
+        if self.kinds[self.pos] == "operator" and self.kinds[self.pos + 1] == "(":
+            return element, self.parse_operator_call()
+        schema = ""
+        if self.kinds[self.pos] in COL_ID:
+            schema = self.parse_name()
+            self.expect(".")
+        self.expect_any(OPERATOR_TOKENS)
+        return element, OperatorName(self.values[self.pos - 1], schema)
 
     def _with_attributes(self, constraint: TableConstraint, kind: str) -> TableConstraint:
         """ConstraintAttributeSpec after a table constraint."""
@@ -546,18 +579,18 @@ class TableParser(SessionParser):
                 if deferred and deferrable is False:
                     raise self.error_at("conflicting constraint properties", at)
                 if isinstance(constraint, CheckConstraint):
-                    raise self._cannot_mark(kind, "DEFERRABLE", at)
+                    raise self._cannot_mark(kind, "DEFERRABLE")
             elif word == "not":
                 self.pos += 1
                 self.expect("valid")
-                if isinstance(constraint, UniqueConstraint):
-                    raise self._cannot_mark(kind, "NOT VALID", at)
+                if isinstance(constraint, UniqueConstraint | ExclusionConstraint):
+                    raise self._cannot_mark(kind, "NOT VALID")
                 constraint = replace(constraint, not_valid=True)
             elif word == "no":
                 self.pos += 1
                 self.expect("inherit")
                 if not isinstance(constraint, CheckConstraint):
-                    raise self._cannot_mark(kind, "NO INHERIT", at)
+                    raise self._cannot_mark(kind, "NO INHERIT")
                 constraint = replace(constraint, no_inherit=True)
             else:
                 break
@@ -565,11 +598,9 @@ class TableParser(SessionParser):
             return replace(constraint, deferrable=True, initially_deferred=bool(deferred))
         return constraint
 
-    def _cannot_mark(self, kind: str, what: str, at: int) -> FeatureNotSupported:
+    def _cannot_mark(self, kind: str, what: str) -> FeatureNotSupported:
         name = {"primary": "PRIMARY KEY", "foreign": "FOREIGN KEY"}.get(kind, kind.upper())
-        return FeatureNotSupported(
-            f"{name} constraints cannot be marked {what}", position=self.starts[at] + 1
-        )
+        return FeatureNotSupported(f"{name} constraints cannot be marked {what}")
 
     # --- CREATE INDEX; ``pos`` is behind the word INDEX ---
 

@@ -42,6 +42,7 @@ from sql.planner.codegen import (
     value_function,
 )
 from sql.planner.column_use import note_handed_on
+from sql.planner.exclusion import plan_exclusions
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.tables import bind_defaults, bind_target, target_access
 from sql.planner.triggers import plan_triggers
@@ -87,11 +88,13 @@ class TargetCodes:
 
     def _compiled(self, target: b.TargetTable) -> TargetCode:
         table, catalog = target.table, self._catalog
+        access = target_access(target)
         return TargetCode(
-            target_access(target),
+            access,
             code(verify_function(target, catalog)),
             ForeignKeyWork.of(table, catalog, self),
             plan_triggers(table, catalog) if table.triggers else None,
+            exclusions=plan_exclusions(access, catalog),
         )
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:

@@ -72,8 +72,10 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
 
 
 def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: Catalog) -> bool:
-    """Tell whether a statement fires triggers that cannot be part of making its row."""
+    """Tell whether a statement has triggers or checks that cannot be part of making its row."""
     table, event = plan.target.table, _EVENTS[type(plan)]
+    if event != "delete" and any(index.operators for index in table.indexes):
+        return True
     return stands_for_view(table) or any(
         event == "delete" or trigger.timing != "before" or not trigger.for_each_row
         for trigger in table.triggers

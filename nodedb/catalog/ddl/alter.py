@@ -25,6 +25,7 @@ from nodedb.catalog.ddl.columns import (
 from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key, primary_positions
 from nodedb.catalog.ddl.dependency import DropPlan, constraint_name
 from nodedb.catalog.ddl.editor import TableEditor
+from nodedb.catalog.ddl.exclusion import add_exclusion
 from nodedb.catalog.ddl.index_classes import index_options
 from nodedb.catalog.ddl.objects import find_any, kind_of, require_owner, require_table
 from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options
@@ -59,6 +60,7 @@ from sql.ast.ddl import (
     UniqueConstraint,
     ValidateConstraint,
 )
+from sql.ast.indexes import ExclusionConstraint
 from sql.ast.triggers import SetFiring
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.descriptor import (
@@ -367,6 +369,8 @@ class _Alteration:
                     add_check(self.editor, constraint, is_new=False)
             case UniqueConstraint():
                 add_key(self.editor, constraint)
+            case ExclusionConstraint():
+                add_exclusion(self.editor, constraint)
             case ForeignKeyConstraint():
                 add_foreign_key(self.editor, constraint)
 

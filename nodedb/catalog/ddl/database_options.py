@@ -16,7 +16,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from sql.ast.ddl import StorageOption
+    from sql.ast.indexes import StorageOption
 
 _ENCODINGS: Final = {
     code: names.split()

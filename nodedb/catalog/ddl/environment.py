@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.changes import CatalogOverlay
     from nodedb.catalog.ddl.address import DroppedObject
     from nodedb.catalog.session_catalog import SessionCatalog
-    from sql.ast.ddl import OptionValue
+    from sql.ast.indexes import OptionValue
     from sql.ast.query import Expression, Query
     from sql.binder.bound import OutputColumn
     from sql.catalog.descriptor import (

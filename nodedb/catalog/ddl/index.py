@@ -46,7 +46,8 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
-    from sql.ast.ddl import CreateIndex, IndexElement, Reindex
+    from sql.ast.ddl import CreateIndex, Reindex
+    from sql.ast.indexes import IndexElement
 
 _KEYS_MAX = 32
 
@@ -75,8 +76,8 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
         raise TooManyColumns(f"cannot use more than {_KEYS_MAX} columns in an index")
     editor = TableEditor(env, table, table)
     include = tuple(_column(table, name).position for name in statement.include)
-    keys = tuple(_key(env, table, element, method.name) for element in statement.elements)
-    predicate = _predicate(env, table, statement.where)
+    keys = tuple(index_key(env, table, element, method.name) for element in statement.elements)
+    predicate = index_predicate(env, table, statement.where)
     options = tuple(
         o for o in index_options(env, method.name, statement.options) if o[0] != "global"
     )
@@ -134,7 +135,8 @@ def _column(table: Table, name: str) -> Column:
     return column
 
 
-def _key(env: DdlEnvironment, table: Table, element: IndexElement, method: str) -> IndexKey:
+def index_key(env: DdlEnvironment, table: Table, element: IndexElement, method: str) -> IndexKey:
+    """Return a key of a new index, with its operator class."""
     expression = element.expression
     nulls_first = element.descending if element.nulls_first is None else element.nulls_first
     if isinstance(expression, ColumnRef) and len(expression.parts) == 1:
@@ -172,7 +174,10 @@ def _own_collation(table: Table, expression: Expression) -> str:
     return found.pop() if len(found) == 1 else "default"
 
 
-def _predicate(env: DdlEnvironment, table: Table, where: Expression | None) -> Expression | None:
+def index_predicate(
+    env: DdlEnvironment, table: Table, where: Expression | None
+) -> Expression | None:
+    """Return the WHERE of a new index as it is stored."""
     if where is None:
         return None
     bound = bind_over(env, where, table.visible_columns, relation=table.name, purpose="predicate")

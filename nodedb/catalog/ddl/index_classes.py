@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from nodedb.catalog.ddl.environment import DdlEnvironment
-    from sql.ast.ddl import IndexElement, StorageOption
+    from sql.ast.indexes import IndexElement, StorageOption
     from sql.catalog.descriptor import Index, IndexKey, Table
     from sql.catalog.operator_classes import AccessMethod, OperatorClass
     from sql.types.base import SqlType

@@ -70,6 +70,8 @@ def search_feature(descriptor: AnyDescriptor | None) -> str:
     """Name what in a definition needs ``SEARCH_VERSION``, "" if nothing does."""
     if isinstance(descriptor, BaseType) or (isinstance(descriptor, Routine) and descriptor.library):
         return "an extension's module"
+    if isinstance(descriptor, Table) and any(index.operators for index in descriptor.indexes):
+        return "an exclusion constraint"
     if isinstance(descriptor, Extension) and descriptor.home_id:
         return f'extension "{descriptor.name}"'
     if isinstance(descriptor, Table) and descriptor.has_unordered_indexes:

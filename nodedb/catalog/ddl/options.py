@@ -20,7 +20,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sql.ast.ddl import OptionValue, StorageOption
+    from sql.ast.indexes import OptionValue, StorageOption
     from sql.catalog.descriptor import Table
     from sql.catalog.operator_classes import AccessMethod, Option
 

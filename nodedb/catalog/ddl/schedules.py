@@ -29,7 +29,7 @@ from sql.types.io import text_input
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
-    from sql.ast.ddl import StorageOption
+    from sql.ast.indexes import StorageOption
 
 HISTORY_MAX: Final = 10_000
 TIMEOUT_MS_MAX: Final = 2**31 - 1

@@ -19,6 +19,7 @@ from nodedb.catalog.ddl.columns import (
 from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key
 from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.enums import refuse_type_name
+from nodedb.catalog.ddl.exclusion import add_exclusion
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     creation_schema,
@@ -42,10 +43,10 @@ from sql.ast.ddl import (
     ForeignKeyConstraint,
     GeneratedConstraint,
     LikeClause,
-    StorageOption,
     TableConstraint,
     UniqueConstraint,
 )
+from sql.ast.indexes import ExclusionConstraint, StorageOption
 from sql.ast.sequences import SequenceOptions
 from sql.catalog.base import TypeDescriptor
 from sql.catalog.catalog import VirtualTable
@@ -260,6 +261,9 @@ class _Builder:
                 continue
             seen.append(shape)
             add_key(self.editor, constraint)
+        for each in self.constraints:
+            if isinstance(each, ExclusionConstraint):
+                add_exclusion(self.editor, each)
         for source, parts in self.likes:
             if "indexes" in parts:
                 self._copy_indexes(source, keep_comments="comments" in parts)
@@ -389,7 +393,7 @@ class _Builder:
                     owner=self.editor.table.owner,
                     name=self.editor.choose_relation_name(
                         join_column_names(names),
-                        "key" if index.constraint else "idx",
+                        "excl" if index.operators else "key" if index.constraint else "idx",
                         constraint=index.constraint,
                     ),
                     index_id=self.editor.table.next_index_id,

@@ -20,7 +20,8 @@ from nodedb.catalog.ddl.objects import (
 )
 from nodedb.catalog.ddl.options import CHECK_OPTION, check_options
 from nodedb.catalog.ddl.rewrite import storable
-from sql.ast.ddl import AlterColumnDefault, ResetOptions, SetOptions, StorageOption
+from sql.ast.ddl import AlterColumnDefault, ResetOptions, SetOptions
+from sql.ast.indexes import StorageOption
 from sql.ast.query import (
     CommonTable,
     Delete,

@@ -358,7 +358,7 @@ def _table_constraints(view: RoleView) -> Iterator[Record]:
         for check in table.checks:
             yield _constraint(view, table, check.name, "CHECK")
         for index in all_indexes(table):
-            if index.constraint:
+            if index.constraint and not index.operators:
                 kind = "PRIMARY KEY" if index.primary else "UNIQUE"
                 row = _constraint(view, table, index.name, kind)
                 yield {
@@ -417,7 +417,7 @@ def _key_column_usage(view: RoleView) -> Iterator[Record]:
     for table in view.tables():
         seen = {column.position for column in view.columns(table)}
         for index in all_indexes(table):
-            if not index.constraint:
+            if not index.constraint or index.operators:
                 continue
             for number, index_key in enumerate(index.keys, 1):
                 if index_key.position not in seen:
@@ -477,7 +477,7 @@ def _constraint_column_usage(view: RoleView) -> Iterator[Record]:
         for check in table.checks:
             used.extend((table, name, check.name) for name in columns_in(check.expression))
         for index in all_indexes(table):
-            if index.constraint:
+            if index.constraint and not index.operators:
                 names = (table.columns[k.position].name for k in index.keys)
                 used.extend((table, name, index.name) for name in names)
         for key in table.foreign_keys:
@@ -498,7 +498,7 @@ def _constraint_column_usage(view: RoleView) -> Iterator[Record]:
 def _constraint_table_usage(view: RoleView) -> Iterator[Record]:
     for table in view.catalog.tables:
         for index in all_indexes(table):
-            if index.constraint and view.owns(table):
+            if index.constraint and not index.operators and view.owns(table):
                 yield {
                     **view.place("table", table),
                     **view.named("constraint", table.schema_id, index.name),

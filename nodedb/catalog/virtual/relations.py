@@ -14,6 +14,7 @@ from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.static import default_operator_class, static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
+from sql.binder.exclusion import operator_oid
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     PG_CATALOG_ID,
@@ -402,7 +403,7 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                 "indisunique": index.unique,
                 "indnullsnotdistinct": index.nulls_not_distinct,
                 "indisprimary": index.primary,
-                "indisexclusion": False,
+                "indisexclusion": bool(index.operators),
                 "indimmediate": not index.deferrable,
                 "indisclustered": False,
                 "indisvalid": index.state in ("public", "invisible"),
@@ -447,13 +448,14 @@ def pg_constraint(view: CatalogView) -> Iterator[Record]:
         for index in all_indexes(table):
             if index.constraint:
                 keys = attribute_numbers(table, (key.position for key in index.keys))
-                kind = "p" if index.primary else "u"
+                kind = "p" if index.primary else "x" if index.operators else "u"
                 yield {
                     **_constraint(table, index.constraint_id, index.name, kind),
                     "condeferrable": index.deferrable,
                     "condeferred": index.initially_deferred,
                     "conindid": index.id,
                     "conkey": ArrayValue(keys),
+                    "conexclop": _operator_oids(view, table, index),
                     "connoinherit": True,
                 }
         for key in table.foreign_keys:
@@ -473,6 +475,13 @@ def pg_constraint(view: CatalogView) -> Iterator[Record]:
                 "convalidated": check.validated,
                 "conbin": stored_text(check_expression(domain, check)),
             }
+
+
+def _operator_oids(view: CatalogView, table: Table, index: Index) -> ArrayValue | None:
+    if not index.operators:
+        return None
+    pairs = zip(index.operators, index.keys, strict=True)
+    return ArrayValue(tuple(operator_oid(view.snapshot, o, key_type(table, k)) for o, k in pairs))
 
 
 def _constraint(owner: Table | Domain, oid: int, name: str, kind: str) -> Record:
