@@ -41,7 +41,7 @@ ALGORITHMS: Final[dict[str, Callable[[bytes], BlockCipherAlgorithm]]] = {
     "des": lambda key: TripleDES(_filled(key, 8) * 3),
     "3des": lambda key: TripleDES(_filled(key, 24)),
 }
-_SYNONYMS: Final = {"rijndael": "aes", "blowfish": "bf", "des3": "3des"}
+_SYNONYMS: Final = {"rijndael": "aes", "blowfish": "bf"}
 _NAME: Final = re.compile(r"(\w+?)(?:-(cbc|ecb)|(?:(?<=^bf)|(?<=^blowfish))-(cfb))?")
 
 

@@ -90,10 +90,16 @@ MODULE.function("pgp_armor_headers(text, OUT key text, OUT value text) RETURNS S
 MODULE.function("pgp_key_id(bytea) RETURNS text")(keys.key_id_of)
 
 
+def _password(text: str) -> bytes:
+    if not text:
+        raise ExternalRoutineInvocationException("Illegal argument to function")
+    return text.encode()
+
+
 def _encrypt(data: str | bytes, key: str | bytes, options: str = "") -> bytes:
     """Encrypt for a password, which is a text, or for a public key."""
     parsed = parse_options(options)
-    recipient = key.encode() if isinstance(key, str) else keys.read_key(key)
+    recipient = _password(key) if isinstance(key, str) else keys.read_key(key)
     return messages.encrypt(_bytes(data), recipient, parsed, is_text=isinstance(data, str))
 
 
@@ -103,7 +109,7 @@ def _decrypt(
     """Decrypt by a password, or by a secret key, which its own password follows."""
     secret: bytes | keys.Key
     if isinstance(key, str):
-        options, secret = parse_options("".join(more)), key.encode()
+        options, secret = parse_options("".join(more)), _password(key)
     else:
         options = parse_options("".join(more[1:]))
         secret = keys.read_key(key, is_secret=True, password=more[0].encode() if more else None)

@@ -63,8 +63,6 @@ def encrypt(data: bytes, recipient: bytes | Key, options: PgpOptions, *, is_text
 
 def _for_password(password: bytes, key: bytes, options: PgpOptions) -> tuple[bytes, bytes]:
     """Return the first packet and the key of the data: the one given, or the password's own."""
-    if not password:
-        raise failure("Illegal argument to function")
     coded_count = secrets.choice(_USUAL_COUNTS)
     if options.s2k_count:
         coded_count = bisect_left(range(256), options.s2k_count, key=hashed_bytes)

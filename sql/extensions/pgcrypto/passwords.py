@@ -43,13 +43,11 @@ def new_salt(kind: str, rounds: int = 0) -> str:
         raise InvalidParameterValue("gen_salt: Unknown salt algorithm")
     default, least, most = _ROUNDS[kind]
     rounds = rounds or default
-    if kind in ("xdes", "bf") and not least <= rounds <= most:
+    # With an even count a weak key of DES would show in the hash.
+    if not least <= rounds <= most or (kind == "xdes" and rounds % 2 == 0):
         raise InvalidParameterValue("gen_salt: Incorrect number of rounds")
     if kind == "bf":
         return bcrypt.gensalt(rounds, b"2a").decode()
-    # With an even count a weak key of DES would show in the hash.
-    if rounds % 2 == 0 if kind == "xdes" else rounds != default:
-        raise InvalidParameterValue("gen_salt: Unknown salt algorithm")
     chance = secrets.randbits(48)
     if kind == "xdes":
         return f"_{_written(rounds, 4)}{_written(chance, 4)}"

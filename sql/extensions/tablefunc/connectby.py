@@ -9,8 +9,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.ast.deparse_names import quote_literal
-from sql.errors import DatatypeMismatch, InvalidRecursion, SqlError, StatementTooComplex
-from sql.extensions.tablefunc.rows import ResultRows, Texts, query
+from sql.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidRecursion,
+    SqlError,
+    StatementTooComplex,
+)
+from sql.extensions.tablefunc.rows import NO_COLUMNS, ResultRows, Texts, query
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import INT4, TEXT
 from sql.types.typmod import format_type
@@ -50,6 +56,8 @@ def ordered(source: ProgramSource, host: ProgramHost, *arguments: Any) -> Return
 
 
 def _walk(source: ProgramSource, host: ProgramHost, tree: _Tree) -> ReturnedSet:
+    if not source.result_fields:
+        raise FeatureNotSupported(NO_COLUMNS)
     result = ResultRows(source, host)
     _check_columns(result.fields, tree)
     branch: dict[str, None] = {}

@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING
 from sql.errors import (
     DatatypeMismatch,
     DuplicateObject,
+    FeatureNotSupported,
     InvalidParameterValue,
     SqlError,
     SqlSyntaxError,
 )
-from sql.extensions.tablefunc.rows import ResultRows, Texts, query
+from sql.extensions.tablefunc.rows import NO_COLUMNS, ResultRows, Texts, query
 
 if TYPE_CHECKING:
     from sql.functions.programs import RowFields
@@ -63,6 +64,8 @@ def by_category(
     source: ProgramSource, host: ProgramHost, text: str, categories_text: str
 ) -> ReturnedSet:
     """Put each value into its category's column; extra columns are those of a name's first row."""
+    if not source.result_fields:
+        raise FeatureNotSupported(NO_COLUMNS)
     result = ResultRows(source, host)
     width = len(result.fields)
     if width < 2:

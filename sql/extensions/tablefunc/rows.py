@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from sql.errors import FeatureNotSupported
+from sql.errors import FeatureNotSupported, SqlError
 from sql.functions.domains import check_value, has_domains
 from sql.types.io import text_input, text_output
 from sql.types.record import row_maker
@@ -18,19 +18,25 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 Texts = list[str | None]
+NO_COLUMNS: Final = "materialize mode required, but it is not allowed in this context"
+"""PostgreSQL's words where a call has no list of columns."""
 
 
 def query(host: ProgramHost, text: str, receive: Callable[[RowFields, list[Texts]], None]) -> None:
     """Run statements; the rows of the last one are handed over as they come, if it has any."""
+    faults: list[SqlError] = []
 
     def take(fields: RowFields, rows: Sequence[Row]) -> None:
-        if rows:
+        if rows and not faults:
             writers = [text_output(field[1], host.context.format) for field in fields]
             texts = [
                 [None if v is None else write(v) for write, v in zip(writers, row, strict=True)]
                 for row in rows
             ]
-            receive(fields, texts)
+            try:
+                receive(fields, texts)
+            except SqlError as error:
+                faults.append(error)  # Raised here, it would have the query as its context.
 
     statements = host.parse(text)
     for statement in statements:
@@ -39,6 +45,8 @@ def query(host: ProgramHost, text: str, receive: Callable[[RowFields, list[Texts
             prepared.stream((), take)
         else:
             prepared.perform()
+    if faults:
+        raise faults.pop()
 
 
 class ResultRows:
