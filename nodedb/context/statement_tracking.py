@@ -19,7 +19,7 @@ _NEVER_COUNTED: Final = frozenset(("", "deallocate"))
 
 
 def counts_for(
-    session: SessionContext, text: str, *, has_failed: bool = False, is_nested: bool = False
+    session: SessionContext, text: str, *, has_run: bool = True, is_nested: bool = False
 ) -> StatementCounts:
     """Return where a statement is counted; nobody sees the counts of one that is not tracked."""
     statistics, snapshot = session.node.statement_statistics, session.node.metadata.catalog
@@ -30,7 +30,7 @@ def counts_for(
     if not statistics.is_by_shape:
         return StatementCounts() if is_nested else statistics.entry(session, text)
     settings = session.settings
-    if has_failed or settings.tracked_statements == "none":
+    if not has_run or settings.tracked_statements == "none":
         return StatementCounts()
     shape = shape_of(text[:TEXT_LENGTH_MAX])
     if shape.verb == "execute" and shape.name in session.prepared:

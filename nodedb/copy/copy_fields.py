@@ -82,7 +82,7 @@ class FieldReader:
             except SqlError as error:
                 shown = "" if self._binary else _shown(field)
                 where = f"COPY {self._relation}, line {number}, column {self._columns[at].name}"
-                error.where = error.where or where + shown
+                error.add_context(where + shown)
                 return (), RowFault(error, number, "" if self._binary else field or "", at)
         return tuple(datums), None
 

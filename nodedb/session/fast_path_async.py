@@ -85,6 +85,7 @@ async def execute(
     session.row_count += int(result.tag.rpartition(" ")[2])
     if session.block.state == "implicit" and session.block.completes is None:
         await commit(session)
+    request.next_statement(prepared.text)
     request.end()
     return FastPathAnswer(result.columns, result.rows, result.tag)
 
@@ -102,5 +103,6 @@ async def _control(
         result = await transactions.commit(session, statement)
     else:
         return None
+    request.next_statement(prepared.text)
     request.end()
     return FastPathAnswer(None, (), result.tag)

@@ -46,6 +46,8 @@ class Request:
     def begin(self, text: str) -> None:
         """Begin a client's request: its clock, its time limit."""
         session = self._session
+        if self._has_executed and session.is_running:  # A Parse amid a pipeline.
+            self._record(self._clock.monotonic())
         # ``session.now()``, without the frames around it.
         session.query_start = session.state_change = self._clock.wall_us() - POSTGRES_EPOCH_US
         session.query_text = text
@@ -86,7 +88,8 @@ class Request:
         session.is_running = False
         if session.trace is not None:
             self._end_trace()
-        self._record(self._clock.monotonic(), has_failed=has_failed)
+        self._record(self._clock.monotonic(), has_run=self._has_executed and not has_failed)
+        self._has_executed = False
         session.state_change = session.query_start
         session.timeouts.stop_statement()
         self._forget_cancellation()
@@ -99,6 +102,7 @@ class Request:
         session.query_text = text
         session.is_running = True
         session.timeouts.stop()
+        self._has_executed = False
         self._forget_cancellation()
         if self._node.tracer is not None:
             self._begin_trace(text)
@@ -126,13 +130,13 @@ class Request:
         if trace is not None:
             trace.end()
 
-    def _record(self, now: float, *, has_failed: bool = False) -> None:
+    def _record(self, now: float, *, has_run: bool = True) -> None:
         """Count what has just been executed: its time, its rows."""
         node, session = self._node, self._session
         seconds = now - session.work_start
         bucket = node.latency.record(seconds)
         text = self.statistics_text or session.query_text
-        entry = counts_for(session, text, has_failed=has_failed)
+        entry = counts_for(session, text, has_run=has_run)
         if node.latency.count >= node.load.next_count:
             entry.note_time(bucket, node.load.add(session.point_vshard, bucket))
         entry.add(seconds * 1000, session.row_count)

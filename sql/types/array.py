@@ -274,6 +274,8 @@ class _Reader:
 
     def _element(self) -> None:
         if self._state not in ("{", "item,"):
+            if self._text[self._at] == "\\":
+                raise self._unexpected("\\")
             raise _malformed(self._text, "Unexpected array element.")
         depth = len(self._counts)
         if self._leaf_depth == 0:

@@ -9,6 +9,7 @@ Source: PostgreSQL docs, "Data Types", "Client Connection Defaults" (DateStyle, 
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final, Protocol
 
 from sql.errors import FeatureNotSupported, SqlError, UndefinedFunction, UndefinedObject
@@ -400,8 +401,8 @@ _PLAIN_OUTPUT: Final[dict[SqlType, TextOutput]] = {
     PG_LSN: _scalar.pg_lsn_out,
     TIME: clock_text,
     TIMETZ: timetz_text,
-    INT2VECTOR: _scalar.vector_out,
-    OIDVECTOR: _scalar.vector_out,
+    INT2VECTOR: partial(_scalar.vector_out, "int2vector"),
+    OIDVECTOR: partial(_scalar.vector_out, "oidvector"),
     ANYARRAY: lambda value: array_out(value, _identity),
 }
 

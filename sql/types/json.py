@@ -17,6 +17,7 @@ from typing import Any, Final
 import msgspec
 
 from sql.errors import InvalidTextRepresentation, StatementTooComplex, UntranslatableCharacter
+from sql.types.json_place import place_of
 from sql.types.numeric import numeric_in, numeric_out
 
 JsonTree = Any
@@ -275,6 +276,8 @@ _NUMBER_TAIL: Final = re.compile(
     r"-?(?:0|[1-9][0-9]*)?(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?[0-9A-Za-z_\x80-\U0010ffff]*"
 )
 _PLAIN: Final = re.compile(r'[^"\\\x00-\x1f]*')
+_HEX_DIGITS: Final = re.compile("[0-9a-fA-F]{0,4}")
+_LOW_SURROGATE: Final = "Unicode low surrogate must follow a high surrogate."
 _SIMPLE_ESCAPES: Final = {
     '"': '"',
     "\\": "\\",
@@ -410,7 +413,7 @@ class _Scanner:
             if char == "":
                 raise self._token_error(text[start:])
             if char != "\\":
-                raise self._fault(f"Character with value 0x{ord(char):02x} must be escaped.")
+                raise self._fault(f"Character with value 0x{ord(char):02x} must be escaped.", at)
             piece, at = self._escape(at)
             parts.append(piece)
 
@@ -422,7 +425,7 @@ class _Scanner:
         if letter in _SIMPLE_ESCAPES:
             return _SIMPLE_ESCAPES[letter], at + 2
         if letter != "u":
-            raise self._fault(f'Escape sequence "\\{letter}" is invalid.')
+            raise self._fault(f'Escape sequence "\\{letter}" is invalid.', at + 2)
         code = self._hex(at)
         if not self._strict and (code == 0 or 0xD800 <= code < 0xE000):
             return self._text[at : at + 6], at + 6
@@ -430,45 +433,54 @@ class _Scanner:
             raise UntranslatableCharacter(
                 "unsupported Unicode escape sequence",
                 detail="\\u0000 cannot be converted to text.",
+                where=place_of(self._text, self._at, at + 6),
             )
         if 0xDC00 <= code < 0xE000:
-            raise self._fault("Unicode low surrogate must follow a high surrogate.")
+            raise self._fault(_LOW_SURROGATE, at + 6)
         if code < 0xD800 or code >= 0xE000:
             return chr(code), at + 6
+        if self._text[at + 6 : at + 7] < " ":
+            return "", at + 6  # The string is cut or broken here, which is the error.
         if self._text[at + 6 : at + 8] != "\\u":
-            raise self._fault("Unicode low surrogate must follow a high surrogate.")
+            is_escape = self._text[at + 6 : at + 7] == "\\"
+            raise self._fault(_LOW_SURROGATE, at + 7 + is_escape)
         low = self._hex(at + 6)
         if 0xD800 <= low < 0xDC00:
-            raise self._fault("Unicode high surrogate must not follow a high surrogate.")
+            raise self._fault("Unicode high surrogate must not follow a high surrogate.", at + 12)
         if not 0xDC00 <= low < 0xE000:
-            raise self._fault("Unicode low surrogate must follow a high surrogate.")
+            raise self._fault(_LOW_SURROGATE, at + 12)
         return chr(0x10000 + ((code & 0x3FF) << 10) + (low & 0x3FF)), at + 12
 
     def _hex(self, at: int) -> int:
-        digits = self._text[at + 2 : at + 6]
-        if re.fullmatch("[0-9a-fA-F]{4}", digits) is None:
-            raise self._fault('"\\u" must be followed by four hexadecimal digits.')
-        return int(digits, 16)
+        digits = _HEX_DIGITS.match(self._text, at + 2)
+        assert digits is not None
+        if len(digits[0]) == 4:
+            return int(digits[0], 16)
+        if digits.end() == len(self._text):
+            raise self._token_error(self._text[self._at :])
+        raise self._fault('"\\u" must be followed by four hexadecimal digits.', digits.end() + 1)
 
-    def _fault(self, detail: str) -> InvalidTextRepresentation:
-        return InvalidTextRepresentation("invalid input syntax for type json", detail=detail)
+    def _fault(self, detail: str, end: int) -> InvalidTextRepresentation:
+        where = place_of(self._text, self._at, end)
+        return InvalidTextRepresentation(
+            "invalid input syntax for type json", detail=detail, where=where
+        )
 
     def _token_error(self, token: str) -> InvalidTextRepresentation:
-        return self._fault(f'Token "{token}" is invalid.')
+        return self._fault(f'Token "{token}" is invalid.', self._at + len(token))
 
     def _expected(self, what: str) -> InvalidTextRepresentation:
         """Return the error for the token here, or for the end of the text."""
         char = self._peek()
         if char == "":
-            return self._fault("The input string ended unexpectedly.")
+            return self._fault("The input string ended unexpectedly.", self._at)
+        start = self._at
         if char in "{}[],:":
             token = char
         elif char == '"':
-            start = self._at
             self._string()
             token = self._text[start : self._at]
         elif char.isascii() and (char.isdigit() or char == "-"):
-            start = self._at
             self._read_number()
             token = self._text[start : self._at]
         else:
@@ -478,4 +490,4 @@ class _Scanner:
             token = word.group()
             if token not in _CONSTANTS:
                 return self._token_error(token)
-        return self._fault(f'Expected {what}, but found "{token}".')
+        return self._fault(f'Expected {what}, but found "{token}".', start + len(token))

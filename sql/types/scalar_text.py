@@ -15,6 +15,7 @@ from typing import Final
 
 from sql.errors import (
     CharacterNotInRepertoire,
+    DatatypeMismatch,
     InvalidParameterValue,
     InvalidTextRepresentation,
     NumericValueOutOfRange,
@@ -497,6 +498,8 @@ def oidvector_in(text: str) -> ArrayValue:
     return vector_in(tuple(elements))
 
 
-def vector_out(value: ArrayValue) -> str:
-    """Write int2vector or oidvector."""
+def vector_out(name: str, value: ArrayValue) -> str:
+    """Write int2vector or oidvector; 42804 for an array that a cast has only called so."""
+    if len(value.dims) != 1 or None in value.elements:
+        raise DatatypeMismatch(f"array is not a valid {name}")
     return " ".join(map(str, value.elements))

@@ -154,6 +154,20 @@ def test_requests_are_counted_for_all_nodes(cluster: ClusterProcess) -> None:
         assert size > 10
 
 
+def test_statements_are_counted_and_forgotten_by_all_nodes(cluster: ClusterProcess) -> None:
+    calls = "SELECT calls FROM pg_stat_statements WHERE query = 'SELECT $1 AS anywhere'"
+    has_it = "SELECT 1 FROM pg_extension WHERE extname = 'pg_stat_statements'"
+    query(cluster.nodes[0], "CREATE EXTENSION pg_stat_statements")
+    for node in cluster.nodes:
+        wait_for(lambda node=node: query(node, has_it), SOON, "the extension")
+        query(node, "SELECT 1 AS anywhere")
+    assert [query(node, calls) for node in cluster.nodes] == [[(3,)]] * 3
+    query(cluster.nodes[1], "SELECT pg_stat_statements_reset()")
+    assert query(cluster.nodes[2], calls) == []
+    assert query(cluster.nodes[2], "SELECT dealloc FROM pg_stat_statements_info") == [(0,)]
+    query(cluster.nodes[0], "DROP EXTENSION pg_stat_statements")
+
+
 def test_a_killed_and_a_drained_node(cluster: ClusterProcess) -> None:
     """The others say what is true of it, at once; the last one left still answers."""
     leader = cluster.leader()
