@@ -74,9 +74,9 @@ def type_name_text(node: TypeName) -> str:
 
 
 def _base(node: TypeName) -> str:
-    if node.type_id:
-        return f'"type {node.type_id}"'  # ``sql.catalog.types`` puts the name there.
     modifiers = f"({','.join(map(str, node.modifiers))})" if node.modifiers else ""
+    if node.type_id:
+        return f'"type {node.type_id}"{modifiers}'  # ``sql.catalog.types`` puts the name there.
     if node.schema:
         return f"{quote_identifier(node.schema)}.{quote_identifier(node.name)}{modifiers}"
     if node.name in _ZONED:

@@ -90,7 +90,8 @@ def pinned_type(catalog: Catalog, name: TypeName) -> TypeName:
     if found is None:
         return name
     stored = stored_type_name(found)
-    return replace(stored, array_dimensions=name.array_dimensions or stored.array_dimensions)
+    dimensions = name.array_dimensions or stored.array_dimensions
+    return replace(stored, modifiers=name.modifiers, array_dimensions=dimensions)
 
 
 _PINNED: Final = re.compile(r'"type (\d+)"')

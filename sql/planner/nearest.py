@@ -175,7 +175,7 @@ def _index_source(
         for name, option in method.options.items()
     )
     identity = table.storage_id, index.id, index.index_id, options
-    dimensions = indexed.typmod if indexed.typmod >= 0 else indexed.type.typmod
+    dimensions = indexed.typmod if indexed.typmod >= 0 else getattr(indexed.type, "typmod", -1)
     return VectorSource(
         table,
         index.name,

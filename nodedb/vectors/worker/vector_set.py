@@ -61,7 +61,7 @@ class VectorSet:
         living, linked = len(self._slots), self._linked
         is_worn = len(self._places) - living > max(DEAD_MIN, living // 2)
         is_worn = is_worn or (linked is not None and linked.is_outgrown())
-        waiting = self.unlinked_count if linked else 0
+        waiting = self.unlinked_count if linked and self.unlinked_count >= LINKED_MIN else 0
         return m.GraphAnswer(living, waiting, self._byte_count, self._has_zero, is_worn)
 
     def begin_sweep(self) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.operator_classes import AccessMethod, OperatorClass, Option
-from sql.errors import FeatureNotSupported, InvalidParameterValue, ProgramLimitExceeded
+from sql.errors import InvalidParameterValue, ProgramLimitExceeded
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -30,8 +30,6 @@ _DISTANCES: Final = {
 
 
 def _check_key(method: str, key_type: SqlType, typmod: int) -> None:
-    if key_type.name == "varbit":
-        raise FeatureNotSupported(f"type not supported for {method} index")
     if typmod < 0:
         raise InvalidParameterValue("column does not have dimensions")
     most = _DIMENSIONS_MAX.get(key_type.name, typmod)
