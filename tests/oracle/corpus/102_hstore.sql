@@ -1,0 +1,93 @@
+-- hstore.
+-- @exact
+create extension hstore;
+select ''::hstore, ' b => 1 , aa=>NULL,"a b"=>"null", é=>nUlL, b=>2,'::hstore, 'a\=b=>c\,d, "q\"\\"=>""'::hstore, 'a,b=>=c, d=>,'::hstore;
+select 'a'::hstore;
+select 'a=b'::hstore;
+select 'é=>1 2'::hstore;
+select '=>1'::hstore;
+select 'a=>"1'::hstore;
+select 'a=>1\'::hstore;
+select 'a= >1'::hstore;
+select hstore_send('a=>1, bb=>NULL'), hstore_hash('a=>1, bb=>NULL'), hstore_hash(''), hstore_hash_extended('a=>é', -3);
+
+create table item (id int primary key, h hstore);
+insert into item values (1, 'a=>1, b=>2'), (2, 'a=>NULL, c=>3'), (3, ''), (4, null), (5, 'ab=>""'), (6, 'a=>b'), (7, 'b=>2, a=>1'), (8, 'a=>""'), (9, 'a=>NULL');
+select id, h -> 'a', h['b'], h -> '{{a,z},{NULL,b}}'::text[], h ? 'a', defined(h, 'a'), h ?| '{c,NULL}', h ?& '{a,NULL}', h ?& '{}' from item order by 1;
+select id, h - 'a'::text, h - '{a,c,NULL}'::text[], h - 'a=>NULL, b=>2, c=>4'::hstore, h || 'a=>9, zz=>0', slice(h, '{a,z}') from item order by 1;
+select id, h @> 'a=>NULL', h <@ 'a=>1, b=>2, c=>3', akeys(h), avals(h), %% h, %# h from item order by 1;
+select id from item order by h, id;
+-- @differs: only < and > may follow USING
+select id from item order by h using #>#, id;
+select h, count(*) from item group by h order by 1;
+select a.id, b.id from item a join item b using (h) where a.id < b.id;
+select id from item where h in ('b=>2, a=>1', '') order by 1;
+select 'a=>1'::hstore < 'a=>2';
+select min(h) from item;
+select id, e.* from item, each(h) e order by 1, 2;
+select skeys(h), svals(h), each(h) from item where id = 2;
+select array_agg(h order by id), json_agg(h order by id), jsonb_agg(h order by id) from item where id < 5;
+
+select hstore('k', null), hstore(null, 'v'), hstore('{a,b,a}', '{1,NULL,3}'::text[]), hstore('{a}'::text[], null), hstore('{{a,1},{b,2}}'::text[]), '{a,1}'::text[]::hstore, hstore('{}'::text[]);
+select hstore('{a}'::text[]);
+select hstore('{{a,1,2}}'::text[]);
+select hstore('{{{a,1}}}'::text[]);
+select hstore('{NULL,1}'::text[]);
+select hstore('{a,b}'::text[], '{1}');
+select h::json, h::jsonb, hstore_to_json_loose(h), hstore_to_jsonb_loose(h), to_jsonb(h) from (values ('t=>t, n=>-1.50e2, z=>007, q=>"a\"", e=>"", u=>NULL'::hstore), ('')) s (h);
+
+create domain small as int not null check (value < 10);
+create type part as (n int, label varchar(3), day date, sizes int[]);
+create type strict_part as (n small, label text);
+select hstore(row(1, 'x', null)), hstore((1, 'a', '2020-01-02', '{1}')::part), hstore(null::part), hstore(i) from item i where id = 1;
+select populate_record(null::part, 'n=>5, sizes=>"{1,2}", other=>1'), (1, 'a', null, null)::part #= 'label=>NULL, day=>2021-03-04', null::part #= null;
+select * from populate_record(null::part, 'label=>ab');
+select null::part #= 'label=>long';
+select null::part #= 'n=>x';
+select null::strict_part #= 'label=>x';
+select (1, 'a')::strict_part #= 'n=>11';
+select populate_record(1, 'a=>1');
+select row(1, 'a'::text) #= 'f1=>7';
+create table audit (changed hstore);
+create function note() returns trigger language plpgsql as $$begin insert into audit values (hstore(new) - hstore(old)); new := new #= hstore('id', new.id::text); return new; end$$;
+create trigger note before update on item for each row execute function note();
+update item set h['z'] = 'new', h['a'] = null where id = 1 returning h;
+update item set h['n'] = 5 where id = 4 returning h;
+update item set h[null] = 'x' where id = 1;
+update item set h['a']['b'] = 'x';
+select h['a':'b'] from item;
+select h[1], h[null] from item where id = 1;
+insert into item (id, h['k']) values (10, 'v') returning h;
+select * from audit;
+do $$declare h hstore; begin h['a'] := 'b'; h['c'] := h['a'] || '!'; raise '%', h; end$$;
+create view shown as select h['a'] as a, h -> 'b' as b from item where h @> 'b=>2';
+select pg_get_viewdef('shown'), * from shown;
+
+create table keyed (h hstore primary key, many hstore[]);
+insert into keyed values ('a=>1, b=>2', array['x=>"1,2"'::hstore, null]), ('a=>NULL', '{}');
+insert into keyed values ('b=>2, a=>1');
+select * from keyed where h = 'b=>2, a=>1';
+select h from keyed where h #># 'a=>NULL';
+copy (select * from keyed order by h) to stdout;
+
+create table tagged (id int primary key, h hstore);
+insert into tagged select n, hstore(array['k' || n % 7, 'all', repeat('long', 200) || n % 2], array[nullif(n % 3, 0)::text, (n % 50)::text, repeat('v', 900) || n % 5]) from generate_series(1, 500) n;
+insert into tagged values (0, ''), (-1, null);
+create view counts as select (select count(*) from tagged where h ? 'k1') a, (select count(*) from tagged where h ?| '{k1,k2,k,NULL}') b, (select count(*) from tagged where h ?& '{k1,all,NULL}') c, (select count(*) from tagged where h @> 'k3=>NULL') d, (select count(*) from tagged where 'all=>7, k0=>1' <@ h) e, (select count(*) from tagged where h @> '') f, (select count(*) from tagged where h ?& '{}') g, (select count(*) from tagged where h ?| '{}') h, (select count(*) from tagged where h @> hstore(repeat('long', 200) || 1, repeat('v', 900) || 3)) i;
+select * from counts;
+set enable_seqscan = off;
+create index by_gin on tagged using gin (h);
+select * from counts;
+explain (costs off) select id from tagged where h @> 'all=>7';
+update tagged set h = h - 'k1'::text where id < 100;
+select * from counts;
+drop index by_gin;
+create index on tagged using gist (h gist_hstore_ops (siglen = 0));
+create index by_gist on tagged using gist (h gist_hstore_ops (siglen = 32));
+select pg_get_indexdef('by_gist'::regclass), * from counts;
+create index by_value on tagged ((h -> 'all'));
+select count(*) from tagged where h -> 'all' = '7';
+drop view counts;
+drop index by_gist;
+drop table item, keyed, audit cascade;
+drop extension hstore;
