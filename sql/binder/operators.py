@@ -32,6 +32,8 @@ from sql.functions.registry import Function, Operator
 from sql.types.catalog import RECORD, UNKNOWN
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sql.binder.state import BindState
     from sql.span import Span
     from sql.types.base import SqlType
@@ -96,7 +98,7 @@ def _choose(
     named = state.operators.get(name.name)
     if named is None:
         named = state.operators[name.name] = catalog.operators_named(name.name)
-    if not named:
+    if not named or _is_unrivalled(builtin, named, left, right):
         return builtin
     placed = [
         (place, Candidate(each, _operand_types(each)))
@@ -109,6 +111,15 @@ def _choose(
         return best
     assert isinstance(best.routine, Operator | UserOperator)
     return best.routine
+
+
+def _is_unrivalled(
+    builtin: object, named: Sequence[UserOperator], left: SqlType | None, right: SqlType
+) -> bool:
+    """Tell whether a built-in operator matches exactly, and no user's does."""
+    if not isinstance(builtin, Operator) or builtin.left is not left or builtin.right is not right:
+        return False
+    return all(each.signature != (left.oid if left else 0, right.oid) for each in named)
 
 
 def _operand_types(operator: UserOperator) -> tuple[SqlType, ...]:

@@ -9,6 +9,7 @@ Source: PostgreSQL docs, "Type Conversion": "Operators", "Functions".
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from sql.binder.candidates import (
@@ -135,10 +136,7 @@ class Resolver:
 
     def operator_candidates(self, name: str) -> list[Candidate]:
         """List the built-in operators of a name."""
-        return [
-            Candidate(o, (o.right,) if o.left is None else (o.left, o.right))
-            for o in self.registry.operators.get(name, ())
-        ]
+        return _operator_candidates(self.registry, name)
 
     def choose_operator(
         self, candidates: list[Candidate], left: SqlType | None, right: SqlType
@@ -278,6 +276,14 @@ class Resolver:
             if found:
                 self._calls[name, call] = found
         return found
+
+
+@lru_cache(maxsize=256)
+def _operator_candidates(registry: Registry, name: str) -> list[Candidate]:
+    return [
+        Candidate(o, (o.right,) if o.left is None else (o.left, o.right))
+        for o in registry.operators.get(name, ())
+    ]
 
 
 def _keep_best(candidates: list[Candidate], score: object) -> list[Candidate]:
