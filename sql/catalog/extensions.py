@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from importlib.util import find_spec
 from typing import ClassVar, Final, NamedTuple
 
 from sql.catalog.base import DatabaseObject, Need
@@ -32,7 +31,7 @@ def module_path(name: str) -> str:
     return f"sql.extensions.{name.replace('-', '_')}"
 
 
-_KNOWN: Final = {
+EXTENSIONS: Final = {
     "btree_gin": AvailableExtension(
         "1.3", "support for indexing common datatypes in GIN", "1.0 1.1 1.2"
     ),
@@ -83,11 +82,6 @@ _KNOWN: Final = {
     "vector": AvailableExtension(
         "0.8.0", "vector data type and ivfflat and hnsw access methods", trusted=False
     ),
-}
-EXTENSIONS: Final = {
-    name: each
-    for name, each in _KNOWN.items()
-    if not each.has_module or find_spec(module_path(name))
 }
 """Besides plpgsql, which every database has."""
 
