@@ -24,6 +24,11 @@ def _define(declaration: str, body: str, strictness: str = "STRICT") -> None:
     )
 
 
+def _clamped(value: str, least: str, most: str) -> str:
+    """Write it with strict functions: LEAST, CASE or ARRAY would keep a body from being inlined."""
+    return f"float8smaller(float8larger({value}, {least}), {most})"
+
+
 _define("earth() RETURNS float8", f"{_RADIUS_METRES}::float8", strictness="")
 MODULE.script.append(
     "CREATE DOMAIN earth AS cube"
@@ -33,20 +38,20 @@ MODULE.script.append(
 )
 _define(
     "sec_to_gc(float8) RETURNS float8",
-    "2 * earth() * asin(least(greatest($1 / (2 * earth()), 0), 1))",
+    f"2 * earth() * asin({_clamped('$1 / (2 * earth())', '0', '1')})",
 )
 _define(
     "gc_to_sec(float8) RETURNS float8",
-    "2 * earth() * sin(least(greatest($1 / (2 * earth()), 0), pi() / 2))",
+    f"2 * earth() * sin({_clamped('$1 / (2 * earth())', '0', 'pi() / 2')})",
 )
 _define(
     "ll_to_earth(float8, float8) RETURNS earth",
-    "cube(ARRAY[earth() * cos(radians($1)) * cos(radians($2)),"
-    " earth() * cos(radians($1)) * sin(radians($2)), earth() * sin(radians($1))])::earth",
+    "cube(cube(cube(earth() * cos(radians($1)) * cos(radians($2))),"
+    " earth() * cos(radians($1)) * sin(radians($2))), earth() * sin(radians($1)))::earth",
 )
 _define(
     "latitude(earth) RETURNS float8",
-    "degrees(asin(least(greatest(cube_ll_coord($1, 3) / earth(), -1), 1)))",
+    f"degrees(asin({_clamped('cube_ll_coord($1, 3) / earth()', '-1', '1')}))",
 )
 _define(
     "longitude(earth) RETURNS float8", "degrees(atan2(cube_ll_coord($1, 2), cube_ll_coord($1, 1)))"

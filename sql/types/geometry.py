@@ -36,6 +36,11 @@ VERTEX_BYTES: Final = 16
 NOT_TWO_POINTS: Final = "invalid line specification: must be two distinct points"
 _NO_DIRECTION: Final = "invalid line specification: A and B cannot both be zero"
 _SPACE: Final = re.compile(r"[ \t\n\r\f\v]*")
+_NUMBER: Final = re.compile(FLOAT_PATTERN.pattern + "(?!(?<=0)x)", re.IGNORECASE)
+"""It does not end at the 0 of a hexadecimal one."""
+_PLAIN_NUMBER: Final = r"(-?[0-9]{1,30}(?:\.[0-9]{1,30})?)"
+_PLAIN_POINT: Final = re.compile(rf"\({_PLAIN_NUMBER},{_PLAIN_NUMBER}\){_SPACE.pattern}")
+"""As most points are written; these numbers cannot be out of range."""
 _COUNT: Final = struct.Struct("!i")
 
 
@@ -93,13 +98,16 @@ class _Scanner:
         return self._text.count("(", self._at) == 1 and self.accept("(")
 
     def number(self) -> float:
-        found = FLOAT_PATTERN.match(self._text, self._behind_space(self._at))
+        found = _NUMBER.match(self._text, self._behind_space(self._at))
         if found is None:
             raise self.error()
         self._at = found.end()
         return float_in(found[0])
 
     def point(self) -> Point:
+        if plain := _PLAIN_POINT.match(self._text, self._at):
+            self._at = plain.end()
+            return float(plain[1]), float(plain[2])
         is_enclosed = self.accept("(")
         x = self.number()
         self.expect(",")

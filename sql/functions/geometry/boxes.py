@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from functools import partial, reduce
 
+from sql.functions.geometry.borders import distance_to_point
 from sql.functions.geometry.lines import point_of
 from sql.functions.geometry.points import (
     Nearest,
@@ -104,10 +105,15 @@ def _edges(box: Box) -> tuple[Segment, ...]:
     )
 
 
-def _nearest_to_point(box: Box, point: Point) -> Nearest:
+@implements("close_pb(point,box)")
+def _closest_to_point(point: Point, box: Box) -> Point | None:
     if _is_in_box(point, box):
-        return 0.0, point
-    return nearest_of(nearest_to_point(edge, point) for edge in _edges(box))
+        return point
+    return point_of(nearest_of(nearest_to_point(edge, point) for edge in _edges(box)))
+
+
+def _point_distance(box: Box, point: Point) -> float:
+    return 0.0 if _is_in_box(point, box) else distance_to_point(_edges(box), point)
 
 
 @implements("inter_sb(lseg,box)")
@@ -167,8 +173,5 @@ register("box_sub(box,point)", lambda box, point: minus(box[:2], point) + minus(
 register("box_mul(box,point)", partial(_turned, times))
 register("box_div(box,point)", partial(_turned, divided))
 register("box_distance(box,box)", lambda a, b: distance(centre(a), centre(b)))
-register("close_pb(point,box)", lambda point, box: point_of(_nearest_to_point(box, point)))
-register_commuted(
-    "dist_bp(box,point)", "dist_pb(point,box)", lambda a, b: _nearest_to_point(a, b)[0]
-)
+register_commuted("dist_bp(box,point)", "dist_pb(point,box)", _point_distance)
 register_commuted("dist_bs(box,lseg)", "dist_sb(lseg,box)", _segment_distance)

@@ -2,23 +2,23 @@
 
 from collections.abc import Callable
 from functools import partial, reduce
-from itertools import chain
+from itertools import chain, starmap
 
 from sql.errors import InvalidParameterValue
 from sql.functions.context import check_buffer
+from sql.functions.geometry.borders import any_cross, distance_to_point, least_distance
 from sql.functions.geometry.boxes import bounding_box, overlaps
 from sql.functions.geometry.points import (
     TRANSFORMATIONS,
-    nearest_of,
     register_commuted,
     register_comparisons,
 )
-from sql.functions.geometry.polygons import any_cross, edges, encloses, least_distance
-from sql.functions.geometry.segments import is_on_segment, length, nearest_to_point
+from sql.functions.geometry.polygons import edges, encloses
+from sql.functions.geometry.segments import length
 from sql.functions.implementation import implements, register
 from sql.types.floats import float_add, float_divide, float_multiply, float_subtract
 from sql.types.geometry import VERTEX_BYTES
-from sql.types.plane import Path, Point, Polygon, Segment, vertices
+from sql.types.plane import Path, Point, Polygon, Segment, distance, is_equal, vertices
 
 
 def _edges(path: Path) -> list[Segment]:
@@ -67,14 +67,18 @@ def _distance(a: Path, b: Path) -> float | None:
 
 
 def _point_distance(path: Path, point: Point) -> float:
-    found = [nearest_to_point(edge, point) for edge in _edges(path)]
-    return nearest_of(found)[0] if found else 0.0
+    border = _edges(path)
+    return distance_to_point(border, point) if border else 0.0
 
 
 def _contains(path: Path, point: Point) -> bool:
     if path[0]:
         return encloses(path[1:], point)
-    return any(is_on_segment(point, edge) for edge in _edges(path))
+    detours = (
+        (float_add(distance(point, edge[:2]), distance(point, edge[2:])), length(edge))
+        for edge in _edges(path)
+    )
+    return any(starmap(is_equal, detours))
 
 
 @implements("polygon(path)")

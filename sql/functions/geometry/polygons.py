@@ -4,18 +4,17 @@ Their positions (``<<``, ``&>`` and so on) are those of their bounding boxes, wi
 """
 
 import operator
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import pairwise
 from math import isfinite
 from typing import Final
 
+from sql.functions.geometry.borders import any_cross, distance_to_point, least_distance
 from sql.functions.geometry.boxes import bounding_box, contains, overlaps
-from sql.functions.geometry.points import cross, midpoint, minus, nearest_of, register_commuted
+from sql.functions.geometry.points import cross, midpoint, minus, register_commuted
 from sql.functions.geometry.segments import (
     is_on_segment,
-    nearest_to_point,
-    nearest_to_segment,
     segment_crossing,
 )
 from sql.functions.implementation import implements, register
@@ -99,16 +98,6 @@ def _half_crossings_to_axis(start: Point, x: float) -> int | None:
     return 0
 
 
-def any_cross(some: Iterable[Segment], others: Sequence[Segment]) -> bool:
-    """Tell whether an edge of some crosses one of the others."""
-    return any(segment_crossing(one, other) for one in some for other in others)
-
-
-def least_distance(some: Iterable[Segment], others: Sequence[Segment]) -> float:
-    """Return how near two lists of edges come; neither is empty."""
-    return nearest_of(nearest_to_segment(one, other) for one in some for other in others)[0]
-
-
 @implements("poly_overlap(polygon,polygon)")
 def _overlaps(a: Polygon, b: Polygon) -> bool:
     return overlaps(bounding_box(a), bounding_box(b)) and (
@@ -187,7 +176,7 @@ def point_distance(polygon: Polygon, point: Point) -> float:
         return 0.0
     closing, *rest = edges(polygon)
     # The direction of an edge shows in the last digits.
-    return nearest_of(nearest_to_point(e, point) for e in (closing[2:] + closing[:2], *rest))[0]
+    return distance_to_point([closing[2:] + closing[:2], *rest], point)
 
 
 @implements("poly_distance(polygon,polygon)")

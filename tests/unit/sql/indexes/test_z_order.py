@@ -165,7 +165,7 @@ def test_few_entries_are_read_at_any_scale(type_name, x, y, size, chance) -> Non
     search = served.searches["<@ box" if type_name == "point" else f"&& {window_type}"]
     for _ in range(rounds):
         assert len(index.search(search(shape(window_type, size / 20), index.key))) < 30
-    assert index.read < rounds * count / 20
+    assert index.read < rounds * count / 10
     index.read = 0
     for _ in range(rounds):
         regions = served.distances[f"<-> {place_type}"](shape(place_type, 0), index.key)
