@@ -12,13 +12,18 @@ _SIZE_MAX: Final = 1e100
 """Beyond it steps may overflow, which is an error that passing over an edge would hide."""
 
 
+def margin_at(size: float) -> float:
+    """Return more than what tolerance and rounding amount to among coordinates of this size."""
+    return 4 * EPSILON + size * _ROUNDING
+
+
 def _reach(edge: Segment) -> Box:
     """Return a box around all points that may be found to be on an edge."""
     x1, y1, x2, y2 = edge
     size = abs(x1) + abs(y1) + abs(x2) + abs(y2)
     if not size < _SIZE_MAX:
         return inf, inf, -inf, -inf
-    margin = 4 * EPSILON + size * _ROUNDING
+    margin = margin_at(size)
     if x1 < x2:
         x1, x2 = x2, x1
     if y1 < y2:

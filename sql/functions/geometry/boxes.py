@@ -2,8 +2,9 @@
 
 from collections.abc import Callable
 from functools import partial, reduce
+from typing import Final
 
-from sql.functions.geometry.borders import distance_to_point
+from sql.functions.geometry.borders import distance_to_point, margin_at
 from sql.functions.geometry.lines import point_of
 from sql.functions.geometry.points import (
     Nearest,
@@ -41,6 +42,9 @@ from sql.types.plane import (
     is_less,
     lesser,
 )
+
+_EXACT_SIZE_MAX: Final = 1e8
+"""Up to here sums of distances are exact within the tolerance."""
 
 
 @implements("box(polygon)")
@@ -113,7 +117,15 @@ def _closest_to_point(point: Point, box: Box) -> Point | None:
 
 
 def _point_distance(box: Box, point: Point) -> float:
-    return 0.0 if _is_in_box(point, box) else distance_to_point(_edges(box), point)
+    if _is_in_box(point, box):
+        return 0.0
+    (right, top, left, bottom), (x, y) = box, point
+    # Where no two coordinates are close, neither tolerance nor rounding has a say.
+    gaps = abs(x - right), abs(x - left), right - left, abs(y - top), abs(y - bottom), top - bottom
+    size = sum(map(abs, box + point))
+    if size < _EXACT_SIZE_MAX and min(gaps) > margin_at(size):
+        return distance((min(max(x, left), right), min(max(y, bottom), top)), point)
+    return distance_to_point(_edges(box), point)
 
 
 @implements("inter_sb(lseg,box)")
