@@ -42,17 +42,17 @@ from sql.functions.text_search.parser import TYPE_OF
 from sql.types.catalog import INT4, INTERNAL, TSQUERY
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable
+    from collections.abc import Container, Iterable, Mapping
 
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
     from sql.ast.query import QualifiedName
     from sql.ast.text_search import TextSearchItem
 
-_NAME_INDEXES: Final = {
-    "configuration": "pg_ts_config_cfgname_index",
-    "dictionary": "pg_ts_dict_dictname_index",
-    "parser": "pg_ts_parser_prsname_index",
-    "template": "pg_ts_template_tmplname_index",
+_CATALOGS: Final = {
+    "configuration": ("pg_ts_config", "cfg"),
+    "dictionary": ("pg_ts_dict", "dict"),
+    "parser": ("pg_ts_parser", "prs"),
+    "template": ("pg_ts_template", "tmpl"),
 }
 _PARSER_FUNCTIONS: Final = {
     "start": (INTERNAL.oid, INT4.oid),
@@ -83,15 +83,23 @@ async def create_object(env: DdlEnvironment, statement: CreateTextSearchObject) 
         **fields,
     )
     if object_in(env.catalog, kind, schema_id, name) is not None:
-        raise _duplicate(_NAME_INDEXES[word])
+        catalog, prefix = _CATALOGS[word]
+        key = {f"{prefix}name": name, f"{prefix}namespace": schema_id}
+        raise _duplicate(catalog, f"{catalog}_{prefix}name_index", key)
     env.overlay.put(made)
     if isinstance(made, TextSearchDictionary):
         dictionary_of(env, made.id)  # Its template checks the options.
 
 
-def _duplicate(index: str) -> UniqueViolation:
+def _duplicate(catalog: str, index: str, key: Mapping[str, object]) -> UniqueViolation:
     """Return what PostgreSQL answers, which leaves it to its catalog's index; scripts catch it."""
-    return UniqueViolation(f'duplicate key value violates unique constraint "{index}"')
+    return UniqueViolation(
+        f'duplicate key value violates unique constraint "{index}"',
+        detail=f"Key ({', '.join(key)})=({', '.join(map(str, key.values()))}) already exists.",
+        schema="pg_catalog",
+        table=catalog,
+        constraint=index,
+    )
 
 
 def _known_items(
@@ -199,8 +207,9 @@ async def alter_mapping(env: DdlEnvironment, statement: AlterTextSearchMapping) 
             mapping[each] = [ids[1] if oid == ids[0] else oid for oid in mapping[each]]
     elif statement.action == "drop":
         _drop_mappings(env, mapping, types, if_exists=statement.if_exists)
-    elif statement.action == "add" and mapping.keys() & types.keys():
-        raise _duplicate("pg_ts_config_map_index")
+    elif statement.action == "add" and (taken := [each for each in types if each in mapping]):
+        key = {"mapcfg": found.id, "maptokentype": taken[0], "mapseqno": 1}
+        raise _duplicate("pg_ts_config_map", "pg_ts_config_map_index", key)
     else:
         mapping |= dict.fromkeys(types, ids)
     token_types = tuple(each for each in sorted(mapping) for _ in mapping[each])
