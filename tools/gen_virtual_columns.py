@@ -39,8 +39,8 @@ COLLATIONS = "('default', 'C', 'POSIX', 'ucs_basic', 'C.utf8', 'en_US', 'und-x-i
 STATIC = {
     "pg_type": f"where oid in ({KNOWN})",
     "pg_am": "",
-    "pg_opfamily": "where opfmethod in (403, 405)",
-    "pg_opclass": f"where opcmethod in (403, 405) and opcintype in ({KNOWN})",
+    "pg_opfamily": "",
+    "pg_opclass": f"where opcintype in ({KNOWN})",
     "pg_amop": f"where amopmethod in (403, 405) and amoplefttype in ({KNOWN}) and amoprighttype in ({KNOWN})",
     "pg_collation": f"where collname in {COLLATIONS}",
     "pg_language": "",

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "System Catalog Information Functions".
 
 from functools import lru_cache
 
-from sql.ast.deparse_names import quote_identifier, quotes_all
+from sql.ast.deparse_names import quote_identifier, quote_literal, quotes_all
 from sql.ast.deparse_pretty import deparse_indented
 from sql.ast.query import (
     Coalesce,
@@ -77,7 +77,7 @@ def _exclusion(context: ExecutionContext, table: Table, index: Index, *, pretty:
     if index.include:
         text += f" INCLUDE ({_column_list(table, index.include)})"
     if index.options:
-        text += " WITH (" + ", ".join(f"{name}='{value}'" for name, value in index.options) + ")"
+        text += f" WITH ({options_text(index.options)})"
     if index.predicate is not None:
         text += f" WHERE ({tree_text(index.predicate, bare=pretty)})"
     timing = _timing(deferrable=index.deferrable, deferred=index.initially_deferred)
@@ -116,6 +116,14 @@ def _key_definition(
     return None
 
 
+def options_text(options: tuple[tuple[str, str], ...]) -> str:
+    """Return parameters as definitions have them: a value is quoted unless it is a plain name."""
+    return ", ".join(
+        f"{name}={value if quote_identifier(value) == value else quote_literal(value)}"
+        for name, value in options
+    )
+
+
 def _class_text(key: IndexKey, catalog: Catalog | None) -> str:
     """Return a key's operator class with its options, "" if it goes without saying."""
     chosen = key.chosen_class
@@ -126,7 +134,7 @@ def _class_text(key: IndexKey, catalog: Catalog | None) -> str:
     home = extension.home_id if isinstance(extension, Extension) else 0
     if catalog is not None and home and home not in catalog.search_path_ids():
         name = f"{quote_identifier(catalog.schema_name(home))}.{name}"
-    options = ", ".join(f"{option}='{value}'" for option, value in chosen.options)
+    options = options_text(chosen.options)
     return f" {name} ({options})" if options else f" {name}"
 
 
@@ -191,7 +199,7 @@ def _index_definition(
     if index.nulls_not_distinct:
         text += " NULLS NOT DISTINCT"
     if index.options:
-        text += " WITH (" + ", ".join(f"{name}='{value}'" for name, value in index.options) + ")"
+        text += f" WITH ({options_text(index.options)})"
     if index.predicate is not None:
         text += f" WHERE {tree_text(index.predicate, bare=pretty)}"
     return shown(context, text)

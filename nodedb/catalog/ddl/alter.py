@@ -588,7 +588,8 @@ def _alter_index_options(
         return
     options = dict(found.definition.options)
     if isinstance(action, SetOptions):
-        options |= dict(index_options(env, found.definition.method, action.options))
+        given = dict(index_options(env, found.definition.method, action.options))
+        options = {k: v for k, v in options.items() if k not in given} | given
     else:
         options = {k: v for k, v in options.items() if k not in action.names}
     changed = msgspec.structs.replace(found.definition, options=tuple(options.items()))

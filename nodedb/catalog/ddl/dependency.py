@@ -276,6 +276,19 @@ def describe_address(
             return f"index {qualified(env, found.schema_id, index.name)}"
 
 
+def _class_used(env: DdlEnvironment, target: DropTarget) -> str:
+    """Name the operator class by which an index depends on an extension; "" for other targets."""
+    table = env.overlay.snapshot.table(target.address.id)
+    if table is None or target.because is None:
+        return ""
+    for index in table.indexes:
+        if target.address[::2] in (("index", index.index_id), ("constraint", index.constraint_id)):
+            for chosen in filter(None, (key.chosen_class for key in index.keys)):
+                if chosen.extension_id == target.because.id:
+                    return f"operator class {chosen.name} for access method {index.method}"
+    return ""
+
+
 class DropTarget(NamedTuple):
     """Something that goes, ``because`` another does; ``type_oid`` as in ``Dependent``."""
 
@@ -373,7 +386,9 @@ class DropPlan:
         assert target.because is not None, target
         if target.type_oid:
             return f"type {shown_types(self.env, target.type_oid)}"
-        return describe_address(self.env, target.because, key_as_index=True)
+        return _class_used(self.env, target) or describe_address(
+            self.env, target.because, key_as_index=True
+        )
 
     async def lock(self) -> None:
         """Lock what goes, before anything is said about it: who else drops it may be first.

@@ -14,6 +14,7 @@ def virtual_tables() -> VirtualTables:
         cluster_views,
         dependencies,
         extensions,
+        index_classes,
         information_schema,
         privileges,
         registry,
@@ -32,5 +33,5 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
-    assert text_search
+    assert all((index_classes, text_search))
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.catalog.virtual.index_classes import extension_class_oid, members_of
 from nodedb.catalog.virtual.references import (
     Reference,
     column_references,
@@ -32,6 +33,7 @@ from sql.catalog.system_oids import (
     PG_EXTENSION,
     PG_LANGUAGE,
     PG_NAMESPACE,
+    PG_OPCLASS,
     PG_PROC,
     PG_REWRITE,
     PG_TRIGGER,
@@ -109,6 +111,7 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
         case Extension():
             for member in filter(None, map(snapshot.get, subject.member_ids)):
                 yield Reference(catalog_of(member), member.id), "e", [own]
+            yield from ((Reference(*member), "e", [own]) for member in members_of(subject))
             if subject.home_id:
                 yield own, "n", [Reference(PG_NAMESPACE, subject.home_id)]
             yield own, "n", [Reference(PG_EXTENSION, each) for each in subject.required_ids]
@@ -238,6 +241,8 @@ def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
 def _index(snapshot: CatalogSnapshot, table: Table, index: Index) -> Edges:
     own = Reference(PG_CLASS, index.id)
     columns = _columns(table, (key.position for key in index.keys if key.position >= 0))
+    classes = filter(None, (extension_class_oid(key, index.method) for key in index.keys))
+    yield own, "n", [Reference(PG_OPCLASS, oid) for oid in classes]
     if index.constraint:
         constraint = Reference(PG_CONSTRAINT, index.constraint_id)
         yield own, "i", [constraint]

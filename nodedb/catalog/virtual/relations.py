@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.names import index_column_names
 from nodedb.catalog.ddl.rewrite import columns_in
+from nodedb.catalog.virtual.index_classes import class_oid, method_oid
 from nodedb.catalog.virtual.registry import Record, system_table
-from nodedb.catalog.virtual.static import default_operator_class, static_rows
+from nodedb.catalog.virtual.static import static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
 from sql.binder.exclusion import operator_oid
 from sql.catalog.descriptor import (
@@ -54,7 +55,6 @@ if TYPE_CHECKING:
     from sql.types.base import SqlType
 
 HEAP: Final = 2
-METHODS: Final = {"btree": 403, "hash": 405}
 DEFAULT_COLLATION: Final = 100
 C_COLLATION: Final = 950
 _ACTIONS: Final = {
@@ -195,7 +195,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             width = len(index.keys) + len(index.include)
             yield {
                 **_class_row(index.id, index.name, table.schema_id, table.owner, "i", width),
-                "relam": METHODS.get(index.method, 403),
+                "relam": method_oid(view, index.method),
                 "relpersistence": "t" if table.temporary_session else "p",
                 "reloptions": _reloptions(index.options),
             }
@@ -345,11 +345,19 @@ def _index_attributes(table: Table, index: Index) -> Iterator[Record]:
     parts.extend(table.columns[position].name for position in index.include)
     types = [key_type(table, key) for key in index.keys]
     types.extend(table.columns[position].type for position in index.include)
-    typmods = [-1 if key.position < 0 else table.columns[key.position].typmod for key in index.keys]
+    typmods = [
+        key.typmod if key.position < 0 else table.columns[key.position].typmod for key in index.keys
+    ]
     typmods.extend(table.columns[position].typmod for position in index.include)
     columns = zip(index_column_names(parts), types, typmods, strict=True)
     for number, (name, sql_type, typmod) in enumerate(columns, 1):
-        yield {**_attribute(index.id, name, sql_type, number), "atttypmod": typmod}
+        chosen = index.keys[number - 1].chosen_class if number <= len(index.keys) else None
+        options = tuple(map("=".join, chosen.options)) if chosen else ()
+        yield {
+            **_attribute(index.id, name, sql_type, number),
+            "atttypmod": typmod,
+            "attoptions": ArrayValue(options) if options else None,
+        }
 
 
 @system_table("pg_attrdef")
@@ -376,10 +384,6 @@ def _default_row(relation_id: int, number: int, expression: Expression) -> Recor
         "adnum": number,
         "adbin": stored_text(expression),
     }
-
-
-def _operator_class(sql_type: SqlType, method: str) -> int:
-    return default_operator_class(sql_type, METHODS.get(method, 403))
 
 
 @system_table("pg_index")
@@ -416,7 +420,10 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                     tuple(collation_of(key_type(table, key)) for key in index.keys)
                 ),
                 "indclass": vector(
-                    tuple(_operator_class(key_type(table, key), index.method) for key in index.keys)
+                    tuple(
+                        class_oid(view, key, key_type(table, key), index.method)
+                        for key in index.keys
+                    )
                 ),
                 "indoption": vector(options),
                 "indexprs": ", ".join(expressions) if expressions else None,

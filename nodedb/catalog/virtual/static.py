@@ -1,4 +1,4 @@
-"""System tables about what is built in: access methods, collations, tablespaces.
+"""System tables about what is built in: operators of classes, collations, tablespaces.
 
 Source: PostgreSQL docs, "System Catalogs"; the rows come from generated tables.
 """
@@ -62,13 +62,7 @@ def _register(table: str) -> None:
         return static_rows(table)
 
 
-for _table in (
-    "pg_am",
-    "pg_opfamily",
-    "pg_opclass",
-    "pg_amop",
-    "pg_collation",
-):
+for _table in ("pg_amop", "pg_collation"):
     _register(_table)
 
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.relations import (
-    METHODS,
     alignment_of,
     built_in_types,
     collation_of,
@@ -17,6 +16,7 @@ from nodedb.catalog.virtual.relations import (
 )
 from nodedb.catalog.virtual.static import default_operator_class, static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
+from sql.catalog.access_methods import METHOD_OIDS
 from sql.catalog.base import SUPERUSER_ID, TypeDescriptor
 from sql.catalog.descriptor import Enum
 from sql.catalog.user_types import BaseType, Domain, Range
@@ -179,7 +179,7 @@ def pg_range(view: CatalogView) -> Iterator[Record]:
 
 
 def _operator_class(subtype: SqlType, name: str) -> int:
-    method = METHODS["btree"]
+    method = METHOD_OIDS["btree"]
     for row in static_rows("pg_opclass"):
         if (row["opcmethod"], row["opcname"]) == (method, name):
             return int(row["oid"])

@@ -27,7 +27,6 @@ insert into k values (1, '{"n": 1, "t": ["x"]}'), (2, '[1,2]'), (3, null), (4, '
 insert into k (id) values (5);
 select * from k order by v nulls last, id;
 create index k_v on k (v);
--- @differs: access method gin is not supported: indexes are ordered (btree)
 create index k_gin on k using gin (v);
 select id from k where v = '[1, 2]';
 select id from k where v @> '{"n":1}';

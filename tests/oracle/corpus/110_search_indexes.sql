@@ -1,0 +1,105 @@
+-- Inverted indexes: what may be defined, how it is shown, and what is found.
+create table item (id int primary key, tags text[], doc jsonb, during int4range, net inet, n int, name varchar(20), j json);
+insert into item select i, array['t' || i % 7, 'u' || i % 10], jsonb_build_object('k', i % 5, 'l', jsonb_build_array(i % 3, 'x')), int4range(i, i + i % 9), ('10.0.' || i % 4 || '.' || i)::inet, i * 3, 'n' || i from generate_series(1, 200) i;
+create index on item using gin (tags);
+create index item_doc on item using gin (doc jsonb_path_ops) with (fastupdate = off, gin_pending_list_limit = 128);
+create index item_l on item using gin ((doc -> 'l') jsonb_ops) where n > 30;
+create index item_during on item using gist (during, net inet_ops) include (n) with (buffering = auto, fillfactor = 70);
+create index item_name on item using spgist (name);
+create index item_n on item using brin (n int4_minmax_multi_ops (values_per_range = 16), name) with (pages_per_range = 4, autosummarize = on);
+create index item_hash on item using hash (name varchar_pattern_ops);
+create index item_old on item using rtree (during);
+select indexdef from pg_indexes where tablename = 'item' order by indexname;
+select c.relname, a.amname, c.reloptions, array(select opcname || ':' || opcdefault from unnest(i.indclass) with ordinality u(oid, at) join pg_opclass o on o.oid = u.oid order by at) from pg_index i join pg_class c on c.oid = i.indexrelid join pg_am a on a.oid = c.relam where i.indrelid = 'item'::regclass order by 1;
+select attname, attoptions from pg_attribute where attrelid = 'item_n'::regclass order by attnum;
+select amname, p, pg_indexam_has_property(oid, p) from pg_am, unnest('{can_order,can_unique,can_multi_col,can_exclude,can_include,other}'::text[]) p where amtype = 'i' order by 1, 2;
+select i, p, pg_index_has_property(i::regclass, p) from unnest('{item_doc,item_during,item_name,item_n,item_hash,item_pkey}'::text[]) i, unnest('{clusterable,index_scan,bitmap_scan,backward_scan}'::text[]) p where p <> 'clusterable' order by 1, 2;
+select i, p, pg_index_column_has_property(i::regclass, 1, p) from unnest('{item_doc,item_during,item_n,item_hash}'::text[]) i, unnest('{asc,desc,nulls_first,nulls_last,orderable,distance_orderable}'::text[]) p order by 1, 2;
+
+-- What is refused.
+create unique index on item using gin (tags);
+create index on item using gin (tags) include (n);
+create index on item using spgist (name, net);
+create index on item using gist (during desc);
+create index on item using gist (during nulls first);
+create index on item using gin (n);
+create index on item using gin (j);
+create index on item using gist (net);
+create index on item using gin (doc array_ops);
+create index on item using gin (doc range_ops);
+create index on item using gin (doc nowhere.jsonb_ops);
+create index on item using gin (doc jsonb_ops (siglen = 8));
+create index on item (n int4_ops (x = 1));
+create index on item using brin (n int4_bloom_ops (false_positive_rate = 0.5));
+create index on item using brin (n int4_bloom_ops (other = 1));
+create index on item using gin (doc) with (fillfactor = 50);
+create index on item using gist (during) with (buffering = sometimes);
+create index on item using brin (n) with (pages_per_range = 0);
+create index on item using nothing (n);
+alter index item_doc set (fastupdate = on);
+alter index item_doc set (buffering = on);
+alter table item alter tags type text;
+alter table item alter doc type json;
+
+-- What is found.
+set enable_seqscan = off;
+select id from item where tags @> '{t3,u3}' order by id;
+select id from item where '{t3,u4}' <@ tags and doc @> '{"k": 4}' order by id desc;
+select count(*) from item where tags && '{t1,t2}' or doc @> '{"l": [0]}';
+select count(*) from item where tags @> '{}';
+select count(*) from item where tags @> null;
+select id from item where tags @> '{t0,u0}' or id = 3 order by id;
+select id from item where doc @? '$.l[*] ? (@ == 2)' and doc @@ '$.k == 1' order by id;
+select count(*) from item where doc -> 'l' ? 'x' and n > 30;
+select id from item where during && '[50,52)' and net << '10.0.1.0/24' order by id;
+select id from item where during @> any (array[10, 100]) order by id;
+select id from item where name ^@ 'n19' and n < 580 order by id;
+select id from item where name = 'n7';
+select t, count(id) from unnest('{t1,u1,none}'::text[]) t left join item on tags @> array[t] group by 1 order by 1;
+select a.id, b.id from item a join item b on b.during @> a.id where a.id = 77 order by 2;
+select id from item where tags @> (select tags from item where id = 5) order by id;
+select id from item a where id < 9 and exists (select from item b where b.during @> a.id + 1 and b.id < a.id) order by id;
+prepare tagged(text[]) as select count(*) from item where tags @> $1;
+execute tagged('{t1}');
+execute tagged('{t1,u2}');
+select id from item where tags @> '{t2,u2}' order by id for update;
+update item set tags = '{new}' where tags @> '{t2,u2}';
+delete from item where doc @> '{"k": 0}';
+insert into item (id, tags) values (1, '{new}') on conflict (id) do update set tags = excluded.tags;
+select id from item where tags && '{new}' order by id;
+
+-- Indexes follow their table.
+alter table item alter tags type varchar[];
+alter table item alter during type int8range using int8range(lower(during), upper(during));
+reindex table item;
+select id from item where tags && '{new}' and during && '[0,80)' order by id;
+create table copied (like item including indexes);
+select indexdef from pg_indexes where tablename = 'copied' order by indexname;
+begin;
+insert into copied select * from item;
+savepoint filled;
+truncate copied;
+select count(*) from copied where tags && '{new}';
+rollback to filled;
+create index on copied using gin ((tags || name));
+select id from copied where tags || name @> '{n72}';
+commit;
+
+-- Classes of extensions.
+create schema parts;
+create extension btree_gist schema parts;
+create extension btree_gin;
+create index item_both on item using gin (n, tags);
+create index item_near on item using gist (n);
+create index on item using gist (name gist_text_ops);
+create index item_text on item using gist (name parts.gist_text_ops);
+select indexdef from pg_indexes where indexname in ('item_both', 'item_near', 'item_text') order by 1;
+select o.opcname, o.opcnamespace::regnamespace, o.opcintype::regtype, o.opcdefault, f.opfname from pg_index i join pg_opclass o on o.oid = i.indclass[0] join pg_opfamily f on f.oid = o.opcfamily where indexrelid in ('item_both'::regclass, 'item_near'::regclass) order by 1;
+select id from item order by n operator(parts.<->) 100, id limit 4;
+select id from item where n <> 99 and tags && '{t5}' order by n operator(parts.<->) 100, id limit 3;
+select date '2020-01-01' operator(parts.<->) date '2020-03-01', time '10:00' operator(parts.<->) time '11:30', timestamp '2020-01-01' operator(parts.<->) timestamp '2020-01-03 04:00', 1.5::float8 operator(parts.<->) 4;
+select 32767::int2 operator(parts.<->) (-1)::int2;
+drop extension btree_gin;
+drop extension btree_gin cascade;
+alter table item alter n type int8;
+select count(*) from pg_indexes where tablename = 'item';
