@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nodedb.context.prepared import parameter_place
 from sql.errors import CharacterNotInRepertoire
 from sql.functions.long_text import copied, decoded
 from sql.types.catalog import TEXT, VARCHAR
@@ -19,14 +20,14 @@ if TYPE_CHECKING:
 
 def decode_long(
     prepared: PreparedStatement,
-    portal: str,
     values: Sequence[bytes | memoryview | None],
     formats: Sequence[int],
     context: FormatContext,
+    portal: str,
 ) -> tuple[Datum, ...]:
     """Do as ``PreparedStatement.decode``."""
     short = [None if isinstance(value, memoryview) else value for value in values]
-    datums = list(prepared.decode(short, formats, context))
+    datums = list(prepared.decode(short, formats, context, portal))
     for index, value in enumerate(values):
         if not isinstance(value, memoryview):
             continue
@@ -42,9 +43,3 @@ def decode_long(
             raise
         datums[index] = text_input(kind, context)(text, -1)
     return tuple(datums)
-
-
-def parameter_place(portal: str, number: int) -> str:
-    """Return how an error says which parameter it is about."""
-    named = f'portal "{portal}"' if portal else "unnamed portal"
-    return f"{named} parameter ${number}"

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sql.errors import CharacterNotInRepertoire, ProtocolViolation
+from sql.errors import CharacterNotInRepertoire, ProtocolViolation, SqlError
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import INT2, INT4, INT8, TEXT, type_by_oid
 from sql.types.io import FormatContext, binary_input, text_input
@@ -98,10 +98,40 @@ class PreparedStatement:
         return carried
 
     def decode(
-        self, values: Sequence[bytes | None], formats: Sequence[int], context: FormatContext
+        self,
+        values: Sequence[bytes | None],
+        formats: Sequence[int],
+        context: FormatContext,
+        portal: str = "",
     ) -> tuple[Datum, ...]:
         """Turn bound values into datums. Errors: 08P01 wrong count, 22P02, 22P03, 22021."""
-        return self.decoder(len(values), formats, context)(values)
+        try:
+            return self.decoder(len(values), formats, context)(values)
+        except SqlError as error:
+            if error.sqlstate.startswith("22"):
+                self._name_parameter(error, values, formats, context, portal)
+            raise
+
+    def _name_parameter(
+        self,
+        error: SqlError,
+        values: Sequence[bytes | None],
+        formats: Sequence[int],
+        context: FormatContext,
+        portal: str,
+    ) -> None:
+        """Read the values again one by one: the quick way does not say which one is wrong."""
+        for index, (value, kind) in enumerate(zip(values, self.parameter_types, strict=True)):
+            code = formats[index if len(formats) > 1 else 0] if formats else 0
+            try:
+                _make_decoder((kind,), (code,), context)((value,))
+            except SqlError as again:
+                if again.sqlstate != error.sqlstate:
+                    raise  # The statement was ended meanwhile.
+                is_text = not code and not isinstance(error, CharacterNotInRepertoire)
+                shown = " = '...'" if value else " = ''"
+                error.add_context(parameter_place(portal, index + 1) + shown * is_text)
+                return
 
     def decoder(
         self, count: int, formats: Sequence[int], context: FormatContext
@@ -122,6 +152,12 @@ class PreparedStatement:
                 _make_decoder(self.parameter_types, formats, context),
             )
         return cached[2]
+
+
+def parameter_place(portal: str, number: int) -> str:
+    """Return how an error says which parameter it is about."""
+    named = f'portal "{portal}"' if portal else "unnamed portal"
+    return f"{named} parameter ${number}"
 
 
 def _make_decoder(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.context.long_parameters import parameter_place
+from nodedb.context.prepared import parameter_place
 from nodedb.pgwire import message as m
 from nodedb.pgwire.binary_texts import Convert, binary_converter
 from nodedb.pgwire.rows import BINARY_FORMAT, FORMAT_CODES, TEXT_FORMAT

@@ -344,8 +344,10 @@ class Session:
                 pass
         decode: Callable[..., tuple[Datum, ...]] = prepared.decode
         if memoryview in map(type, parameters):
-            decode = partial(decode_long, prepared, portal)
-        values = self_contained(decode, parameters, parameter_formats, self._settings.format)
+            decode = partial(decode_long, prepared)
+        values = self_contained(
+            decode, parameters, parameter_formats, self._settings.format, portal
+        )
         if prepared.plan is None:
             prepared.columns = columns_of(session, prepared)
         made = Portal(portal, prepared, values, _spread(result_formats, prepared.columns))
