@@ -19,6 +19,8 @@ from sql.extensions.ltree.paths import (
 )
 from sql.extensions.ltree.words import Word, read_word
 
+_SHORT_CHARACTERS_MAX: Final = 500
+_OPEN_LEVELS_MAX: Final = 2
 _COUNT: Final = re.compile(r"\{(?:(?=[0-9,])([0-9]*)(?:(,)([0-9]*))?(\})?)?")
 
 
@@ -116,7 +118,32 @@ def _limit(which: str, count: re.Match[str], group: int) -> int:
 
 
 def matches(path: str, query: str) -> bool:
-    """Tell whether a path fits a pattern, in a time of at most levels times labels."""
+    """Tell whether a path fits a pattern."""
+    if len(path) <= _SHORT_CHARACTERS_MAX and len(query) <= _SHORT_CHARACTERS_MAX:
+        regex = _as_regex(query)
+        if regex is not None:
+            return regex.fullmatch(path and path + ".") is not None
+    return _follows(path, query)
+
+
+@lru_cache(maxsize=256)
+def _as_regex(query: str) -> re.Pattern[str] | None:
+    """Translate a pattern that needs little going back, for labels with a dot behind each."""
+    levels = levels_of(query)
+    if sum(level.low < level.high for level in levels) > _OPEN_LEVELS_MAX:
+        return None
+    text = ""
+    for words, is_negated, low, high, _ in levels:
+        if any(word.modifiers not in ("", "*") for word in words):
+            return None
+        choice = "|".join([word.text + ("" if word.modifiers else r"\.") for word in words])
+        test = choice and f"(?{'!' if is_negated else '='}{choice})"
+        text += rf"(?:{test}[^.]++\.){{{low},{high}}}"
+    return re.compile(text)
+
+
+def _follows(path: str, query: str) -> bool:
+    """Follow all ways through a pattern at once, in a time of at most levels times labels."""
     labels = labels_of(path)
     count = len(labels)
     reached = [0]  # How many labels the levels so far may have taken, ascending.

@@ -222,3 +222,9 @@ def test_deep_queries_need_no_stack() -> None:
     searches = class_named("intarray", "gin__int_ops").searches
     assert searches["@@ query_int"](deep, KEY) == EVERYTHING
     assert searches["&& _int4"](ArrayValue(()), KEY) == Exact(NOTHING)
+
+
+def test_many_stars_are_matched_without_going_back() -> None:
+    path = ".".join("a" * 300)
+    assert not matches(path, "*.a." * 40 + "b")
+    assert matches(path + ".b", "*.a." * 40 + "b")
