@@ -32,6 +32,9 @@ def module_path(name: str) -> str:
 
 
 EXTENSIONS: Final = {
+    "bloom": AvailableExtension(
+        "1.0", "bloom access method - signature file based index", trusted=False
+    ),
     "btree_gin": AvailableExtension(
         "1.3", "support for indexing common datatypes in GIN", "1.0 1.1 1.2"
     ),
