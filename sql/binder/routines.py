@@ -25,7 +25,7 @@ from sql.binder.polymorphism import POLYMORPHIC
 from sql.binder.user_calls import instantiate
 from sql.binder.user_routines import check_schema, on_path, parameter_form
 from sql.catalog.routines import Routine
-from sql.catalog.types import find_built_in_type, find_user_type
+from sql.catalog.types import find_built_in_type, find_user_type, is_shared_type_name
 from sql.catalog.user_types import Multirange, Range
 from sql.errors import (
     AmbiguousFunction,
@@ -46,6 +46,7 @@ from sql.types.catalog import (
     UNKNOWN,
     VOID,
     is_row,
+    type_by_oid,
 )
 
 if TYPE_CHECKING:
@@ -186,14 +187,30 @@ def _best(
     state: BindState, node: FunctionCall, candidates: list[Candidate], actual: tuple[SqlType, ...]
 ) -> Candidate | SqlType | Literal["ambiguous"] | None:
     exact = next((c for c in candidates if c.types == actual), None)
-    if exact is None and len(actual) == 1 and not (any(node.arg_names) or node.routine_id):
-        schema, name = _schema_of(node), node.name[-1]
-        target = find_built_in_type(state.catalog, name, schema)
-        target = target or find_user_type(state.catalog, name, schema)
-        if target is not None and not node.variadic and _is_function_cast(state, actual[0], target):
+    if exact is None and len(actual) == 1 and not (any(node.arg_names) or node.variadic):
+        target = _cast_target(state, node, actual[0])
+        if target is not None:
             return target
     found = exact or state.resolver.choose(candidates, actual)
     return "ambiguous" if isinstance(found, Candidate) and found.is_ambiguous else found
+
+
+def _cast_target(state: BindState, node: FunctionCall, source: SqlType) -> SqlType | None:
+    """Return the type that ``name(value)`` is a cast to, if it is one."""
+    schema, name, catalog = _schema_of(node), node.name[-1], state.catalog
+    is_shared = is_shared_type_name(name)
+    if node.routine_id:
+        target = type_by_oid(node.routine_id) if is_shared else None
+    elif is_shared and state.is_stored:
+        # Not pinned, so it was stored before there was a built-in type of this name.
+        target = find_user_type(catalog, name, schema) or find_built_in_type(catalog, name, schema)
+    else:
+        target = find_built_in_type(catalog, name, schema) or find_user_type(catalog, name, schema)
+    if target is None or not _is_function_cast(state, source, target):
+        return None
+    if is_shared:
+        state.note_pin(node.name, target.oid)
+    return target
 
 
 def _is_function_cast(state: BindState, source: SqlType, target: SqlType) -> bool:

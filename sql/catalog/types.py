@@ -46,6 +46,12 @@ def _may_be_hidden(built_in: SqlType) -> bool:
     return (built_in.element or built_in).category == "G"
 
 
+def is_shared_type_name(name: str) -> bool:
+    """Tell whether a name means a built-in type or a user's, according to the search path."""
+    found = type_by_name(name)
+    return found is not None and found.element is None and _may_be_hidden(found)
+
+
 def find_user_type(catalog: Catalog, name: str, schema: str = "") -> SqlType | None:
     """Find a type in a schema or along the search path; ``_name`` is the type of its arrays."""
     found = _named(catalog, name, schema)
