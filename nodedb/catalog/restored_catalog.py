@@ -39,6 +39,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.routines import UserCast
+from sql.catalog.text_search import DEFAULT_PARSER_ID, TextSearchConfiguration, TextSearchDictionary
 from sql.catalog.trees import tree_needs
 from sql.catalog.user_types import Domain, Range
 from sql.errors import (
@@ -142,9 +143,10 @@ class RestoredCatalog:
         return [database, schema, *(self._staged(old, schema.id) for old in saved)]
 
     def _staged_objects(self) -> list[AnyDescriptor]:
-        """Return the tables, and all that defines a type: rows are stored and ordered by them."""
+        """Return the tables, and what their rows are stored and ordered by, or may name."""
         found = contents(self._saved, *self._databases)
-        return [item for item in found if isinstance(item, Table | View | TypeDescriptor)]
+        kinds = Table, View, TypeDescriptor, TextSearchConfiguration, TextSearchDictionary
+        return [item for item in found if isinstance(item, kinds)]
 
     def _staged(self, old: AnyDescriptor, schema_id: int) -> AnyDescriptor:
         match old:
@@ -159,6 +161,10 @@ class RestoredCatalog:
                 old = replace(old, default=None, checks=())
             case Range():
                 old = replace(old, difference_oid=0)
+            case TextSearchConfiguration():
+                old = replace(old, parser_id=DEFAULT_PARSER_ID)
+            case TextSearchDictionary():
+                old = replace(old, template_id=0)
             case _:
                 pass
         new = renumbered(replace(old, owner=SUPERUSER_ID, acl=None), self.id_of)

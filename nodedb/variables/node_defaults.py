@@ -16,4 +16,6 @@ def session_defaults(config: NodeConfig, memory: NodeMemory, sql_port: int) -> d
     """Return what follows from the node's memory, what the operator has set, and its facts."""
     given = {k: v for k, v in config.variables.items() if k.lower() in BY_NAME}
     bytes_max = f"{memory.transaction_bytes // 1024}kB"
-    return {"max_transaction_bytes": bytes_max, **given, **node_facts(config, sql_port)}
+    # As initdb writes it into PostgreSQL's configuration.
+    own = {"max_transaction_bytes": bytes_max, "default_text_search_config": "pg_catalog.english"}
+    return {**own, **given, **node_facts(config, sql_port)}

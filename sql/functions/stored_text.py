@@ -57,7 +57,9 @@ _NAMED_BY_OID: Final = re.compile(
     r'"type (?P<type>\d{3,})"|"routine (?P<routine>\d{5,})"'
     r'|"field (?P<place>\d+) of (?P<row>\d+)"'
     r'|OPERATOR\("operator (?P<operator>\d+)"\.[^)]+\)'
-    rf"""|'(?P<oid>\d+)'(?=::"?(?P<reg>reg(class|type|proc(edure)?|oper(ator)?))\b)|{_QUOTED}"""
+    r"|'(?P<oid>\d+)'"
+    r"""(?=::"?(?P<reg>reg(class|type|proc(edure)?|oper(ator)?|config|dictionary))\b)"""
+    rf"|{_QUOTED}"
 )
 _MOMENT_TYPES: Final = {each.display_name: each for each in (DATE, TIMESTAMP, TIMESTAMPTZ)}
 _MOMENT: Final = re.compile(

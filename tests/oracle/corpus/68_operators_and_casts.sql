@@ -486,7 +486,6 @@ select 'abc'::text <> 'b%'::text;
 select 'abc'::text = 'b%'::text;
 select 'abc'::text > 'b%'::text;
 select 'abc'::text >= 'b%'::text;
--- @differs: text search is not supported
 select 'abc'::text @@ 'b%'::text;
 select 'abc'::text ^@ 'b%'::text;
 select 'abc'::text || 'b%'::text;
