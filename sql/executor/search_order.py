@@ -9,6 +9,7 @@ from __future__ import annotations
 from heapq import heappop, heappush
 from itertools import count
 from math import inf, isnan
+from operator import le, lt
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.catalog.tokens import Between
@@ -111,6 +112,7 @@ class DistanceScanNode(SearchScanNode):
         meter, numbers, is_last = RowMeter(context), count(), False
         try:
             while not is_last:
+                least = regions.bound
                 near = await regions.read_next()
                 is_last = near is None
                 if found.pointers is not None:
@@ -127,6 +129,11 @@ class DistanceScanNode(SearchScanNode):
                         sort_keys = await called(order.sort_keys, rows, context)
                         for row, keys in zip(rows, sort_keys, strict=True):
                             heappush(waiting, (self._number(keys[0]), next(numbers), row, keys))
+                        # Without further sort keys, a LIMIT need not wait for all of a tie.
+                        if len(order.specs) == 1 and not is_last:
+                            rows = self._ready(waiting, least, is_within=le)
+                            if rows and (given := await self.staged(rows, context)):
+                                yield given
                         await context.checkpoint()
                 finally:
                     close_generator(batches)
@@ -142,11 +149,14 @@ class DistanceScanNode(SearchScanNode):
         return inf if isnan(number) else number
 
     def _ready(
-        self, waiting: list[tuple[Any, int, Row, tuple[Datum, ...]]], bound: float | None
+        self,
+        waiting: list[tuple[Any, int, Row, tuple[Datum, ...]]],
+        bound: float | None,
+        is_within: Callable[[Any, Any], bool] = lt,
     ) -> list[Row]:
         """Take the rows that are nearer than a bound, None: all; in their order."""
         ready = waiting if bound is None else []
-        while bound is not None and waiting and waiting[0][0] < bound:
+        while bound is not None and waiting and is_within(waiting[0][0], bound):
             ready.append(heappop(waiting))
         positions = sorted_positions([each[3] for each in ready], self._order.specs)
         return [ready[at][2] for at in positions]

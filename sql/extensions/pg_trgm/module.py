@@ -14,6 +14,7 @@ from sql.extensions.pg_trgm.similarity import (
     WORD_SIMILARITY,
     Measure,
     distance,
+    similarity_to,
 )
 from sql.extensions.pg_trgm.trigrams import shown
 from sql.functions.context import ExecutionContext
@@ -43,6 +44,11 @@ def _set_limit(context: ExecutionContext, limit: float) -> float:
     return _show_limit(context)
 
 
+def _distance_to(_context: ExecutionContext, sought: str) -> Callable[[str], float]:
+    compare = similarity_to(sought)
+    return lambda text: distance(compare(text))
+
+
 def _add_operators(measure: Measure, infix: str, signs: str, commutators: str) -> None:
     """Add the test and the distance; the ``_commutator`` ones have the sought text second."""
     is_swapped = bool(infix)
@@ -63,6 +69,8 @@ def _add_operators(measure: Measure, infix: str, signs: str, commutators: str) -
         return distance(measure.of(right, left) if is_swapped else measure.of(left, right))
 
     prepares(test, 1 if is_swapped or measure is SIMILARITY else 0)(test_for)
+    if measure is SIMILARITY:
+        prepares(apart, 1)(_distance_to)
     MODULE.operator("text", sign, "text", test_name, f"COMMUTATOR = {commutator}, {_MATCHING}")
     MODULE.operator(
         "text", distance_sign, "text", distance_name, f"COMMUTATOR = {distance_commutator}"

@@ -44,11 +44,13 @@ class Measure(NamedTuple):
         return float(get_setting(self.setting) or self.default_threshold)
 
 
+@lru_cache(maxsize=4096)
 def share(common: int, total: int) -> float:
     """Return a similarity as SQL sees it, and as thresholds are compared with it."""
     return to_float4(common / total) if common else 0.0
 
 
+@lru_cache(maxsize=4096)
 def distance(similarity: float) -> float:
     """Return what the distance operators make of a similarity."""
     return to_float4(1.0 - similarity)
@@ -68,17 +70,22 @@ def _of_wholes(left: str, right: str) -> float:
     return share(common, len(first) + len(second) - common)
 
 
-def _test_of_wholes(sought: str, threshold: float) -> Callable[[str], bool]:
+def similarity_to(sought: str) -> Callable[[str], float]:
+    """Return what compares many texts with one, each as a whole."""
     wanted = kept_trigrams(sought)
     count = len(wanted)
-    least = least_common(count, threshold)
 
-    def test(text: str) -> bool:
+    def compare(text: str) -> float:
         found = trigrams(text)
         common = len(wanted & found)
-        return common >= least and share(common, count + len(found) - common) >= threshold
+        return share(common, count + len(found) - common)
 
-    return test
+    return compare
+
+
+def _test_of_wholes(sought: str, threshold: float) -> Callable[[str], bool]:
+    compare = similarity_to(sought)
+    return lambda text: compare(text) >= threshold
 
 
 def _of_stretch(sought: str, text: str) -> float:
