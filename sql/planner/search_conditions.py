@@ -117,6 +117,8 @@ class InvertedKeys:
             for key in self._keys:
                 found = key.operator_class
                 takes = _OPERATORS_OF.get(found.type, found.type) in type_names(left_type)
+                # A class of int4[] may serve an operator over all arrays.
+                takes = takes or (left_type is right_type and left_type.kind == "p")
                 if not takes or not same_expression(est.unlabelled(left), key.expression):
                     continue
                 known = found.distances if is_order else found.searches
