@@ -335,7 +335,7 @@ def vector_recv(
 ) -> ArrayValue:
     """Read an int2vector or an oidvector; as in PostgreSQL not an empty one."""
     value = array_recv(data, element_oid, element_recv)
-    if len(value.dims) != 1:
+    if value.lower_bounds != (0,):
         raise InvalidBinaryRepresentation(f"invalid {name} data")
     return vector_in(value.elements)
 

@@ -12,7 +12,7 @@ from cryptography.hazmat.decrepit.ciphers.modes import CFB
 from cryptography.hazmat.primitives.ciphers import Cipher
 
 from sql.extensions.pgcrypto.ciphers import ALGORITHMS
-from sql.extensions.pgcrypto.packets import Reader, failure
+from sql.extensions.pgcrypto.packets import PacketReader, failure
 from sql.extensions.pgcrypto.steps import PIECE_BYTES, in_pieces
 
 UNSUPPORTED_CIPHER: Final = "Unsupported cipher algorithm"
@@ -72,7 +72,7 @@ class StringToKey(NamedTuple):
     coded_count: int
 
     @classmethod
-    def read(cls, reader: Reader) -> StringToKey:
+    def read(cls, reader: PacketReader) -> StringToKey:
         """Read its specifier."""
         mode, digest = reader.take(2)
         if mode not in (SIMPLE, SALTED, ITERATED):

@@ -46,7 +46,7 @@ _NAME: Final = re.compile(r"(\w+?)(?:-(cbc|ecb)|(?:(?<=^bf)|(?<=^blowfish))-(cfb
 
 
 class _Method(NamedTuple):
-    cipher: Cipher[modes.Mode]
+    cipher: Cipher[modes.ECB | modes.CBC | CFB]
     padding: PKCS7 | None
 
 

@@ -107,7 +107,7 @@ def _decrypt(
     context: ExecutionContext, data: bytes, key: str | bytes, *more: str, is_text: bool
 ) -> str | bytes:
     """Decrypt by a password, or by a secret key, which its own password follows."""
-    secret: bytes | keys.Key
+    secret: bytes | keys.PgpKey
     if isinstance(key, str):
         options, secret = parse_options("".join(more)), _password(key)
     else:

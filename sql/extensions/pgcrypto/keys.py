@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 
 from sql.extensions.pgcrypto import packets
 from sql.extensions.pgcrypto.algorithms import StringToKey, cipher_of
-from sql.extensions.pgcrypto.packets import Reader, failure, long_number, read_packets
+from sql.extensions.pgcrypto.packets import PacketReader, failure, long_number, read_packets
 
 ANY_KEY: Final = bytes(8)
 """In place of a recipient's id."""
@@ -55,7 +55,7 @@ def checksum(data: bytes) -> bytes:
     return (sum(data) & 0xFFFF).to_bytes(2)
 
 
-class Key(NamedTuple):
+class PgpKey(NamedTuple):
     """RSA has ``n, e`` and ``d, p, q, u``; Elgamal has ``p, g, y`` and ``x``."""
 
     id: bytes
@@ -91,7 +91,7 @@ class Key(NamedTuple):
         masked = padded * pow(power, exponent, prime) % prime
         return long_number(pow(generator, exponent, prime)) + long_number(masked)
 
-    def decrypt(self, numbers: Reader) -> bytes:
+    def decrypt(self, numbers: PacketReader) -> bytes:
         """Undo ``encrypt``; with a wrong key that may give other bytes instead of an error."""
         first = numbers.long_number()
         try:
@@ -117,7 +117,7 @@ class Key(NamedTuple):
         return numbers.private_key(unsafe_skip_rsa_key_validation=True)
 
 
-def read_key(data: bytes, *, is_secret: bool = False, password: bytes | None = None) -> Key:
+def read_key(data: bytes, *, is_secret: bool = False, password: bytes | None = None) -> PgpKey:
     """Return the subkey for encryption out of an exported key; 39000."""
     found, has_primary = None, False
     for tag, body in read_packets(data):
@@ -144,7 +144,7 @@ def read_key(data: bytes, *, is_secret: bool = False, password: bytes | None = N
     return found
 
 
-def _public_part(body: Reader) -> Key:
+def _public_part(body: PacketReader) -> PgpKey:
     if body.number() != 4:
         raise failure("Only V4 key packets are supported")
     body.take(4)  # When it was made.
@@ -153,10 +153,10 @@ def _public_part(body: Reader) -> Key:
         raise failure("Unknown public-key encryption algorithm")
     numbers = tuple(body.long_number() for _ in range(_NUMBER_COUNTS[algorithm][0]))
     fingerprint = _sha1(b"\x99" + body.offset.to_bytes(2) + body.data[: body.offset])
-    return Key(fingerprint[-8:], algorithm, numbers)
+    return PgpKey(fingerprint[-8:], algorithm, numbers)
 
 
-def _secret_numbers(body: Reader, algorithm: int, password: bytes | None) -> tuple[int, ...]:
+def _secret_numbers(body: PacketReader, algorithm: int, password: bytes | None) -> tuple[int, ...]:
     protection = body.number()
     if protection in (_WITH_SHA1, _WITH_SUM):
         if password is None:
@@ -165,7 +165,7 @@ def _secret_numbers(body: Reader, algorithm: int, password: bytes | None) -> tup
         cipher = cipher_of(number)
         initial = body.take(cipher.block_bytes)
         key = derivation.key(password, cipher.key_bytes)
-        body = Reader(cipher.decrypt(key, body.rest(), initial))
+        body = PacketReader(cipher.decrypt(key, body.rest(), initial))
     elif protection:
         raise failure(_CORRUPT_KEY)
     start = body.offset

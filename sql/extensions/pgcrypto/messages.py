@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Final
 
 from sql.extensions.pgcrypto import algorithms, packets
 from sql.extensions.pgcrypto.algorithms import StringToKey, cipher_of, hashed_bytes
-from sql.extensions.pgcrypto.keys import ANY_KEY, WRONG_KEY, Key, checksum
-from sql.extensions.pgcrypto.packets import Reader, failure, packet, read_packets
+from sql.extensions.pgcrypto.keys import ANY_KEY, WRONG_KEY, PgpKey, checksum
+from sql.extensions.pgcrypto.packets import PacketReader, failure, packet, read_packets
 from sql.extensions.pgcrypto.steps import PIECE_BYTES, in_pieces, pieces
 from sql.functions.context import check_buffer
 
@@ -41,11 +41,11 @@ _UNSUPPORTED_COMPRESSION: Final = "Unsupported compression algorithm"
 _CORRUPT: Final = "Wrong key or corrupt data"
 
 
-def encrypt(data: bytes, recipient: bytes | Key, options: PgpOptions, *, is_text: bool) -> bytes:
+def encrypt(data: bytes, recipient: bytes | PgpKey, options: PgpOptions, *, is_text: bool) -> bytes:
     """Return a message for a password or a key."""
     cipher = cipher_of(options.cipher_algo)
     key = secrets.token_bytes(cipher.key_bytes)
-    if isinstance(recipient, Key):
+    if isinstance(recipient, PgpKey):
         numbers = recipient.encrypt(bytes([options.cipher_algo]) + key + checksum(key))
         body = b"\3" + recipient.id + bytes([recipient.algorithm]) + numbers
         head = packet(packets.PUBLIC_SESSION_KEY, body)
@@ -103,7 +103,7 @@ def _code(plain: bytes) -> bytes:
 
 def decrypt(
     message: bytes,
-    secret: bytes | Key,
+    secret: bytes | PgpKey,
     options: PgpOptions,
     check_memory: Callable[[int], None],
     *,
@@ -113,7 +113,7 @@ def decrypt(
     found: Findings = {}
     key = content = None
     for tag, body in read_packets(message):
-        if tag == packets.PUBLIC_SESSION_KEY and isinstance(secret, Key):
+        if tag == packets.PUBLIC_SESSION_KEY and isinstance(secret, PgpKey):
             key = _public_session_key(body, secret, found) or key
         elif tag == packets.SYMMETRIC_SESSION_KEY and isinstance(secret, bytes):
             key = key or _password_session_key(body, secret, found)
@@ -141,7 +141,7 @@ def decrypt(
     return data.replace(b"\r\n", b"\n") if is_text and options.convert_crlf else data, found
 
 
-def _public_session_key(body: Reader, secret: Key, found: Findings) -> bytes | None:
+def _public_session_key(body: PacketReader, secret: PgpKey, found: Findings) -> bytes | None:
     """Return the key of the data, None if the packet is for someone else."""
     if body.number() != 3:
         raise failure()
@@ -159,7 +159,7 @@ def _public_session_key(body: Reader, secret: Key, found: Findings) -> bytes | N
     return key
 
 
-def _password_session_key(body: Reader, password: bytes, found: Findings) -> bytes:
+def _password_session_key(body: PacketReader, password: bytes, found: Findings) -> bytes:
     if body.number() != 4:
         raise failure()
     number, derivation = body.number(), StringToKey.read(body)
@@ -181,7 +181,7 @@ def _password_session_key(body: Reader, password: bytes, found: Findings) -> byt
     return plain[1:]
 
 
-def _decrypted(body: Reader, key: bytes, found: Findings) -> bytes:
+def _decrypted(body: PacketReader, key: bytes, found: Findings) -> bytes:
     """Return the packets inside the encrypted one."""
     cipher = cipher_of(found["cipher_algo"])
     prefix_bytes = cipher.block_bytes + 2
@@ -200,7 +200,7 @@ def _decrypted(body: Reader, key: bytes, found: Findings) -> bytes:
     return plain[prefix_bytes:]
 
 
-def _only_packet(data: bytes) -> tuple[int, Reader]:
+def _only_packet(data: bytes) -> tuple[int, PacketReader]:
     inner = read_packets(data)
     first = next(inner, None)
     if first is None or next(inner, None) is not None:

@@ -38,7 +38,7 @@ def failure(message: str = "Wrong key or corrupt data") -> ExternalRoutineInvoca
     return ExternalRoutineInvocationException(message)
 
 
-class Reader:
+class PacketReader:
     """Reads bytes from their beginning; 39000 beyond their end."""
 
     def __init__(self, data: bytes) -> None:
@@ -76,22 +76,22 @@ def long_number(number: int) -> bytes:
     return bit_count.to_bytes(2) + number.to_bytes((bit_count + 7) // 8)
 
 
-def read_packets(data: bytes) -> Iterator[tuple[int, Reader]]:
+def read_packets(data: bytes) -> Iterator[tuple[int, PacketReader]]:
     """Give the tag and the body of each packet."""
-    reader = Reader(data)
+    reader = PacketReader(data)
     while not reader.is_at_end:
         first = reader.number()
         if not first & 0x80:
             raise failure()
         if first & 0x40:
-            yield first & 0x3F, Reader(b"".join(_parts(reader)))
+            yield first & 0x3F, PacketReader(b"".join(_parts(reader)))
         else:
             size = first & 3
             body = reader.rest() if size == 3 else reader.take(reader.number(1 << size))
-            yield first >> 2 & 0x0F, Reader(body)
+            yield first >> 2 & 0x0F, PacketReader(body)
 
 
-def _parts(reader: Reader) -> Iterator[bytes]:
+def _parts(reader: PacketReader) -> Iterator[bytes]:
     while 224 <= (length := reader.number()) < 255:
         yield reader.take(1 << (length & 0x1F))
     if length == 255:
