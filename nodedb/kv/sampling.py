@@ -93,6 +93,7 @@ def sample_range(
     reservoir: Reservoir,
     random_source: random.Random,
     is_row: Callable[[bytes], bool],
+    strata_max: int = STRATA,
 ) -> Generator[None, None, float]:
     """Offer rows of [start, end) to the reservoir; returns how many there are, about.
 
@@ -115,10 +116,10 @@ def sample_range(
             count += len(rows)
             yield
         waiting = []
-        if strata and len(strata) < STRATA:
+        if strata and len(strata) < strata_max:
             waiting = _halves(space, heappop(strata)[1])
         yield
-    descents = max(DESCENTS_MIN, 2 * reservoir.rows_max // (STRATA * BLOCK_ROWS))
+    descents = max(DESCENTS_MIN, 2 * reservoir.rows_max // (strata_max * BLOCK_ROWS))
     for _, stratum in strata:
         reservoir.is_complete = False
         found: dict[bytes, tuple[float, list[bytes]]] = {}

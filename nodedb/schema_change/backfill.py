@@ -38,8 +38,11 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.executor.store import TableAccess
 
-TOKEN_ENTRIES_MAX: Final = 8192
-"""A batch of an inverted index ends with the row that brings it to so many entries."""
+TOKEN_ENTRIES_MAX: Final = 7000
+"""A batch of an inverted index ends with the row that brings it to so many entries.
+
+Below ``nodedb.txn.transaction.LARGE_KEYS``: a small buffer is the quicker one.
+"""
 
 
 class Contended(NamedTuple):
@@ -123,6 +126,7 @@ async def _fill_items(
     ]
     count = await store.lock_free(places, ROW_SHARE_LOCK)
     found: list[_Entry] = []
+    tokens: dict[bytes, tuple[bytes, int]] = {}
     for number, (key, payload) in enumerate(items[:count]):
         newest = store.newest_payload(key)
         if newest is None:
@@ -136,14 +140,15 @@ async def _fill_items(
             row = fetched
         values = index_values(index, makers, row)
         if index.tokens is not None:
-            keys, vshard = list(index.tokens.keys(values, key)), places[number][1]
-            pointer = index.tokens.pointer(key, vshard)
-            transaction.put_all(keys, [pointer] * len(keys), [vshard] * len(keys))
-            if len(transaction.undo) >= TOKEN_ENTRIES_MAX and number + 1 < count:
+            place = index.tokens.pointer(*places[number]), places[number][1]
+            tokens.update(dict.fromkeys(index.tokens.keys(values, key), place))
+            if len(tokens) >= TOKEN_ENTRIES_MAX and number + 1 < count:
+                _put_tokens(transaction, tokens)
                 return BackfillBatch(number + 1, items[number + 1][0])
         elif values is not None:
             clustering = codec.clustering_of(row)
             found.append(_Entry(number, values, clustering, *index.entry_key(values, clustering)))
+    _put_tokens(transaction, tokens)
     unique = [(entry.key, vshard_of(entry.key[PREFIX.size :])) for entry in found if entry.is_alone]
     free_count = await store.lock_free(unique, ROW_UPDATE)
     taken = unique[free_count][0] if free_count < len(unique) else None
@@ -154,6 +159,14 @@ async def _fill_items(
     if count < len(items):
         return BackfillBatch(count, items[count][0], Contended(items[count][0], ROW_SHARE_LOCK))
     return BackfillBatch(count, None)
+
+
+def _put_tokens(transaction: Transaction, tokens: dict[bytes, tuple[bytes, int]]) -> None:
+    """Buffer entries with their pointers and vshards; in order, the engine takes them quicker."""
+    if tokens:
+        keys = sorted(tokens)
+        pointers, vshards = zip(*map(tokens.__getitem__, keys), strict=True)
+        transaction.put_all(keys, pointers, vshards, are_new=not transaction.writes)
 
 
 class _Entry(NamedTuple):

@@ -15,6 +15,7 @@ from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
+from nodedb.txn.token_entries import entries_bytes
 from nodedb.vectors.search import GraphSearch
 from nodedb.views import activity_rows, statement_rows, system_rows
 from nodedb.views.lock_rows import has_transaction_id
@@ -276,6 +277,9 @@ class Services:
             return _SEQUENCE_BYTES
         row_bytes = _ROW_BYTES
         if relation is None and (place := snapshot.index_by_id(relation_id)) is not None:
+            index, transactions = place.definition, self._session.node.transactions
+            if index is not None and not index.is_ordered and transactions.router is None:
+                return entries_bytes(transactions.group.rows, place.table, index)
             # The clustering key is the table itself.
             relation, row_bytes = place.table, 0 if place.definition is None else _ENTRY_BYTES
         if not isinstance(relation, Table):

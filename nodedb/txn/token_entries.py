@@ -10,24 +10,33 @@ all its entries, ordered as the rows are. It has the vshard where that is not th
 from __future__ import annotations
 
 from functools import lru_cache
+from random import Random
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.keys import PREFIX, VSHARD_HEADERS, index_prefix
-from nodedb.storage.key_codec import KeyColumn, is_key_type, key_encoder
+from nodedb.kv.keys import PREFIX, VSHARD_HEADERS, index_prefix, prefix_range
+from nodedb.kv.sampling import Reservoir, sample_range
+from nodedb.storage.key_codec import KeyColumn, is_decodable, is_key_type, key_decoder, key_encoder
 from sql.ast.query import ColumnRef, Star
 from sql.ast.walk import walk
 from sql.errors import UndefinedFunction
 from sql.functions.long_calls import suspendable
 from sql.indexes.classes import TAG_BYTES, Tokenizer
+from sql.types.compare import has_one_form
 from sql.types.stored import stored_type
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from nodedb.storage.engine import Space
     from sql.catalog.descriptor import Index, Table
     from sql.types.base import Datum, Row, SqlType
 
 _ENCODERS_MAX: Final = 256
+_STRATA: Final = 48
+"""Few: nobody else runs meanwhile."""
+_MEASURED_ENTRIES: Final = 256
+_NODE_BYTES: Final = 10
+"""What the engine needs for a key besides its bytes and those of its value."""
 _TOKEN_AT: Final = PREFIX.size + 1
 
 
@@ -63,6 +72,46 @@ def token_in(key: bytes) -> bytes:
 def has_vshard_in_pointer(table: Table) -> bool:
     """Tell whether a row's vshard follows from a part of its key only."""
     return 0 < len(table.distribute_by) < len(table.clustering_key)
+
+
+def pointer_reader(
+    table: Table, columns: frozenset[int]
+) -> Callable[[list[bytes]], list[Row]] | None:
+    """Return what makes rows with some columns of pointers alone; None: they are not in them."""
+    if not columns.issubset(table.clustering_key):
+        return None
+    types = tuple(stored_type(table.columns[at].type) for at in table.clustering_key)
+    return _pointer_reader(types if columns else (), table.clustering_key, len(table.columns))
+
+
+@lru_cache(_ENCODERS_MAX)
+def _pointer_reader(
+    types: tuple[SqlType, ...], positions: tuple[int, ...], width: int
+) -> Callable[[list[bytes]], list[Row]] | None:
+    if not types:
+        blank = (None,) * width
+        return lambda pointers: [blank] * len(pointers)
+    if not all(is_decodable(each) and has_one_form(each) for each in types):
+        return None
+    decode = key_decoder([KeyColumn(each, nullable=False) for each in types])
+    codes = [f"k[{positions.index(at)}]" if at in positions else "None" for at in range(width)]
+    source = f"lambda pointers: [({', '.join(codes)},) for k in map(decode, pointers)]"
+    reader: Callable[[list[bytes]], list[Row]] = eval(source, {"decode": decode})  # noqa: S307  built from positions only
+    return reader
+
+
+def entries_bytes(space: Space, table: Table, index: Index) -> int:
+    """Estimate what an index's entries take in a space, from a sample of them."""
+    start, end = prefix_range(index_prefix(table.storage_id, index.index_id))
+    chance = Random(0)
+    steps = sample_range(space, start, end, Reservoir(1, 1, chance), chance, bool, _STRATA)
+    first = space.scan(start, end, _MEASURED_ENTRIES, False)  # noqa: FBT003  the engine's own
+    size = sum(len(key) + len(value) + _NODE_BYTES for key, value in first)
+    while True:
+        try:
+            next(steps)
+        except StopIteration as done:
+            return int(done.value * size / max(len(first), 1))
 
 
 class TokenEntries:

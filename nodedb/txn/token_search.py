@@ -7,7 +7,7 @@ out its rows: by reading on where those are many, else by looking each one up.
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from itertools import compress, islice
 from math import inf
@@ -20,6 +20,7 @@ from nodedb.txn.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
 from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
 from nodedb.txn.token_entries import (
     has_vshard_in_pointer,
+    pointer_reader,
     token_in,
     token_key,
     token_range,
@@ -41,12 +42,14 @@ POINTERS_IN_TURN: Final = 16_384
 """Others run after so many were read or counted."""
 _POINTER_BYTES: Final = 120
 """What one takes in a list and a set."""
-_LOOKUP_COST: Final = 4
+_LOOKUP_COST: Final = 6
 """Looking one entry up takes as long as reading so many."""
 _FETCH_COST: Final = 16
 """And so does testing a row."""
 _USELESS_MAX: Final = 2
 """After so many parts in a row that removed hardly a row, the test of the rows is left to do it."""
+_Ranking = tuple[list[bytes], Counter[bytes]]
+"""Pointers by how many parts find them, and these counts."""
 
 
 class SearchedRows(KeyReader, Protocol):
@@ -80,7 +83,7 @@ class TokenSearch:
         self._storage = storage_prefix(codec.table.storage_id)
         self._has_vshard = has_vshard_in_pointer(codec.table)
         self._postings: dict[TokenQuery, Postings] = {}
-        self._counts: dict[tuple[TokenQuery, ...], Counter[bytes] | None] = {}
+        self._counts: dict[tuple[TokenQuery, ...], _Ranking | None] = {}
         self._unpaused = 0
 
     async def find(
@@ -114,19 +117,22 @@ class TokenSearch:
         if query.count not in (1, len(query.parts)) and most == inf:
             # Nearest neighbours ask for ever fewer of the same parts.
             if query.parts in self._counts and all(map(is_bounded, query.parts)):
-                counts = await self._count_all(query.parts)
-                return {pointer for pointer, count in counts.items() if count >= query.count}
+                ranked, counts = await self._count_all(query.parts)
+                return await self._as_set(
+                    ranked[bisect_left(ranked, query.count, key=counts.__getitem__) :]
+                )
             self._counts[query.parts] = None
         return await self._find_among(query, most, is_exact=is_exact)
 
-    async def _count_all(self, parts: tuple[TokenQuery, ...]) -> Counter[bytes]:
-        counts = self._counts[parts]
-        if counts is None:
-            counts = self._counts[parts] = Counter()
+    async def _count_all(self, parts: tuple[TokenQuery, ...]) -> _Ranking:
+        ranking = self._counts[parts]
+        if ranking is None:
+            counts: Counter[bytes] = Counter()
             for part in parts:
                 counts.update(await self._find(part, inf, is_exact=True) or ())
-        await self._work(len(counts))
-        return counts
+                await self._work(len(counts))
+            ranking = self._counts[parts] = sorted(counts, key=counts.__getitem__), counts
+        return ranking
 
     async def _find_among(
         self, query: AtLeast, most: float, *, is_exact: bool
@@ -225,6 +231,8 @@ class TokenSearch:
         postings = self._postings_of(token)
         assert postings is not None
         pointers, left = postings.pointers, None
+        while not postings.is_done and len(pointers) < len(rows):
+            await self._work(await postings.read_some())
         while not postings.is_done:
             if left is None:
                 left = await self._in_order(rows)
@@ -302,12 +310,11 @@ class TokenSearch:
         self, pointers: set[bytes], columns: frozenset[int] | None
     ) -> AsyncGenerator[list[Row], None]:
         """Yield the rows of pointers in the order of their keys, ``columns`` as in a scan."""
-        if columns is not None and not columns:
-            blank = (None,) * len(self._codec.table.columns)
-            for at in range(0, len(pointers), BATCH_ROWS):
-                yield [blank] * min(BATCH_ROWS, len(pointers) - at)
-            return
-        source, limit = iter(await self._in_order(pointers)), FIRST_BATCH_ROWS
+        source = iter(pointers if columns == frozenset() else await self._in_order(pointers))
+        reader = None if columns is None else pointer_reader(self._codec.table, columns)
+        while reader is not None and (part := list(islice(source, BATCH_ROWS))):
+            yield reader(part)
+        limit = FIRST_BATCH_ROWS
         while part := list(islice(source, limit)):
             found, skipped = await self._read(self._codec.rows.prefix, part)
             payloads = list(filter(None, found))

@@ -96,3 +96,9 @@ def _column_property(context: ExecutionContext, oid: int, column: int, name: str
         "search_array": is_btree,
         "search_nulls": is_btree,
     }.get(name)
+
+
+@implements("amvalidate(oid)")
+def _is_valid(_class_oid: int) -> bool:
+    """Return true: users define no classes, so none can be incomplete."""
+    return True
