@@ -6,7 +6,7 @@ Filters, projections, windows, DISTINCT, sorts and limits.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
@@ -38,6 +38,7 @@ from sql.planner.portable import ScanPushdown
 from sql.planner.rules_scan import function_call
 from sql.planner.rules_search import plan_sorted_input
 from sql.planner.walk import (
+    called_functions,
     conjuncts,
     has_subquery,
     is_volatile,
@@ -48,7 +49,12 @@ from sql.planner.walk import (
 from sql.planner.windows import window_loop
 from sql.types.catalog import ANY as _ANY_TYPE
 
+_COSTLY: Final = frozenset(("ts_headline", "to_tsvector"))
+"""Each call parses a document."""
+
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sql.executor.node import OrderKey, PlanNode
 
 
@@ -209,7 +215,8 @@ def plan_sort(
     self: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan ORDER BY, asking the input for the order first."""
-    late = _with_sets_last(plan) or _with_volatile_last(plan)
+    is_late = _is_volatile_or_costly if want.first_rows else is_volatile
+    late = _with_sets_last(plan) or _with_some_last(plan, is_late)
     if late is not None:
         return self.plan(late, conditions, needed, want)
     below = needed | used_columns(plan.keys)
@@ -240,20 +247,25 @@ def _with_sets_last(plan: b.SortPlan) -> b.ProjectPlan | None:
     return replace(project, input=replace(sets, input=below))
 
 
-def _with_volatile_last(plan: b.SortPlan) -> b.ProjectPlan | None:
-    """Compute what is volatile in a select list after the sort, None if there is nothing.
+def _is_volatile_or_costly(node: Any) -> bool:
+    return is_volatile(node) or any(each.name in _COSTLY for each in called_functions(node))
 
-    So ``nextval`` counts in the order of the result, and not for rows beyond the limit.
+
+def _with_some_last(plan: b.SortPlan, is_late: Callable[[Any], bool]) -> b.ProjectPlan | None:
+    """Compute parts of a select list after the sort, None if there is nothing.
+
+    So ``nextval`` counts in the order of the result, and neither it nor ``ts_headline`` is
+    computed for rows beyond the limit.
     """
     project = plan.input
-    if not isinstance(project, b.ProjectPlan) or not is_volatile(project.expressions):
+    if not isinstance(project, b.ProjectPlan) or not is_late(project.expressions):
         return None
     sorted_by = used_columns(plan.keys)
     pairs = list(zip(project.columns, project.expressions, strict=True))
     late = {
         c.id: e
         for c, e in pairs
-        if c.id not in sorted_by and is_volatile(e) and not returns_set(e) and not has_subquery(e)
+        if c.id not in sorted_by and is_late(e) and not returns_set(e) and not has_subquery(e)
     }
     if not late:
         return None

@@ -63,7 +63,7 @@ def entries_of(vector: bytes) -> Iterable[tuple[bytes, bytes]]:
 
 def joined(entries: Iterable[tuple[bytes, bytes]]) -> bytes:
     """Return the datum of lexemes that are in order, with their packed marks."""
-    return b"".join([b"\xff%b\0%b" % entry for entry in entries])
+    return START.join([b"", *map(END.join, entries)])
 
 
 def vector_of(marks: Mapping[bytes, Iterable[int]], limit: int = POSITIONS_MAX) -> bytes:

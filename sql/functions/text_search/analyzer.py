@@ -5,8 +5,8 @@ Source: PostgreSQL docs, "Parsing Documents", "Dictionaries".
 
 from __future__ import annotations
 
-from functools import cache
-from itertools import chain
+from functools import cache, lru_cache
+from itertools import chain, starmap
 from typing import TYPE_CHECKING, Final
 
 from sql.functions.text_search.parser import ASCII_WORD, tokens_of
@@ -33,6 +33,7 @@ DOCUMENT_POSITIONS_MAX: Final = 255
 """Of one lexeme: one less than a vector may have."""
 _CHUNKS_MAX: Final = 1 << 16
 """That one configuration remembers: about 12 MB."""
+_TOKENS_MAX: Final = 1 << 13
 _CHUNK_BYTES_MAX: Final = 64
 _QUICK_CHARACTERS_MAX: Final = 1 << 17
 """Longer texts are left to loops that can be suspended."""
@@ -45,6 +46,7 @@ class Analyzer:
         self.mapping = mapping
         is_plain = all(each.is_plain for each in chain.from_iterable(mapping.values()))
         self._chunks = _Chunks(self) if is_plain else None
+        self._remembered = lru_cache(_TOKENS_MAX)(self.lexize)
 
     def lexize(self, token_type: int, word: str) -> Lexemes:
         """Return the answer of the first dictionary that knows a word."""
@@ -56,7 +58,9 @@ class Analyzer:
                 return found
         return None
 
-    def phrases(self, text: str, on_long_word: OnLongWord) -> Iterator[tuple[list[Token], Lexemes]]:
+    def phrases(
+        self, text: str, on_long_word: OnLongWord
+    ) -> Iterator[tuple[Sequence[Token], Lexemes]]:
         """Yield all tokens with what they stand for; only a thesaurus takes several at once."""
         tokens = []
         for token in tokens_of(text):
@@ -64,6 +68,9 @@ class Analyzer:
                 on_long_word()
             else:
                 tokens.append(token)
+        if self._chunks is not None:
+            yield from zip(zip(tokens), starmap(self._remembered, tokens), strict=True)
+            return
         at = 0
         while at < len(tokens):
             end, lexemes = self._phrase_at(tokens, at)

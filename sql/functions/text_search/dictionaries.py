@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.catalog.text_search import LANGUAGES
 from sql.errors import InvalidParameterValue, SqlSyntaxError, UndefinedObject
-from sql.functions.strings import lower
+from sql.functions import strings
 from sql.functions.text_search.files import lines_of
 
 if TYPE_CHECKING:
@@ -20,6 +20,11 @@ if TYPE_CHECKING:
 _STEMMED_BYTES_MAX: Final = 1000
 """What is longer is no word of a language, and stays as it is."""
 _TRUTHS: Final = {"true": True, "on": True, "false": False, "off": False}
+
+
+def lower(text: str) -> str:
+    """Return lower case as the C library has it, in which the Turkish dotted I becomes i."""
+    return text.lower() if text.isascii() else strings.lower(text.replace("\u0130", "i"))
 
 
 class Lexeme(NamedTuple):

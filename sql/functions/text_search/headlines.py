@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from functools import lru_cache
-from itertools import accumulate
-from typing import TYPE_CHECKING, Final, NamedTuple
+from itertools import accumulate, starmap
+from typing import TYPE_CHECKING, Final
 
 from sql.errors import InvalidParameterValue, SqlSyntaxError
 from sql.functions.text_search.matching import QUERIES_MAX, Evaluator
@@ -99,18 +99,16 @@ def headline_options(text: str) -> HeadlineOptions:
     return options
 
 
-class _Token(NamedTuple):
+@dataclass(slots=True)
+class _Token:
     """A token that is a hit of several operands is followed by a copy for each further one."""
 
     type: int
     text: str
     position: int = 0
     operand: int = -1
+    is_hit: bool = False
     is_copy: bool = False
-
-    @property
-    def is_hit(self) -> bool:
-        return self.operand >= 0 and not self.is_copy
 
 
 def headline(
@@ -120,20 +118,23 @@ def headline(
     evaluator = Evaluator(items_of(query))
     tokens: list[_Token] = []
     operands = list(enumerate(evaluator.operands))[::-1]
+    beginnings = tuple(each.lexeme for each in evaluator.operands)
     position = 0
     for phrase, lexemes in analyzer.phrases(text, on_long_word):
-        tokens += [_Token(*each) for each in phrase]
+        tokens += starmap(_Token, phrase)
         position += lexemes is not None
         last, at = len(tokens) - 1, position
         for lexeme in lexemes or ():
             at += lexeme.is_next
+            if not lexeme.text.startswith(beginnings):
+                continue
             for number, (wanted, _, is_prefix) in operands:
                 if lexeme.text.startswith(wanted) if is_prefix else lexeme.text == wanted:
-                    hit = tokens[last]._replace(position=min(at, POSITION_MAX), operand=number)
+                    fields = *phrase[-1], min(at, POSITION_MAX), number
                     if tokens[last].is_hit:
-                        tokens.append(hit._replace(is_copy=True))
+                        tokens.append(_Token(*fields, is_copy=True))
                     else:
-                        tokens[last] = hit
+                        tokens[last] = _Token(*fields, is_hit=True)
     return _Document(tokens, evaluator, options).headline()
 
 
@@ -147,8 +148,8 @@ class _Document:
         self._evaluator = evaluator
         self._options = options
         self._is_shown = [False] * len(tokens)
-        self._words_before = [0, *accumulate(each.type not in _NO_WORDS for each in tokens)]
-        self._hits_before = [0, *accumulate(each.is_hit for each in tokens)]
+        self._words_before = [0, *accumulate([each.type not in _NO_WORDS for each in tokens])]
+        self._hits_before = [0, *accumulate([each.is_hit for each in tokens])]
 
     def headline(self) -> str:
         options = self._options

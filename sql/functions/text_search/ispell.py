@@ -9,7 +9,6 @@ from functools import cache, lru_cache
 from itertools import groupby, islice
 from typing import TYPE_CHECKING, Final
 
-from sql.functions.strings import lower
 from sql.functions.text_search.affixes import (
     BEGINS,
     CONTINUES,
@@ -19,7 +18,7 @@ from sql.functions.text_search.affixes import (
     Affix,
     Affixes,
 )
-from sql.functions.text_search.dictionaries import Dictionary, Lexeme, Lexemes, Options
+from sql.functions.text_search.dictionaries import Dictionary, Lexeme, Lexemes, Options, lower
 from sql.functions.text_search.files import lines_of
 
 if TYPE_CHECKING:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 QUERIES_MAX: Final = 128
 """That are kept ready for use."""
+ALL_WEIGHTS: Final = 15
 _NOWHERE: Final[frozenset[int]] = frozenset()
 
 
@@ -48,7 +49,7 @@ def positions_in(vector: bytes, operand: Operand) -> AbstractSet[int] | None:
     found = packed_marks(vector, needle_of(operand))
     if b"" in found:
         return None
-    weights = operand.weights or 15
+    weights = operand.weights or ALL_WEIGHTS
     return {mark >> 2 for mark in unpack_marks(b"".join(found)) if weights >> (mark & 3) & 1}
 
 
@@ -209,17 +210,22 @@ def _phrase_test(phrase: Branch, items: list[Item]) -> Test:
     needles = [needle_of(part) for part in phrase.parts if isinstance(part, Operand)]
     evaluator = Evaluator(items[phrase.span])
     operands = evaluator.operands
-    offsets = _offsets(items[phrase.span]) if len(needles) == len(phrase.parts) else None
+    steps = []
+    if len(needles) == len(phrase.parts):
+        weights = [each.weights or ALL_WEIGHTS for each in operands]
+        steps = list(zip(needles, _offsets(items[phrase.span]), weights, strict=True))
 
     def test(vector: bytes) -> bool:
         for needle in needles:
             if vector.find(needle) < 0:
                 return False
-        if offsets is None:
+        if not steps:
             return evaluator.holds([positions_in(vector, operand) for operand in operands])
         starts: set[int] | None = None
-        for operand, offset in zip(operands, offsets, strict=True):
-            found = {position - offset for position in positions_in(vector, operand) or ()}
+        for needle, offset, wanted in steps:
+            packed = packed_marks(vector, needle)
+            marks = "" if b"" in packed else b"".join(packed).decode("utf-8", "surrogatepass")
+            found = {(mark >> 2) - offset for mark in map(ord, marks) if wanted >> (mark & 3) & 1}
             starts = found if starts is None else starts & found
             if not starts:
                 return False

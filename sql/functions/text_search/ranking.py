@@ -16,7 +16,13 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
-from sql.functions.text_search.matching import QUERIES_MAX, Evaluator, needle_of, packed_marks
+from sql.functions.text_search.matching import (
+    ALL_WEIGHTS,
+    QUERIES_MAX,
+    Evaluator,
+    needle_of,
+    packed_marks,
+)
 from sql.types.tsquery import Operand, Operator, items_of
 from sql.types.tsvector import POSITION_MAX, START, columns_of, unpack_marks
 
@@ -167,7 +173,7 @@ def cover_ranker(query: str, weights: Weights, method: int) -> Callable[[bytes],
         for number, operand in enumerate(operands):
             for name, packed in zip(names[number], found[number], strict=False):
                 for mark in unpack_marks(packed):
-                    if (operand.weights or 15) >> (mark & 3) & 1:
+                    if (operand.weights or ALL_WEIGHTS) >> (mark & 3) & 1:
                         hits.setdefault((mark, name), []).append(number)
         ordered = [(mark, hits[mark, name]) for mark, name in sorted(hits)]
         return _density(list(_covers(evaluator, ordered)), inverses)

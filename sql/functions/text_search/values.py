@@ -121,10 +121,14 @@ def _lexemes_in(array: ArrayValue) -> set[bytes]:
     return {each.encode() for each in array.elements if each is not None}
 
 
-def _remarked(marks: list[bytes], change: Callable[[int], int]) -> list[bytes]:
-    """Change the marks of all lexemes at once."""
-    changed = [mark and change(mark) for mark in unpack_marks(END.join(marks))]
-    return pack_marks(changed).split(END) if marks else []
+def _remarked(marks: list[bytes], shift: int = 0, kept: int = 3, weight: int = 0) -> list[bytes]:
+    """Move all lexemes at once, and keep the bits of their weights or set others."""
+    old = unpack_marks(END.join(marks))
+    mask, last = ~3 | kept, POSITION_MAX << 2
+    new = [mark and (mark + shift) & mask | weight for mark in old]
+    if max(new, default=0) > last:
+        new = [min(mark, last | mark & 3) for mark in new]
+    return pack_marks(new).split(END) if marks else []
 
 
 @implements("setweight(tsvector,char)", "setweight(tsvector,char,_text)")
@@ -134,7 +138,7 @@ def _set_weight(vector: bytes, letter: str, chosen: ArrayValue | None = None) ->
         shown = ord(letter or "\0") if chosen is None else letter
         raise InternalError(f"unrecognized weight: {shown}")
     lexemes, old = columns_of(vector)
-    new = _remarked(old, lambda mark: mark & ~3 | weight)
+    new = _remarked(old, kept=0, weight=weight)
     if chosen is not None:
         wanted = _lexemes_in(chosen)
         new = [new[at] if lexeme in wanted else old[at] for at, lexeme in enumerate(lexemes)]
@@ -148,11 +152,11 @@ def _concatenated(left: bytes, right: bytes) -> bytes:
     shift = max(unpack_marks(b"".join(entries.values())), default=0) & ~3
     last = POSITION_MAX << 2
     lexemes, marks = columns_of(right)
-    moved = _remarked(marks, lambda mark: min(mark + shift, last | mark & 3))
+    moved = _remarked(marks, shift)
     last_start = pack_marks((last,))[:2]
     for lexeme, packed in zip(lexemes, moved, strict=True):
         both = entries.get(lexeme, b"") + packed
-        if len(both) > POSITIONS_MAX or both.count(last_start) > 1:
+        if len(both) > POSITIONS_MAX or (len(both) > 3 and both.count(last_start) > 1):
             found = unpack_marks(both)
             both = pack_marks(found[: min(sum(mark < last for mark in found) + 1, POSITIONS_MAX)])
         entries[lexeme] = both

@@ -10,7 +10,7 @@ select to_tsvector('The quick-witted foxes were jumping, and JUMPING: over 2 dog
 select to_tsvector('english', './configure <i>runs</i> scripts'), to_tsvector('simple', ''), to_tsvector('english', 'the of');
 select cardinality(positions), positions[cardinality(positions)] from unnest(to_tsvector('simple', repeat('la li ', 300)));
 select to_tsvector('english', repeat('the ', 17000) || 'end of ends');
-select cfgname, to_tsvector(oid::regconfig, 'Nationalities generously häusern continuellement hablábamos abbandonato meninas lopende hundarnas taloissa házakban kitapları книгами βιβλίων الكتاب किताबें புத்தகங்கள் և der le y') from pg_ts_config order by 1;
+select cfgname, to_tsvector(oid::regconfig, 'Nationalities generously häusern continuellement hablábamos abbandonato meninas lopende hundarnas taloissa házakban İletiler kitapları книгами βιβλίων الكتاب किताबें புத்தகங்கள் և der le y') from pg_ts_config order by 1;
 select ts_lexize('english_stem', 'Dying'), ts_lexize('english_stem', 'the'), ts_lexize('simple', 'ÉTÉ'), ts_lexize('french_stem', '');
 select count(*) from ts_token_type(3722);
 select * from ts_token_type('nowhere');
@@ -44,6 +44,7 @@ create table story (body text);
 insert into story values ('At dawn the <em>red</em> fox left its den, crossed 2 fields and a well-kept garden, and slept. Much later, when the farmer had gone to the market in the next town, the fox came back for the hens in the garden.');
 select o, ts_headline(body, to_tsquery('fox & garden'), o) from story, unnest(array['', 'MaxWords=6, MinWords=3', 'maxwords=20 minwords=18 shortword=5', 'MaxFragments=2, MaxWords=5, MinWords=2, FragmentDelimiter=" | "', 'HighlightAll=true, StartSel=''<mark class="x">'', StopSel=</mark>']) o order by o;
 select q::text, ts_headline('english', body, q, 'MaxWords=8, MinWords=4') from story, unnest('{wolf,red <-> fox,far:* | farmer,kept,!fox}'::tsquery[]) q order by 1;
+select n, ts_headline(body, 'hen', 'MaxWords=3, MinWords=1') from story, generate_series(1, 50) n order by n desc limit 2;
 select ts_headline('a', 'a', 'MinWords=40');
 select ts_headline('a', 'a', 'Colour=red');
 select ts_headline('a', 'a', 'MaxWords');
