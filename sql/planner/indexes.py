@@ -11,6 +11,7 @@ Source: PostgreSQL docs, "Partial Indexes" and "Indexes on Expressions".
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
@@ -18,7 +19,7 @@ from sql.binder.strictness import refused_nulls
 from sql.catalog.descriptor import Index
 from sql.planner.estimate import unlabelled
 from sql.planner.tables import bind_target
-from sql.planner.walk import conjuncts, rewrite, same_expression, substitute, used_columns
+from sql.planner.walk import conjuncts, rewrite, same_expression, substitute, used_columns, walk
 from sql.types.base import SqlType
 from sql.types.catalog import BOOL
 from sql.types.compare import compatible
@@ -77,7 +78,7 @@ def readable_indexes(
             keys = zip(index.keys, expressions, strict=True)
             expressions = tuple(e for key, e in keys if key.position < 0)
         if expressions:
-            _replace(result, index, [substitute(e, own) for e in expressions])
+            _replace(result, index, [substitute(e, own) for e in expressions], origins)
     for new, old in zip(result.conditions, conditions, strict=True):
         result.originals[id(new)] = old
     return result
@@ -88,6 +89,35 @@ def follows_from(
 ) -> bool:
     """Tell whether conditions, which refuse some columns as NULL, imply a part of a predicate."""
     return _holds(part, conditions, refused) or _holds_now(part, conditions, origins)
+
+
+def is_key(expression: Any, key: Any, origins: ColumnOrigins) -> bool:
+    """Tell whether an expression is an index's, if need be for the values of its parameters.
+
+    So ``data ->> $1`` may be ``data ->> 'name'``: the literals of a simple query are parameters
+    too. The plan is then one for these values, and no others.
+    """
+    if type(expression) is not type(key):
+        return False
+    if same_expression(expression, key):
+        return True
+    pairs: list[tuple[b.ParameterRef, b.Const]] = []
+    given, wanted = (
+        (node for node in walk(tree) if isinstance(node, b.Const | b.ParameterRef))
+        for tree in (expression, key)
+    )
+    for node, constant in zip(given, wanted, strict=False):
+        # Numbers that are equal may still be written differently.
+        if isinstance(node, b.ParameterRef) and not isinstance(constant.value, Decimal | float):
+            if node.type is not constant.type:
+                return False
+            pairs.append((node, constant))
+    constants = {id(parameter): constant for parameter, constant in pairs}
+    if not pairs or not same_expression(rewrite(expression, lambda n: constants.get(id(n))), key):
+        return False
+    # Each is asked for, so that each is looked at before an execution.
+    answers = [origins.is_value(parameter, constant.value) for parameter, constant in pairs]
+    return all(answers)
 
 
 def _holds(part: Any, conditions: list[Any], refused: set[int]) -> bool:
@@ -130,7 +160,9 @@ def _equality(condition: Any) -> tuple[b.ColumnVar, Any] | None:
     return (column, value) if is_equality else None
 
 
-def _replace(result: ReadableIndexes, index: Index, expressions: list[Any]) -> None:
+def _replace(
+    result: ReadableIndexes, index: Index, expressions: list[Any], origins: ColumnOrigins
+) -> None:
     """Put pseudo columns in the place of an index's expressions."""
     keys: list[tuple[int, SqlType]] = []
     for expression in expressions:
@@ -139,7 +171,7 @@ def _replace(result: ReadableIndexes, index: Index, expressions: list[Any]) -> N
         variable = b.ColumnVar(column, expression.type, expression.typmod)
 
         def change(node: Any, wanted: Any = expression, variable: Any = variable) -> Any | None:
-            return variable if same_expression(node, wanted) else None
+            return variable if is_key(node, wanted, origins) else None
 
         result.conditions = [rewrite(c, change) for c in result.conditions]
     result.pseudo[index.index_id] = tuple(keys)

@@ -11,9 +11,9 @@ from sql.binder.strictness import refused_nulls
 from sql.executor.search import SearchedKey
 from sql.indexes.classes import class_of, type_names
 from sql.planner import estimate as est
-from sql.planner.indexes import follows_from
+from sql.planner.indexes import follows_from, is_key
 from sql.planner.tables import bind_target
-from sql.planner.walk import conjuncts, free_columns, is_volatile, same_expression, substitute
+from sql.planner.walk import conjuncts, free_columns, is_volatile, substitute
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -111,6 +111,7 @@ class InvertedKeys:
         return self._match(item.expression, is_order=True)
 
     def _match(self, node: Any, *, is_order: bool) -> Served | None:
+        origins = self._planner.origins
         for name, left_type, right_type, left, right, shown in self._readings(node):
             if free_columns(right) & self._own or is_volatile(right):
                 continue
@@ -119,7 +120,7 @@ class InvertedKeys:
                 takes = _OPERATORS_OF.get(found.type, found.type) in type_names(left_type)
                 # A class of int4[] may serve an operator over all arrays.
                 takes = takes or (left_type is right_type and left_type.kind == "p")
-                if not takes or not same_expression(est.unlabelled(left), key.expression):
+                if not takes or not is_key(est.unlabelled(left), key.expression, origins):
                     continue
                 known = found.distances if is_order else found.searches
                 # An extension's operator over int4[] is not the one over all arrays.
