@@ -1,4 +1,4 @@
-"""What access methods, indexes and their columns can do.
+"""What access methods, indexes and their columns can do, and the functions of their upkeep.
 
 Source: PostgreSQL docs, "System Catalog Information Functions".
 """
@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.catalog.access_methods import METHOD_OIDS, METHODS
 from sql.catalog.modules import load_module
+from sql.errors import WrongObjectType
 from sql.functions.implementation import implements
 
 if TYPE_CHECKING:
@@ -102,3 +103,37 @@ def _column_property(context: ExecutionContext, oid: int, column: int, name: str
 def _is_valid(_class_oid: int) -> bool:
     """Return true: users define no classes, so none can be incomplete."""
     return True
+
+
+def _require_method(context: ExecutionContext, oid: int, method: str) -> None:
+    found = context.catalog.snapshot.index_by_id(oid)
+    if found is None:
+        other = context.catalog.snapshot.get(oid)
+        raise WrongObjectType(f'"{oid if other is None else other.name}" is not an index')
+    table, index = found
+    if index is None or index.method != method:
+        name = table.primary_name if index is None else index.name
+        raise WrongObjectType(f'"{name}" is not a {method.upper()} index')
+
+
+# Every write makes its entries itself: there is never anything to catch up with.
+
+
+@implements("gin_clean_pending_list(regclass)", context=True)
+def _clean_pending_list(context: ExecutionContext, oid: int) -> int:
+    _require_method(context, oid, "gin")
+    return 0
+
+
+@implements(
+    "brin_summarize_new_values(regclass)", "brin_summarize_range(regclass,int8)", context=True
+)
+def _summarize(context: ExecutionContext, oid: int, _block: int = 0) -> int:
+    _require_method(context, oid, "brin")
+    return 0
+
+
+@implements("brin_desummarize_range(regclass,int8)", context=True)
+def _desummarize(context: ExecutionContext, oid: int, _block: int) -> str:
+    _require_method(context, oid, "brin")
+    return ""

@@ -38,6 +38,10 @@ create index on item using brin (n) with (pages_per_range = 0);
 create index on item using nothing (n);
 alter index item_doc set (fastupdate = on);
 alter index item_doc set (buffering = on);
+select gin_clean_pending_list('item_doc') >= 0, brin_summarize_new_values('item_n') >= 0;
+select gin_clean_pending_list('item_n');
+select brin_summarize_range('item_pkey', 0);
+select gin_clean_pending_list('item');
 alter table item alter tags type text;
 alter table item alter doc type json;
 
