@@ -124,7 +124,9 @@ class BatchWriter:
         if not codec.has_settled_indexes:
             return False
         keys = codec.keys_of(news)
-        if keys != codec.keys_of(olds):
+        if keys != codec.keys_of(olds) or (
+            codec.indexes and not codec.has_one_form and any(map(codec.is_respelled, olds, news))
+        ):
             return False
         vshards = codec.vshards_of(keys, news)
         gone: list[_Writes] = []

@@ -562,7 +562,8 @@ class StatementStore(RowIds):
                 continue
             before = index_values(index, makers, old)
             after = index_values(index, makers, new)
-            if before == after and key == old_key:
+            is_same = before == after and key == old_key
+            if is_same and (codec.has_one_form or not codec.is_respelled(old, new)):
                 continue
             if not self._change_entry(codec, index, before, after, (old, new), change):
                 return False

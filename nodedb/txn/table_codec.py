@@ -286,6 +286,7 @@ class TableCodec:
         "encode_clustering",
         "filled_indexes",
         "has_numbers",
+        "has_one_form",
         "has_settled_indexes",
         "index_by_id",
         "indexes",
@@ -321,6 +322,7 @@ class TableCodec:
             [KeyColumn(stored_type(column.type), nullable=False) for column in clustering],
         )
         self.clustering_of = _getter(table.clustering_key)
+        self.has_one_form = all(has_one_form(column.type) for column in clustering)
         self.has_numbers = [column.type.base.name for column in clustering] in _NUMBERS
         """Rows are found by one whole number each."""
         key_codec = row_codec(
@@ -383,6 +385,11 @@ class TableCodec:
         if self.vshard_positions:
             return list(map(self.vshard, keys, map(self.clustering_of, rows)))
         return vshards_of_keys(keys)
+
+    def is_respelled(self, old: Row, new: Row) -> bool:
+        """Tell whether an equal clustering key is written otherwise: entries hold it as written."""
+        encode, pick = self.encode_clustering, self.clustering_of
+        return encode(pick(old)) != encode(pick(new))
 
     def clustering_in(self, key: bytes) -> Values | None:
         """Return the clustering key that a row's storage key was made of, None if it hides it."""

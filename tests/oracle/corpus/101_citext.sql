@@ -137,3 +137,13 @@ insert into public.lefts values ('b', 'B') returning same;
 alter table public.lefts add primary key (c);
 alter table public.rights add foreign key (c) references public.lefts;
 reset search_path;
+
+-- An index has a row's primary key as it is written now.
+create table spelled (c citext, d numeric, n int unique, m int, primary key (c, d));
+create index on spelled (m);
+insert into spelled select 'a' || n, 1.0, n, n from generate_series(1, 300) n;
+update spelled set c = upper(c) where n > 1;
+update spelled set d = 1.00 where n = 2;
+set enable_seqscan = off;
+select c, d from spelled where n < 4 order by n;
+select c, d from spelled where m < 4 order by m;
