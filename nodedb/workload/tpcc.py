@@ -70,7 +70,7 @@ class Line(NamedTuple):
     quantity: int
 
 
-class Order(NamedTuple):
+class DrawnOrder(NamedTuple):
     """What a customer orders; the lines are in the order of their stock's keys."""
 
     warehouse: int
@@ -171,7 +171,7 @@ class Tpcc(Workload):
         other = chance.randint(1, self._sizes.warehouses - 1)
         return other if other < home else other + 1
 
-    def _draw_order(self, chance: random.Random, warehouse: int, district: int) -> Order:
+    def _draw_order(self, chance: random.Random, warehouse: int, district: int) -> DrawnOrder:
         """Draw five to fifteen lines; of one order in a hundred the last item does not exist."""
         lines = []
         for _ in range(chance.randint(5, 15)):
@@ -183,7 +183,7 @@ class Tpcc(Workload):
         lines.sort()
         if chance.random() < 0.01:
             lines[-1] = lines[-1]._replace(item=_UNUSED_ITEM)
-        return Order(warehouse, district, self._draw_customer_id(chance), tuple(lines))
+        return DrawnOrder(warehouse, district, self._draw_customer_id(chance), tuple(lines))
 
     def _draw_payment(self, chance: random.Random, warehouse: int, district: int) -> Payment:
         """Draw a payment; 15 % of all customers are not at home."""
@@ -202,7 +202,7 @@ class Tpcc(Workload):
 
     # Transactions
 
-    async def _new_order(self, client: Client, order: Order) -> None:
+    async def _new_order(self, client: Client, order: DrawnOrder) -> None:
         """Clause 2.4. Gives up, as specified, when an item does not exist."""
         try:
             number = await client.block(lambda connection: _order(connection, order))
@@ -305,7 +305,7 @@ class Tpcc(Workload):
         return {"tpmC": round(self._orders.done * 60 / seconds, 1) if seconds else 0.0}
 
 
-async def _order(connection: asyncpg.Connection, order: Order) -> int:
+async def _order(connection: asyncpg.Connection, order: DrawnOrder) -> int:
     """Enter an order and return its number."""
     warehouse, district, customer, lines = order
     row = await connection.fetchrow(

@@ -39,7 +39,7 @@ class Storage(NamedTuple):
     from_stored: Callable[[Any], Datum]
 
 
-class Subscripts(NamedTuple):
+class KeySubscripts(NamedTuple):
     """``value[key]``, where key and element are texts. NULLs are given too, but to ``get``."""
 
     get: Callable[[Datum, str], str | None]
@@ -59,7 +59,7 @@ class TypeMethods(NamedTuple):
     storage: Storage | None = None
     """None for datums that are ``str``, ``bytes`` or numbers."""
     category: str = "U"
-    subscripts: Subscripts | None = None
+    subscripts: KeySubscripts | None = None
     is_text: bool = False
     """Whether its datums are those of text, so that casts need no function."""
     texts: Literal["", "versioned", "counted"] = ""

@@ -125,7 +125,7 @@ def _user_type(view: CatalogView, descriptor: TypeDescriptor) -> Record:
     base = view.snapshot.get(made.base.oid)
     if isinstance(base, BaseType):
         own = dict(zip(_MODULE_COLUMNS, base.function_ids, strict=False))
-        functions = {**dict.fromkeys(_FUNCTION_COLUMNS, 0), **own}
+        functions: Record = {**dict.fromkeys(_FUNCTION_COLUMNS, 0), **own}
     else:
         functions = built_in_types().get(made.base.oid) or _FUNCTIONS[made.base.kind]
     return {

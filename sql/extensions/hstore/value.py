@@ -17,7 +17,7 @@ from sql.functions.hashing import hash_bytes
 from sql.types.binary import bad_format, too_short
 from sql.types.catalog import TEXT
 from sql.types.io import binary_input
-from sql.types.methods import Order, Storage, Subscripts, TypeMethods, bytes_key
+from sql.types.methods import KeySubscripts, Order, Storage, TypeMethods, bytes_key
 
 Pair = tuple[str, str | None]
 Hstore = tuple[tuple[str, ...], tuple[str | None, ...]]
@@ -204,7 +204,7 @@ MODULE.types["hstore"] = TypeMethods(
     order=Order(order_key, order_key),
     storage=Storage(lambda store: store, lambda stored: (tuple(stored[0]), tuple(stored[1]))),
     texts="counted",
-    subscripts=Subscripts(fetch, _put),
+    subscripts=KeySubscripts(fetch, _put),
 )
 MODULE.comparisons("hstore", names=("=", "<>", "#<#", "#<=#", "#>#", "#>=#"))
 
