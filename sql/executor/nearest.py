@@ -131,6 +131,8 @@ class RoundsNode(PlanNode):
         self._vector = vector
         self._distances = distances
         self._limits = limits
+        self.spread = 1.0
+        """So many rows are proposed at first for each that is wanted."""
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield them in any order."""
@@ -172,7 +174,8 @@ class RoundsNode(PlanNode):
             if vector is None or source.metric.dimensions_of(vector) != source.dimensions:
                 raise NoProposals("the vector has no distance to the rows")
             breadth = _setting(context, *_SETTINGS[source.method]) if source.method else 0
-            count, count_max = wanted, _setting(context, *_SCAN_TUPLES)
+            count_max = _setting(context, *_SCAN_TUPLES)
+            count = max(wanted, min(int(wanted * self.spread), count_max))
             while 0 < count <= count_max:
                 proposal = await search.propose(vector, count, breadth)
                 if proposal.unlinked_count:

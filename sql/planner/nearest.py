@@ -47,6 +47,9 @@ if TYPE_CHECKING:
 COPIED_ROWS_MIN: Final = 5000
 """A column without an index is copied for exact search in tables of at least so many rows."""
 _WANTED_ROWS: Final = 10.0
+_SPREAD_MARGIN: Final = 1.4
+_SPREAD_MAX: Final = 16.0
+"""A filter's share is only estimated: the first round is a little wider, and never very wide."""
 _COST_OF_SEARCH: Final = 8.0
 _COST_OF_PROPOSED_ROW: Final = 0.4
 _COST_OF_DISTANCE: Final = 0.15
@@ -174,7 +177,10 @@ def _index_source(
         (name, round(float(given.get(name, option.default))))
         for name, option in method.options.items()
     )
-    identity = table.storage_id, index.id, index.index_id, options
+    # After a rollback another index may have the same id.
+    defaults = [table.columns[position].missing_value for position in sorted(columns)]
+    made_of = repr((index.keys, index.predicate, index.method, options, defaults))
+    identity = table.storage_id, index.id, metric, made_of
     dimensions = indexed.typmod if indexed.typmod >= 0 else getattr(indexed.type, "typmod", -1)
     return VectorSource(
         table,
@@ -226,6 +232,8 @@ def _plan_rounds(
     place = positions([_DISTANCE_ID], "row")
     holds = [condition_function(each, place, planner.plan_subquery).call for each in limits]
     rounds = RoundsNode(child, leaf, vector=code(query), distances=code(distances), limits=holds)
+    if result_rows < rows:
+        rounds.spread = min(_SPREAD_MARGIN * rows / result_rows, _SPREAD_MAX)
     rounds.sub_plans += query.sub_plans
     planner.inherit(rounds, child)
     rounds.order = ()

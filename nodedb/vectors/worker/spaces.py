@@ -81,13 +81,13 @@ class DenseSpace(Space):
             return self.reported(block @ query[0])
         squares = np.empty(len(block), np.float32)
         pointers = map(faiss.swig_ptr, (squares, query, block))
-        faiss.fvec_L2sqr_ny(*pointers, self.dimensions, len(block))
+        faiss.fvec_L2sqr_ny(*pointers, self.dimensions, len(block))  # type: ignore[attr-defined]
         return self.reported(squares)
 
     def reported(self, found: Array) -> Array:
         """Turn what the library computes into distances."""
         if self.distance == "l2":
-            return np.sqrt(found)  # type: ignore[no-any-return]
+            return np.sqrt(found)
         if self.distance == "l1":
             return found
         return 1 - found if self.distance == "cosine" else -found
@@ -123,7 +123,8 @@ class BitSpace(Space):
         if self.distance == "hamming":
             return different
         either = np.bitwise_count(words | wanted).sum(axis=1, dtype=np.float64)
-        return np.divide(different, either, out=np.ones_like(either), where=either > 0)
+        shares: Array = np.divide(different, either, out=np.ones_like(either), where=either > 0)
+        return shares
 
     def reported(self, found: Array) -> Array:
         """Turn what the library computes into distances."""

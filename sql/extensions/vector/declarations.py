@@ -78,7 +78,7 @@ def _cast(source: str, target: str, name: str, when: str, convert: Callable[[Any
 def _dense(kind: DenseType) -> None:
     name = kind.name
     _common(name, kind)
-    for declaration, code in {
+    functions: dict[str, Callable[..., Any]] = {
         f"vector_dims({name}) RETURNS integer": kind.dimensions,
         f"binary_quantize({name}) RETURNS bit": kind.binary_quantize,
         f"subvector({name}, int, int) RETURNS {name}": kind.subvector,
@@ -86,7 +86,8 @@ def _dense(kind: DenseType) -> None:
         f"{name}_accum(float8[], {name}) RETURNS float8[]": kind.accumulate,
         f"{name}_avg(float8[]) RETURNS {name}": kind.average,
         f"{name}_combine(float8[], float8[]) RETURNS float8[]": dense.combine,
-    }.items():
+    }
+    for declaration, code in functions.items():
         MODULE.function(declaration)(code)
     for sign, word, compute in (
         ("+", "add", kind.elementwise(operator.add)),

@@ -44,7 +44,7 @@ class DenseType:
         self._magnitude_max = magnitude_max
         self.modifier = e.dimensions_modifier(name, DIMENSIONS_MAX, self.dimensions)
         order = Order(self._sort_key, lambda value: bytes_key(self._sort_key(value)))
-        self.methods = TypeMethods(
+        self.methods: TypeMethods = TypeMethods(
             self._read, self._write, self._receive, self._send, order, self.modifier
         )
 

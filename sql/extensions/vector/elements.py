@@ -7,6 +7,8 @@ import re
 from decimal import Decimal
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from sql.errors import (
     DataException,
     InvalidBinaryRepresentation,
@@ -34,8 +36,12 @@ _NUMBER: Final = re.compile(
 )
 _INTEGER: Final = re.compile(r"([-+]?)0*([0-9]+)")
 _INT4_MAX: Final = 2**31 - 1
-_FIXED_MAX: Final = 1e6
-"""Below it numpy and PostgreSQL agree on how a float4 is written, but for two spellings."""
+_DECADES: Final = 10.0 ** np.arange(-4, 7)
+"""Between the first and the last a float4 is written without an exponent."""
+_SCALES: Final = np.array(
+    [[float(10 ** max(digits + 4 - place, 0)) for place in range(12)] for digits in (6, 7, 8, 9)]
+)
+"""By a number's place among the decades: what makes so many digits of it a whole number."""
 
 
 class Reader:
@@ -46,7 +52,7 @@ class Reader:
         self._type_name = type_name
         self._at = 0
 
-    def error(self, detail: str | None = None) -> InvalidTextRepresentation:
+    def error(self, detail: str = "") -> InvalidTextRepresentation:
         """Return the error for this text."""
         message = f'invalid input syntax for type {self._type_name}: "{self._text}"'
         return InvalidTextRepresentation(message, detail=detail)
@@ -58,7 +64,7 @@ class Reader:
         self._at += is_there
         return is_there
 
-    def expect(self, sign: str, detail: str | None = None) -> None:
+    def expect(self, sign: str, detail: str = "") -> None:
         """Go past a sign that must come next."""
         if not self.take(sign):
             raise self.error(detail)
@@ -139,13 +145,21 @@ def check_unused(unused: int) -> None:
         raise DataException(f"expected unused to be 0, not {unused}")
 
 
+@quietly
 def elements_text(values: Array) -> str:
-    """Write floats as float4 is written, with commas between them."""
-    values = values.astype(np.float32, copy=False)
-    if len(values) and np.abs(values).max() >= _FIXED_MAX:
-        return ",".join(map(float4_out, values.tolist()))
-    text = ",".join(map(str, values)) + ","
-    return text.replace(".0,", ",").replace("1e-04", "0.0001")[:-1]
+    """Write float4 values as that type does, with commas between them.
+
+    Each becomes the double nearest to its shortest decimal, which the JSON encoder finds again.
+    """
+    wide = values.astype(np.float64)
+    places = _DECADES.searchsorted(np.abs(wide), "right")
+    scales = _SCALES.take(places, axis=1)
+    rounded = np.rint(wide * scales) / scales
+    shortest = (rounded.astype(np.float32) == values).argmax(axis=0)
+    numbers = rounded[shortest, np.arange(len(values))].tolist()
+    for at in np.flatnonzero((places % len(_DECADES) == 0) & (wide != 0)).tolist():
+        numbers[at] = msgspec.Raw(float4_out(float(wide[at])))
+    return (msgspec.json.encode(numbers)[1:-1] + b",").replace(b".0,", b",")[:-1].decode()
 
 
 @quietly

@@ -22,4 +22,5 @@ def sortable(values: Array) -> Array:
     # Adding zero turns minus zero into the zero that it is equal to.
     bits = (values + values.dtype.type(0)).view(f"<u{size}")
     sign = bits.dtype.type(1 << (8 * size - 1))
-    return np.where(bits & sign, ~bits, bits | sign).astype(f">u{size}")
+    flipped: Array = np.where(bits & sign, ~bits, bits | sign)
+    return flipped.astype(f">u{size}")
