@@ -19,7 +19,7 @@ from sql.executor.instead import RuleNode
 from sql.executor.join import IndexJoinNode, NestedLoopNode
 from sql.executor.lookup import LookupNode
 from sql.executor.modify import ModifyNode
-from sql.executor.nearest import NOTES, RoundsNode
+from sql.executor.nearest import NOTES, ProposedScanNode, RoundsNode
 from sql.executor.node import INSTRUMENTATION, Measure, PlanNode
 from sql.executor.scan import OneRowNode, StageNode, TableScanNode
 from sql.executor.search import SearchScanNode, ShownNode
@@ -345,7 +345,7 @@ def _node_properties(
         out["Join Type"] = _JOIN_TYPES[kind]
     if isinstance(node, TableScanNode) and title != "Hash":
         out |= _scan_properties(node, title)
-    elif isinstance(node, SearchScanNode | ShownNode) and title != "Hash":
+    elif isinstance(node, SearchScanNode | ShownNode | ProposedScanNode) and title != "Hash":
         out |= node.properties()
     if options.costs:
         out |= {

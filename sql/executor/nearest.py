@@ -94,6 +94,13 @@ class ProposedScanNode(StagedNode):
         how = f"Index Scan using {source.name}" if source.method else "Custom Scan (Nearest)"
         return f"{how} on {on}"
 
+    def properties(self) -> dict[str, Any]:
+        """Return what EXPLAIN's other formats tell in place of the title."""
+        source = self.source
+        index = {"Scan Direction": "Forward", "Index Name": source.name} if source.method else {}
+        name = source.table.name
+        return index | {"Relation Name": name, "Alias": self.alias or name}
+
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield what was proposed, or in the last round all else."""
         search: NearestSearch | None

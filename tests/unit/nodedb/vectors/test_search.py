@@ -84,6 +84,7 @@ def test_queries_of_many_shapes() -> None:
         assert is_by_graph(user, text), explained(user, text)
         assert user.run(text) == by_scan(user, text), text
     assert world.graphs.sweep_count == 1
+    assert '"Index Name": "near"' in explained(user, NEAREST, "FORMAT JSON")
 
 
 def test_no_row_is_lost_that_a_scan_has() -> None:
