@@ -8,6 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
+from sql.catalog.text_search import built_in_objects
+from sql.types.catalog import REGCONFIG, REGDICTIONARY
 from sql.types.io import text_output
 from sql.types.typmod import format_type
 
@@ -82,6 +84,8 @@ class Deparser:
         if expression.value is None:
             return f"NULL::{format_type(expression.type)}"
         text = text_output(expression.type)(expression.value)
+        if expression.type in (REGCONFIG, REGDICTIONARY) and expression.value in built_in_objects():
+            text = built_in_objects()[expression.value].name
         if expression.type.name == "bool":
             return "true" if expression.value else "false"
         if expression.type.name == "int4" and not text.startswith("-"):

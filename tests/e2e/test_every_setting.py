@@ -45,6 +45,9 @@ EFFECTS: Final = {
         "23503",
         "2",
     ),
+    "default_text_search_config": Effect(
+        "simple", "SELECT to_tsvector('Foxes')", "'fox':1", "'foxes':1"
+    ),
     "random_seed": Effect("0.5", _RANDOM, "f", "t"),
     "application_name": Effect(
         "'x'",

@@ -11,6 +11,7 @@ from sql.catalog.text_search import LANGUAGES
 from sql.errors import InvalidParameterValue, SqlSyntaxError, UndefinedObject
 from sql.functions import strings
 from sql.functions.text_search.files import lines_of
+from sql.functions.text_search.stemmers import stemmer_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -115,8 +116,6 @@ class Snowball(Dictionary):
     """Stems of any word."""
 
     def __init__(self, given: Iterable[DictionaryOption]) -> None:
-        from Stemmer import Stemmer  # noqa: PLC0415  a node that searches no text does without
-
         options = Options(given, "Snowball", "StopWords", "Language")
         self._stop_words = options.stop_words()
         language = options.text("Language")
@@ -124,7 +123,7 @@ class Snowball(Dictionary):
             raise UndefinedObject(
                 f'no Snowball stemmer available for language "{language}" and encoding "UTF8"'
             )
-        self._stem = Stemmer(language.lower(), 0).stemWord
+        self._stem = stemmer_of(language.lower())
 
     def lexize(self, word: str) -> Lexemes:
         """Return the stem."""

@@ -3,10 +3,12 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from sql.catalog.text_search import built_in_names
+from sql.catalog.text_search import LANGUAGES, built_in_names
 from sql.catalog.tokens import AtLeast, Between, Exact, Without
 from sql.functions.text_search.loading import analyzer_of
 from sql.functions.text_search.matching import Evaluator, matcher, positions_in
+from sql.functions.text_search.stemmers import pure_stemmer_of, stemmer_of
+from sql.functions.text_search.stop_word_table import STOP_WORDS
 from sql.indexes.text_search import CLASSES
 from sql.types.tsquery import items_of, tsquery_in, tsquery_key, tsquery_recv, tsquery_send
 from sql.types.tsvector import (
@@ -46,6 +48,13 @@ def test_searching_bytes_matches_as_positions_do(vector, query):
     evaluator = Evaluator(items_of(query))
     expected = evaluator.holds([positions_in(vector, each) for each in evaluator.operands])
     assert matcher(query)(vector) is expected
+
+
+def test_stemmers_in_python_give_the_same_stems():
+    for language in (*LANGUAGES, "porter"):
+        words = f"{STOP_WORDS.get(language, '')} generously βιβλίων الكتاب किताबें ביכער".split()
+        stem, pure = stemmer_of(language), pure_stemmer_of(language)
+        assert list(map(stem, words)) == list(map(pure, words)), language
 
 
 def finds(query, tokens):
