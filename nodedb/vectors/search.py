@@ -8,7 +8,7 @@ from nodedb.txn.table_codec import codec_of
 from nodedb.vectors import message as m
 from nodedb.vectors.graph import FIRST_ROWS, UNSURE_KEYS_MAX, GraphReader, next_count
 from sql.errors import FeatureNotSupported
-from sql.executor.nearest import NoProposals, Proposal
+from sql.executor.nearest import NoProposals, ProposedRows
 
 if TYPE_CHECKING:
     from nodedb.vectors.graphs import VectorGraphs
@@ -35,7 +35,7 @@ class GraphSearch:
         self._count = FIRST_ROWS
         self._scanned_count = 0
 
-    async def propose(self, vector: Datum, count: int, breadth: int) -> Proposal:
+    async def propose(self, vector: Datum, count: int, breadth: int) -> ProposedRows:
         """Find rows that were not proposed before. Raises NoProposals."""
         reader = self._reader
         if count > m.PROPOSALS_MAX:
@@ -54,7 +54,9 @@ class GraphSearch:
         new = {key: vshard for key, vshard in answer.nearest if key not in self._proposed}
         self._proposed.update(new)
         self._unread += new.items()
-        return Proposal(answer.horizon, answer.vector_count, answer.unlinked_count, answer.has_zero)
+        return ProposedRows(
+            answer.horizon, answer.vector_count, answer.unlinked_count, answer.has_zero
+        )
 
     async def next_rows(self, columns: frozenset[int]) -> list[Row]:
         """Return more of the proposed rows that the statement sees, [] at their end."""

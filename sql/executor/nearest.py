@@ -52,7 +52,7 @@ class VectorSource(NamedTuple):
     vector_of: Callable[[Row], Datum]
 
 
-class Proposal(NamedTuple):
+class ProposedRows(NamedTuple):
     """No other rows were found up to the distance ``horizon``; some may have NaN as theirs."""
 
     horizon: float
@@ -64,7 +64,7 @@ class Proposal(NamedTuple):
 class NearestSearch(Protocol):
     """One execution's way to a graph. No row is given twice."""
 
-    async def propose(self, vector: Datum, count: int, breadth: int) -> Proposal:
+    async def propose(self, vector: Datum, count: int, breadth: int) -> ProposedRows:
         """Find the nearest so many rows, and perhaps others. Raises NoProposals."""
 
     async def next_rows(self, columns: frozenset[int]) -> list[Row]:
@@ -200,7 +200,7 @@ class RoundsNode(PlanNode):
             self._note(context, "Table Scanned", str(refusal))
         yield True
 
-    def _is_beyond(self, proposal: Proposal, context: ExecutionContext) -> bool:
+    def _is_beyond(self, proposal: ProposedRows, context: ExecutionContext) -> bool:
         """Tell whether the conditions refuse all rows that are farther."""
         # An index has no rows without a distance, as in pgvector.
         others = (inf, nan) if proposal.has_nan and not self._scan.source.method else (inf,)

@@ -17,7 +17,7 @@ from nodedb.vectors.worker.spaces import BitSpace, DenseSpace
 
 if TYPE_CHECKING:
     from nodedb.vectors.message import GraphShape
-    from nodedb.vectors.worker.spaces import Array, Space
+    from nodedb.vectors.worker.spaces import Array, VectorSpace
 
 THREADS_MAX: Final = 4
 _METRICS: Final = {
@@ -132,7 +132,7 @@ class InvertedLists(LinkedVectors):
         self._index.nprobe = breadth
 
 
-def linked_vectors(shape: GraphShape, space: Space) -> LinkedVectors | None:
+def linked_vectors(shape: GraphShape, space: VectorSpace) -> LinkedVectors | None:
     """Return an empty structure; None where all vectors are compared in each search."""
     if isinstance(space, DenseSpace) and shape.method:
         return (SmallWorld if shape.method == "hnsw" else InvertedLists)(shape, space)

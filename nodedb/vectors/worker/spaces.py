@@ -1,7 +1,7 @@
 """Exact distances from one vector to blocks of many, for each type.
 
 Datums are as ``sql.extensions.vector`` has them. The results are those of its operators but for
-rounding, which ``Space.slack`` bounds.
+rounding, which ``VectorSpace.slack`` bounds.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _TINY: Final = 1e-18
 """The square of anything less is lost in a float4."""
 
 
-class Space:
+class VectorSpace:
     """Vectors of one type and length under one distance."""
 
     zero: bytes | None = None
@@ -54,7 +54,7 @@ class Space:
         return scale * _ROUNDING + _TINY
 
 
-class DenseSpace(Space):
+class DenseSpace(VectorSpace):
     """``vector`` and ``halfvec`` as rows of float4; for the cosine they have the length 1."""
 
     def __init__(self, shape: GraphShape) -> None:
@@ -104,7 +104,7 @@ class DenseSpace(Space):
         return super().slack(distances, query)
 
 
-class BitSpace(Space):
+class BitSpace(VectorSpace):
     """``bit`` as rows of bytes, filled up to whole words."""
 
     def __init__(self, shape: GraphShape) -> None:
@@ -136,7 +136,7 @@ class BitSpace(Space):
         return self.width // 8
 
 
-class Postings(NamedTuple):
+class SparseElements(NamedTuple):
     """The elements of sparse vectors in the order of their indices."""
 
     indices: Array
@@ -147,7 +147,7 @@ class Postings(NamedTuple):
 class SparseBlock:
     """``sizes`` has each vector's sum of magnitudes for l1, else of squares."""
 
-    def __init__(self, postings: Postings, sizes: Array) -> None:
+    def __init__(self, postings: SparseElements, sizes: Array) -> None:
         self.postings = postings
         self.sizes = sizes
 
@@ -156,7 +156,7 @@ class SparseBlock:
         return len(self.sizes)
 
 
-class SparseSpace(Space):
+class SparseSpace(VectorSpace):
     """``sparsevec`` as inverted lists: each distance follows from the indices that two share."""
 
     def __init__(self, shape: GraphShape) -> None:
@@ -175,7 +175,7 @@ class SparseSpace(Space):
         sizes = np.bincount(owners, np.abs(wide) if self.distance == "l1" else wide**2, len(counts))
         self._norm_max = max(self._norm_max, float(np.sqrt(sizes.max())))
         order = np.argsort(indices)
-        return SparseBlock(Postings(indices[order], owners[order], values[order]), sizes)
+        return SparseBlock(SparseElements(indices[order], owners[order], values[order]), sizes)
 
     def distances(self, block: SparseBlock, query: SparseBlock) -> Array:
         """Return them."""
@@ -209,7 +209,7 @@ class SparseSpace(Space):
         return super().slack(distances + self._norm_max * _ROUNDING, query)
 
 
-def space_of(shape: GraphShape) -> Space:
+def space_of(shape: GraphShape) -> VectorSpace:
     """Return the space of a graph."""
     kind = {"bit": BitSpace, "sparsevec": SparseSpace}.get(shape.type, DenseSpace)
     return kind(shape)
