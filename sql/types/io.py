@@ -9,50 +9,19 @@ Source: PostgreSQL docs, "Data Types", "Client Connection Defaults" (DateStyle, 
 """
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any, Final, Protocol
 
-from sql.errors import FeatureNotSupported, SqlError, UndefinedFunction, UndefinedObject
+from sql.errors import UndefinedFunction, UndefinedObject
 from sql.types import binary as _binary
-from sql.types import network as _network
 from sql.types import scalar_text as _scalar
 from sql.types.array import AnyArrayValue, array_in, array_out
 from sql.types.base import NO_TYPMOD, Datum, SqlType
-from sql.types.bits import bits_in, bits_recv, bits_send
 from sql.types.catalog import (
-    ACLITEM,
     ANYARRAY,
-    BIT,
-    BOOL,
-    BPCHAR,
-    BYTEA,
-    CHAR,
-    CID,
-    CIDR,
-    CSTRING,
-    DATE,
-    FLOAT4,
-    FLOAT8,
-    INET,
-    INT2,
     INT2VECTOR,
-    INT4,
-    INT8,
     INTERVAL,
-    JSON,
-    JSONB,
-    JSONPATH,
-    MACADDR,
-    MACADDR8,
-    MONEY,
-    NAME,
-    NUMERIC,
-    OID,
     OIDVECTOR,
-    PG_LSN,
-    PG_NODE_TREE,
     RECORD,
-    REFCURSOR,
     REGCLASS,
     REGCONFIG,
     REGDICTIONARY,
@@ -63,21 +32,10 @@ from sql.types.catalog import (
     REGPROCEDURE,
     REGROLE,
     REGTYPE,
-    TEXT,
-    TID,
     TIME,
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
-    TSQUERY,
-    TSVECTOR,
-    UNKNOWN,
-    UUID,
-    VARBIT,
-    VARCHAR,
-    VOID,
-    XID,
-    XID8,
 )
 from sql.types.datetime_input import (
     DateSettings,
@@ -88,33 +46,37 @@ from sql.types.datetime_input import (
     read_timetz,
 )
 from sql.types.datetime_output import (
-    clock_text,
     date_text,
     timestamp_text,
     timestamptz_text,
-    timetz_text,
 )
 from sql.types.domains import DomainType
 from sql.types.enums import EnumType
 from sql.types.geometry import GEOMETRIC_FORMS
 from sql.types.interval import FULL_RANGE, interval_text, read_interval
-from sql.types.json import jsonb_in, validate_json
-from sql.types.jsonpath import jsonpath_in, jsonpath_recv, jsonpath_send
 from sql.types.methods import ExtensionType
-from sql.types.money import money_in, money_out
 from sql.types.multirange import (
     multirange_in,
     multirange_out,
     multirange_recv,
     multirange_send,
 )
-from sql.types.numeric import numeric_in, numeric_out
+from sql.types.plain_io import (
+    BINARY_INPUT,
+    BINARY_OUTPUT,
+    PLAIN_INPUT,
+    PLAIN_OUTPUT,
+    PLAIN_WIRE,
+    identity,
+    ignoring_typmod,
+    refusing,
+    text_recv,
+    with_typmod,
+)
 from sql.types.range import range_in, range_out, range_recv, range_send
 from sql.types.record import Fields, RecordValue, record_out, record_types, row_maker
 from sql.types.record_literal import record_fields
 from sql.types.timezone import ABBREVIATION_SETS, session_zone
-from sql.types.tsquery import tsquery_in, tsquery_out, tsquery_recv, tsquery_send
-from sql.types.tsvector import tsvector_in, tsvector_out, tsvector_recv, tsvector_send
 from sql.types.typmod import apply_typmod
 
 TextInput = Callable[[str, int], Datum]
@@ -213,7 +175,7 @@ DEFAULT_CONTEXT: Final = FormatContext()
 
 def text_input(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> TextInput:
     """Return the reader of a type's text: ``(text, typmod) -> datum``."""
-    found = _PLAIN_INPUT.get(sql_type)
+    found = PLAIN_INPUT.get(sql_type)
     if found is not None:
         return found
     made: TextInput = _cached("text_input", sql_type, context, _make_text_input)
@@ -222,17 +184,17 @@ def text_input(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> T
 
 def plain_text_input(sql_type: SqlType) -> TextInput | None:
     """Return the reader of a type's text if no setting changes what it does, else None."""
-    return _PLAIN_INPUT.get(sql_type)
+    return PLAIN_INPUT.get(sql_type)
 
 
 def is_own_text(sql_type: SqlType) -> bool:
     """Tell whether a datum of the type is its text."""
-    return _PLAIN_OUTPUT.get(sql_type) is _identity
+    return PLAIN_OUTPUT.get(sql_type) is identity
 
 
 def text_output(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> TextOutput:
     """Return the writer of a type's text."""
-    found = _PLAIN_OUTPUT.get(sql_type)
+    found = PLAIN_OUTPUT.get(sql_type)
     if found is not None:
         return found
     made: TextOutput = _cached("text_output", sql_type, context, _make_text_output)
@@ -241,7 +203,7 @@ def text_output(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> 
 
 def wire_text_output(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> BinaryOutput:
     """Return the writer of a type's text as UTF-8 bytes."""
-    found = _PLAIN_WIRE.get(sql_type)
+    found = PLAIN_WIRE.get(sql_type)
     if found is not None:
         return found
     made: BinaryOutput = _cached("wire", sql_type, context, _make_wire)
@@ -250,7 +212,7 @@ def wire_text_output(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT
 
 def binary_input(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> BinaryInput:
     """Return the reader of a type's binary form. Raises 42883 for a type without one."""
-    found = _BINARY_INPUT.get(sql_type)
+    found = BINARY_INPUT.get(sql_type)
     if found is not None:
         return found
     made: BinaryInput = _cached("binary_input", sql_type, context, _make_binary_input)
@@ -259,7 +221,7 @@ def binary_input(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) ->
 
 def binary_output(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> BinaryOutput:
     """Return the writer of a type's binary form. Raises 42883 for a type without one."""
-    found = _BINARY_OUTPUT.get(sql_type)
+    found = BINARY_OUTPUT.get(sql_type)
     if found is not None:
         return found
     made: BinaryOutput = _cached("binary_output", sql_type, context, _make_binary_output)
@@ -279,252 +241,6 @@ def _cached(
         found = cache[key] = make(sql_type, context)
     return found
 
-
-def _ignoring_typmod(read: Callable[[str], Datum]) -> TextInput:
-    return lambda text, _typmod: read(text)
-
-
-def _identity_input(text: str, _typmod: int) -> str:
-    return text
-
-
-def _with_typmod(sql_type: SqlType, read: Callable[[str], Datum]) -> TextInput:
-    def read_and_fit(text: str, typmod: int) -> Datum:
-        value = read(text)
-        return value if typmod < 0 else apply_typmod(sql_type, value, typmod, explicit=False)
-
-    return read_and_fit
-
-
-def _int_input(read: Callable[[str], int]) -> TextInput:
-    def read_int(text: str, _typmod: int) -> int:
-        return read(text)
-
-    return read_int
-
-
-def _json_input(text: str, _typmod: int) -> str:
-    validate_json(text)
-    return text
-
-
-def _identity(value: Datum) -> Any:
-    return value
-
-
-def _refusing(message: str, kind: type[SqlError] = FeatureNotSupported) -> Callable[..., Any]:
-    def refuse(*_: object) -> Any:
-        raise kind(message)
-
-    return refuse
-
-
-_PLAIN_INPUT: Final[dict[SqlType, TextInput]] = {
-    TEXT: _identity_input,
-    UNKNOWN: _identity_input,
-    CSTRING: _identity_input,
-    REFCURSOR: _identity_input,
-    ACLITEM: _identity_input,
-    VARCHAR: _with_typmod(VARCHAR, _identity),
-    BPCHAR: _with_typmod(BPCHAR, _identity),
-    NAME: _ignoring_typmod(_scalar.name_in),
-    CHAR: _ignoring_typmod(_scalar.char_in),
-    BOOL: _ignoring_typmod(_scalar.bool_in),
-    INT2: _int_input(_scalar.int2_in),
-    INT4: _int_input(_scalar.int4_in),
-    INT8: _int_input(_scalar.int8_in),
-    FLOAT4: _ignoring_typmod(_scalar.float4_in),
-    FLOAT8: _ignoring_typmod(_scalar.float_in),
-    NUMERIC: _with_typmod(NUMERIC, numeric_in),
-    BYTEA: _ignoring_typmod(_scalar.bytea_in),
-    UUID: _ignoring_typmod(_scalar.uuid_in),
-    MONEY: _ignoring_typmod(money_in),
-    INET: _ignoring_typmod(_network.inet_in),
-    CIDR: _ignoring_typmod(_network.cidr_in),
-    MACADDR: _ignoring_typmod(_network.macaddr_in),
-    MACADDR8: _ignoring_typmod(_network.macaddr8_in),
-    JSON: _json_input,
-    JSONB: _ignoring_typmod(jsonb_in),
-    JSONPATH: _ignoring_typmod(jsonpath_in),
-    TSVECTOR: _ignoring_typmod(tsvector_in),
-    TSQUERY: _ignoring_typmod(tsquery_in),
-    OID: _ignoring_typmod(_scalar.oid_in),
-    XID: _ignoring_typmod(_scalar.lenient_reader(32)),
-    CID: _ignoring_typmod(_scalar.lenient_reader(32)),
-    XID8: _ignoring_typmod(_scalar.lenient_reader(64)),
-    TID: _ignoring_typmod(_scalar.tid_in),
-    PG_LSN: _ignoring_typmod(_scalar.pg_lsn_in),
-    BIT: _with_typmod(BIT, bits_in),
-    VARBIT: _with_typmod(VARBIT, bits_in),
-    INT2VECTOR: _ignoring_typmod(_scalar.int2vector_in),
-    OIDVECTOR: _ignoring_typmod(_scalar.oidvector_in),
-    VOID: lambda _text, _typmod: "",
-    RECORD: _refusing("input of anonymous composite types is not implemented"),
-    PG_NODE_TREE: _refusing("cannot accept a value of type pg_node_tree"),
-}
-
-_PLAIN_OUTPUT: Final[dict[SqlType, TextOutput]] = {
-    TEXT: _identity,
-    UNKNOWN: _identity,
-    CSTRING: _identity,
-    REFCURSOR: _identity,
-    ACLITEM: _identity,
-    VARCHAR: _identity,
-    BPCHAR: _identity,
-    BIT: _identity,
-    VARBIT: _identity,
-    NAME: _identity,
-    CHAR: _scalar.char_out,
-    PG_NODE_TREE: _identity,
-    JSON: _identity,
-    JSONB: _identity,
-    JSONPATH: _identity,
-    TSVECTOR: tsvector_out,
-    TSQUERY: tsquery_out,
-    VOID: lambda _value: "",
-    BOOL: _scalar.bool_out,
-    INT2: str,
-    INT4: str,
-    INT8: str,
-    OID: str,
-    XID: str,
-    CID: str,
-    XID8: str,
-    NUMERIC: numeric_out,
-    UUID: _scalar.uuid_out,
-    MONEY: money_out,
-    INET: _network.inet_out,
-    CIDR: _network.cidr_out,
-    MACADDR: _network.macaddr_out,
-    MACADDR8: _network.macaddr_out,
-    TID: _scalar.tid_out,
-    PG_LSN: _scalar.pg_lsn_out,
-    TIME: clock_text,
-    TIMETZ: timetz_text,
-    INT2VECTOR: partial(_scalar.vector_out, "int2vector"),
-    OIDVECTOR: partial(_scalar.vector_out, "oidvector"),
-    ANYARRAY: lambda value: array_out(value, _identity),
-}
-
-_encode: Final = str.encode
-_PLAIN_WIRE: Final[dict[SqlType, BinaryOutput]] = {
-    **{sql_type: _encode for sql_type, write in _PLAIN_OUTPUT.items() if write is _identity},
-    **{
-        sql_type: lambda value: b"%d" % value
-        for sql_type in (INT2, INT4, INT8, OID, XID, CID, XID8)
-    },
-    BOOL: lambda value: b"t" if value else b"f",
-    VOID: lambda _value: b"",
-}
-
-_text_recv: Final = _scalar.decode_utf8
-_oid_recv: Final = _binary.fixed_reader("I")
-_oid_send: Final = _binary.fixed_writer("I")
-_BINARY_INPUT: Final[dict[SqlType, BinaryInput]] = {
-    BOOL: _binary.bool_recv,
-    INT2: _binary.fixed_reader("h"),
-    INT4: _binary.fixed_reader("i"),
-    INT8: _binary.fixed_reader("q"),
-    FLOAT4: _binary.float4_recv,
-    FLOAT8: _binary.fixed_reader("d"),
-    NUMERIC: _binary.numeric_recv,
-    TEXT: _text_recv,
-    VARCHAR: _text_recv,
-    BPCHAR: _text_recv,
-    UNKNOWN: _text_recv,
-    CSTRING: _text_recv,
-    REFCURSOR: _text_recv,
-    NAME: _binary.name_recv,
-    CHAR: _binary.char_recv,
-    BYTEA: bytes,
-    UUID: _binary.uuid_recv,
-    MONEY: _binary.fixed_reader("q"),
-    INET: _network.inet_recv,
-    CIDR: _network.cidr_recv,
-    MACADDR: _network.macaddr_recv,
-    MACADDR8: _network.macaddr8_recv,
-    JSON: _binary.json_recv,
-    JSONB: _binary.jsonb_recv,
-    JSONPATH: jsonpath_recv,
-    TSVECTOR: tsvector_recv,
-    TSQUERY: tsquery_recv,
-    DATE: _binary.date_recv,
-    TIME: _binary.time_recv,
-    TIMETZ: _binary.timetz_recv,
-    TIMESTAMP: _binary.timestamp_recv,
-    TIMESTAMPTZ: _binary.timestamp_recv,
-    INTERVAL: _binary.interval_recv,
-    TID: _binary.tid_recv,
-    PG_LSN: _binary.fixed_reader("Q"),
-    BIT: bits_recv,
-    VARBIT: bits_recv,
-    XID8: _binary.fixed_reader("Q"),
-    VOID: lambda _data: "",
-    RECORD: _refusing("input of anonymous composite types is not implemented"),
-    PG_NODE_TREE: _refusing("cannot accept a value of type pg_node_tree"),
-}
-_BINARY_OUTPUT: Final[dict[SqlType, BinaryOutput]] = {
-    BOOL: _binary.bool_send,
-    INT2: _binary.fixed_writer("h"),
-    INT4: _binary.fixed_writer("i"),
-    INT8: _binary.fixed_writer("q"),
-    FLOAT4: _binary.float4_send,
-    FLOAT8: _binary.fixed_writer("d"),
-    NUMERIC: _binary.numeric_send,
-    TEXT: _encode,
-    VARCHAR: _encode,
-    BPCHAR: _encode,
-    UNKNOWN: _encode,
-    CSTRING: _encode,
-    REFCURSOR: _encode,
-    NAME: _encode,
-    PG_NODE_TREE: _encode,
-    JSON: _encode,
-    CHAR: _binary.char_send,
-    BYTEA: bytes,
-    UUID: bytes,
-    MONEY: _binary.fixed_writer("q"),
-    INET: _network.inet_send,
-    CIDR: _network.cidr_send,
-    MACADDR: bytes,
-    MACADDR8: bytes,
-    JSONB: _binary.jsonb_send,
-    JSONPATH: jsonpath_send,
-    TSVECTOR: tsvector_send,
-    TSQUERY: tsquery_send,
-    DATE: _binary.fixed_writer("i"),
-    TIME: _binary.fixed_writer("q"),
-    TIMETZ: _binary.timetz_send,
-    TIMESTAMP: _binary.fixed_writer("q"),
-    TIMESTAMPTZ: _binary.fixed_writer("q"),
-    INTERVAL: _binary.interval_send,
-    TID: _binary.tid_send,
-    PG_LSN: _binary.fixed_writer("Q"),
-    BIT: bits_send,
-    VARBIT: bits_send,
-    XID8: _binary.fixed_writer("Q"),
-    VOID: lambda _value: b"",
-}
-for _oid_like in (
-    OID,
-    XID,
-    CID,
-    REGPROC,
-    REGPROCEDURE,
-    REGOPER,
-    REGOPERATOR,
-    REGCLASS,
-    REGTYPE,
-    REGROLE,
-    REGNAMESPACE,
-    REGCONFIG,
-    REGDICTIONARY,
-):
-    _BINARY_INPUT[_oid_like] = _oid_recv
-    _BINARY_OUTPUT[_oid_like] = _oid_send
-for _shape, _forms in GEOMETRIC_FORMS.items():
-    _PLAIN_INPUT[_shape] = _ignoring_typmod(_forms.read)
-    _BINARY_INPUT[_shape], _BINARY_OUTPUT[_shape] = _forms.receive, _forms.send
 
 _REG_KINDS: Final = {
     REGPROC: "function",
@@ -560,25 +276,23 @@ def _make_text_input(sql_type: SqlType, context: FormatContext) -> TextInput:
     if isinstance(sql_type, EnumType):
         return _make_enum_input(sql_type, context)
     if isinstance(sql_type, ExtensionType):
-        return _with_typmod(sql_type, sql_type.methods.read)
+        return with_typmod(sql_type, sql_type.methods.read)
     settings = _DynamicSettings(context)
     match sql_type.name:
         case "date":
             return lambda text, _typmod: read_date(text, settings.current())
         case "time":
-            return _with_typmod(TIME, lambda text: read_time(text, settings.current()))
+            return with_typmod(TIME, lambda text: read_time(text, settings.current()))
         case "timetz":
-            return _with_typmod(TIMETZ, lambda text: read_timetz(text, settings.current()))
+            return with_typmod(TIMETZ, lambda text: read_timetz(text, settings.current()))
         case "timestamp":
-            return _with_typmod(TIMESTAMP, lambda text: read_timestamp(text, settings.current()))
+            return with_typmod(TIMESTAMP, lambda text: read_timestamp(text, settings.current()))
         case "timestamptz":
-            return _with_typmod(
-                TIMESTAMPTZ, lambda text: read_timestamptz(text, settings.current())
-            )
+            return with_typmod(TIMESTAMPTZ, lambda text: read_timestamptz(text, settings.current()))
         case "interval":
             return _make_interval_input(context.interval_style)
         case _:
-            return _refusing(f"cannot accept a value of type {sql_type.display_name}")
+            return refusing(f"cannot accept a value of type {sql_type.display_name}")
 
 
 class _DynamicSettings:
@@ -640,7 +354,7 @@ def _make_reg_input(sql_type: SqlType, context: FormatContext) -> TextInput:
 def _make_enum_input(sql_type: EnumType, context: FormatContext) -> TextInput:
     resolver = context.reg_resolver
     if resolver is None:
-        return _ignoring_typmod(sql_type.position_of)
+        return ignoring_typmod(sql_type.position_of)
     return lambda text, _typmod: resolver.input(sql_type, text)
 
 
@@ -700,7 +414,7 @@ def _make_text_output(sql_type: SqlType, context: FormatContext) -> TextOutput:
         case "record":
             return lambda value: record_out(value, _record_writers(value, context))
         case _:
-            return _refusing(f"cannot display a value of type {sql_type.display_name}")
+            return refusing(f"cannot display a value of type {sql_type.display_name}")
 
 
 def _record_writers(value: tuple[Datum, ...], context: FormatContext) -> list[TextOutput]:
@@ -734,7 +448,7 @@ def _make_binary_input(sql_type: SqlType, context: FormatContext) -> BinaryInput
     element = sql_type.element
     if isinstance(sql_type, EnumType):
         read = _make_enum_input(sql_type, context)
-        return lambda data: read(_text_recv(data), -1)
+        return lambda data: read(text_recv(data), -1)
     if sql_type.subtype is not None:
         read_bound = binary_input(sql_type.subtype, context)
         return lambda data: range_recv(data, sql_type, read_bound)
@@ -743,7 +457,7 @@ def _make_binary_input(sql_type: SqlType, context: FormatContext) -> BinaryInput
         read_member_bound = binary_input(member.subtype, context)
         return lambda data: multirange_recv(data, member, read_member_bound)
     if element is None:
-        return _refusing(
+        return refusing(
             f"no binary input function available for type {sql_type.display_name}",
             UndefinedFunction,
         )
@@ -774,7 +488,7 @@ def _make_binary_output(sql_type: SqlType, context: FormatContext) -> BinaryOutp
         return sql_type.methods.send
     if sql_type is ANYARRAY:
         return lambda value: _send_any_array(value, context)
-    return _refusing(
+    return refusing(
         f"no binary output function available for type {sql_type.display_name}",
         UndefinedFunction,
     )
