@@ -21,9 +21,10 @@ from nodedb.txn.table_codec import index_values, token_changes
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import AsyncIterator, Sequence
 
     from nodedb.txn.routed_keys import RoutedKeys
+    from nodedb.txn.row_reads import RowReads
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
     from nodedb.txn.transaction import Transaction
@@ -31,8 +32,28 @@ if TYPE_CHECKING:
 
 BATCH_ROWS_MIN: Final = 8
 """Fewer rows are as quick one by one."""
+TOKEN_ROWS_MAX: Final = 128
+"""Rows of a table with an inverted index that are written in one turn."""
 _NO_ROWS_FAULT: Final = ("40", "53", "55", "57")
 """Classes of errors that another try would not raise again: deadlocks, limits, cancellations."""
+
+
+class RowChange:
+    """What one row's change does to keys: those that go, then those that come."""
+
+    __slots__ = ("come", "gone")
+
+    def __init__(self) -> None:
+        self.gone: list[tuple[bytes, int]] = []
+        self.come: list[tuple[bytes, bytes, int]] = []
+
+
+async def portions(store: RowReads, count: int) -> AsyncIterator[slice]:
+    """Cut up rows that may have hundreds of entries each; others run in between."""
+    for start in range(0, count, TOKEN_ROWS_MAX):
+        if start:
+            await store.let_others_run()
+        yield slice(start, start + TOKEN_ROWS_MAX)
 
 
 class _Writes(NamedTuple):

@@ -23,7 +23,7 @@ from nodedb.txn.deferred import count_holders
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.long_writes import ChunkWrites, has_long_values, has_references
 from nodedb.txn.routed_keys import RoutedKeys
-from nodedb.txn.row_batches import BATCH_ROWS_MIN, BatchWriter
+from nodedb.txn.row_batches import BATCH_ROWS_MIN, TOKEN_ROWS_MAX, BatchWriter, RowChange, portions
 from nodedb.txn.row_ids import RowIds
 from nodedb.txn.row_locks import STRENGTHS
 from nodedb.txn.table_codec import (
@@ -44,7 +44,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Sequence
+    from collections.abc import Callable, Sequence
 
     from nodedb.txn.presumed_keys import PresumedKeys
     from sql.executor.store import (
@@ -55,8 +55,6 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _NO_MAKERS: Final[dict[int, Any]] = {}
-TOKEN_ROWS_MAX: Final = 128
-"""Rows of a table with an inverted index that are written in one turn."""
 
 
 class StatementStore(RowIds):
@@ -164,7 +162,7 @@ class StatementStore(RowIds):
         self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row], *, is_fresh: bool
     ) -> None:
         if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
-            async for part in self._portions(len(rows)):
+            async for part in portions(self, len(rows)):
                 await self._insert(codec, makers, rows[part], is_fresh=is_fresh)
             return
         if is_fresh and not codec.filled_indexes:
@@ -182,13 +180,6 @@ class StatementStore(RowIds):
             await self.acquire(*self.contended)
             if self._routed is not None and self._manager.has_lives:
                 await self._routed.lock_to_write(codec, makers, (), rows[at : at + 1])
-
-    async def _portions(self, count: int) -> AsyncIterator[slice]:
-        """Cut up rows that may have hundreds of entries each; others run in between."""
-        for start in range(0, count, TOKEN_ROWS_MAX):
-            if start:
-                await self.let_others_run()
-            yield slice(start, start + TOKEN_ROWS_MAX)
 
     def _is_batch(self, rows: Sequence[Row]) -> bool:
         """Tell whether rows are worth a try of ``nodedb.txn.row_batches``."""
@@ -403,7 +394,7 @@ class StatementStore(RowIds):
         codec = codec_of(access.table)
         index, makers = codec.index_by_id[index_id], dict(access.makers)
         if index.tokens is not None:
-            async for part in self._portions(len(rows)):
+            async for part in portions(self, len(rows)):
                 self._batches(codec, makers).put_tokens(index, rows[part])
             return
         if (
@@ -517,7 +508,7 @@ class StatementStore(RowIds):
         new_rows: Sequence[Row],
     ) -> None:
         if len(old_rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
-            async for part in self._portions(len(old_rows)):
+            async for part in portions(self, len(old_rows)):
                 await self._update(codec, makers, old_rows[part], new_rows[part])
             return
         if self._routed is not None:
@@ -544,7 +535,7 @@ class StatementStore(RowIds):
         if key == old_key and not codec.indexes:
             self._transaction.put(key, codec.encode(new), vshard)
             return True
-        change = _Change()
+        change = RowChange()
         if key != old_key:
             if not self._claim_all(key, old_key) and not (
                 self.contended[0] == key and self._is_settled(key)
@@ -582,7 +573,7 @@ class StatementStore(RowIds):
         before: Values | None,
         after: Values | None,
         rows: tuple[Row, Row],
-        change: _Change,
+        change: RowChange,
     ) -> bool:
         """Note how one index changes with a row; False when a key is locked by somebody else."""
         old_clustering, clustering = codec.clustering_of(rows[0]), codec.clustering_of(rows[1])
@@ -630,7 +621,7 @@ class StatementStore(RowIds):
                 return False
         return True
 
-    def _carry_out(self, change: _Change) -> None:
+    def _carry_out(self, change: RowChange) -> None:
         """Write what goes, then what comes."""
         put = self._transaction.put
         for key, vshard in change.gone:
@@ -653,7 +644,7 @@ class StatementStore(RowIds):
 
     async def _delete(self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row]) -> None:
         if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
-            async for part in self._portions(len(rows)):
+            async for part in portions(self, len(rows)):
                 await self._delete(codec, makers, rows[part])
             return
         if self._routed is not None:
@@ -670,7 +661,7 @@ class StatementStore(RowIds):
         key = codec.rows.key(clustering)
         if not self._claim_all(key):
             return False
-        change = _Change()
+        change = RowChange()
         for index in codec.indexes:
             if index.tokens is not None:
                 gone, _ = token_changes(index, makers, (key, row), None)
@@ -684,16 +675,6 @@ class StatementStore(RowIds):
         change.gone.append((key, codec.vshard(key, clustering)))
         self._carry_out(change)
         return True
-
-
-class _Change:
-    """What one row's change does to keys: those that go, then those that come."""
-
-    __slots__ = ("come", "gone")
-
-    def __init__(self) -> None:
-        self.gone: list[tuple[bytes, int]] = []
-        self.come: list[tuple[bytes, bytes, int]] = []
 
 
 def _absent(key: bytes) -> None:

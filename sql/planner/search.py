@@ -19,7 +19,7 @@ from sql.planner.codegen import batch_function, value_function
 from sql.planner.loops import key_rows_function
 from sql.planner.path_costs import AVOIDED_COST, FIRST_ROWS, order_matches, path_share
 from sql.planner.plan import code, sort_specs
-from sql.planner.search_conditions import InvertedKeys, Served, ServedGroup
+from sql.planner.search_conditions import InvertedKeys, Served, ServedJunction
 from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.catalog import INTERVAL
 from sql.types.interval import interval_span
@@ -164,15 +164,15 @@ class SearchPlan:
             searched.append(Searched(self._compiled(found), code(recheck), columns))
         return searched
 
-    def _compiled(self, found: Served | ServedGroup) -> KeyCondition | JoinedConditions:
-        if isinstance(found, ServedGroup):
+    def _compiled(self, found: Served | ServedJunction) -> KeyCondition | JoinedConditions:
+        if isinstance(found, ServedJunction):
             parts = tuple(map(self._compiled, found.parts))
             return JoinedConditions(found.condition.kind == "and", parts, found.is_whole)
         operand = value_function([found.operand], self._planner.plan_subquery, single=True)
         is_any = isinstance(found.shown, b.ScalarArrayExpr)
         return KeyCondition(found.key, found.code, code(operand), is_any)
 
-    def _bitmap_and(self, parts: Sequence[Served | ServedGroup]) -> PlanNode:
+    def _bitmap_and(self, parts: Sequence[Served | ServedJunction]) -> PlanNode:
         """Return what EXPLAIN shows of a conjunction: a scan for each index, and the ORs."""
         by_index: dict[str, list[Served]] = {}
         nodes = []
@@ -190,7 +190,7 @@ class SearchPlan:
             nodes.append(self._estimated(node, own))
         return self._estimated(ShownNode("BitmapAnd", nodes), parts) if nodes[1:] else nodes[0]
 
-    def _estimated(self, node: PlanNode, parts: Sequence[Served | ServedGroup]) -> PlanNode:
+    def _estimated(self, node: PlanNode, parts: Sequence[Served | ServedJunction]) -> PlanNode:
         node.rows = max(1.0, self._rows * prod(part.share for part in parts))
         node.total_cost, node.width = START_COST + node.rows * _ENTRY_COST, 0
         return node
@@ -204,11 +204,11 @@ def _as_it_is(distance: Any) -> Any:
     return distance
 
 
-def _first(found: Served | ServedGroup) -> Served:
+def _first(found: Served | ServedJunction) -> Served:
     return found if isinstance(found, Served) else _first(found.parts[0])
 
 
-def _shown(found: Served | ServedGroup) -> Any:
+def _shown(found: Served | ServedJunction) -> Any:
     if isinstance(found, Served):
         return found.shown
     parts = tuple(map(_shown, found.parts))

@@ -38,11 +38,11 @@ class Served(NamedTuple):
     share: float
 
 
-class ServedGroup(NamedTuple):
+class ServedJunction(NamedTuple):
     """An AND with some of its operands, or an OR with all."""
 
     condition: b.BoolExpr
-    parts: tuple[Served | ServedGroup, ...]
+    parts: tuple[Served | ServedJunction, ...]
     is_whole: bool
 
     @property
@@ -92,7 +92,7 @@ class InvertedKeys:
                 if found.tokens is not None:
                     yield _Key(SearchedKey(table, index, number), est.unlabelled(expression), found)
 
-    def serve(self, condition: Any) -> Served | ServedGroup | None:
+    def serve(self, condition: Any) -> Served | ServedJunction | None:
         """Return how the indexes find the rows that a condition may be true of."""
         if not isinstance(condition, b.BoolExpr):
             return self._match(condition, is_order=False)
@@ -102,7 +102,7 @@ class InvertedKeys:
         is_whole = len(parts) == len(condition.operands)
         if not parts or (condition.kind == "or" and not is_whole):
             return None
-        return ServedGroup(condition, parts, is_whole)
+        return ServedJunction(condition, parts, is_whole)
 
     def serve_order(self, item: b.SortItem) -> Served | None:
         """Return how an index finds the rows that come first."""

@@ -29,6 +29,8 @@ CREATE DOMAIN mail AS citext CHECK (VALUE ~ '^[a-z]');
 CREATE TABLE person (mail mail PRIMARY KEY, facts shelf.hstore DEFAULT 'a=>1', nicks citext[]);
 CREATE TABLE pet (owner citext REFERENCES person, place earth);
 CREATE UNIQUE INDEX ON person (shelf.fetchval(facts, 'a'));
+CREATE INDEX ON person USING gin (nicks);
+CREATE INDEX ON person USING gist (facts shelf.gist_hstore_ops (siglen = 32));
 CREATE VIEW anns AS SELECT facts['a'] FROM person WHERE mail LIKE 'ann%';
 REVOKE ALL ON FUNCTION shelf.akeys FROM PUBLIC;
 INSERT INTO person VALUES ('Ann@x', DEFAULT, '{A,NULL}'), ('bob@x', 'a=>2, b=>NULL', NULL);
@@ -41,6 +43,11 @@ def check_objects(connection: psycopg.Connection) -> None:
     assert execute("SELECT * FROM anns").fetchall() == [("1",)]
     found = execute("SELECT facts::text FROM person WHERE mail = 'BOB@X'")
     assert found.fetchall() == [('"a"=>"2", "b"=>NULL',)]
+    execute("SET enable_seqscan = off")
+    for condition in ("nicks @> '{a}'", "facts OPERATOR(shelf.@>) 'a=>1'"):
+        search = f"SELECT mail::text FROM person WHERE {condition}"
+        assert "Bitmap Index Scan" in str(execute(f"EXPLAIN {search}").fetchall())
+        assert execute(search).fetchall() == [("Ann@x",)]
     found = execute("SELECT typinput::text FROM pg_type WHERE typname = 'citext'")
     assert found.fetchall() == [("citextin",)]
     for statement, sqlstate in (
