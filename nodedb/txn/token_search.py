@@ -26,7 +26,7 @@ from nodedb.txn.token_entries import (
     token_range,
     value_encoder,
 )
-from sql.catalog.tokens import AtLeast, Between, Sifted, Without
+from sql.catalog.tokens import AtLeast, Sifted, TokenRange, Without
 from sql.indexes.classes import is_bounded
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ class TokenSearch:
             return None
         return await self._find(query, most, is_exact=is_exact)
 
-    async def extent(self, query: Between) -> tuple[bytes, bytes]:
+    async def extent(self, query: TokenRange) -> tuple[bytes, bytes]:
         """Return the least and the greatest token of a stretch that has some."""
         first, last = [
             await self._store.scan_keys([self._range(query)], reverse=reverse, limit=1).next_batch()
@@ -183,7 +183,7 @@ class TokenSearch:
         if isinstance(query, AtLeast):
             if query.count == len(query.parts):
                 return await self._keep_all(query.parts, rows, is_exact=is_exact)
-            if not any(isinstance(part, Between) for part in query.parts) or (
+            if not any(isinstance(part, TokenRange) for part in query.parts) or (
                 self._postings_of(query) is None
             ):
                 parts = query.parts
@@ -270,7 +270,7 @@ class TokenSearch:
         if isinstance(query, Sifted):
             if query not in self._postings:
                 self._postings[query] = SiftedPostings(self._store, self._storage, query)
-        elif not all(isinstance(part, bytes | Between) for part in parts):
+        elif not all(isinstance(part, bytes | TokenRange) for part in parts):
             return None
         elif query not in self._postings:
             self._postings[query] = Postings(self._store, list(map(self._range, parts)))
@@ -279,7 +279,7 @@ class TokenSearch:
     def _range(self, query: TokenQuery) -> tuple[bytes, bytes]:
         if isinstance(query, bytes):
             return token_range(self._storage, query)
-        assert isinstance(query, Between)
+        assert isinstance(query, TokenRange)
         assert query.end is not None, "it is tagged"
         return token_key(self._storage, query.start), token_key(self._storage, query.end)
 

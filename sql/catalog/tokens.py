@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Between:
+class TokenRange:
     """Rows with a token from ``start`` up to but without ``end``; None: to the last token."""
 
     start: bytes
@@ -50,7 +50,7 @@ class Sifted:
     following: Callable[[bytes], bytes | None]
 
 
-TokenQuery = bytes | Between | AtLeast | Without | Sifted
+TokenQuery = bytes | TokenRange | AtLeast | Without | Sifted
 EVERYTHING: Final = AtLeast(0, ())
 """The index is of no help: the table is read, so rows without any token are found too."""
 NOTHING: Final = AtLeast(1, ())
@@ -75,16 +75,16 @@ class Region(NamedTuple):
     bound: float
     query: TokenQuery
     parts: Callable[[bytes, bytes], Iterable[Region]] | None = None
-    """Asked for instead if the query, a ``Between``, finds many rows with more than one token.
+    """Asked for instead if the query, a ``TokenRange``, finds many rows with more than one token.
 
     It is given the least and the greatest of these tokens.
     """
 
 
-def starting_with(prefix: bytes) -> Between:
+def starting_with(prefix: bytes) -> TokenRange:
     """Ask for the rows with a token that begins so."""
     stem = prefix.rstrip(b"\xff")
-    return Between(prefix, stem[:-1] + bytes((stem[-1] + 1,)) if stem else None)
+    return TokenRange(prefix, stem[:-1] + bytes((stem[-1] + 1,)) if stem else None)
 
 
 def at_least(count: int, parts: Iterable[TokenQuery]) -> TokenQuery:

@@ -12,7 +12,7 @@ from math import inf, isnan
 from operator import le, lt
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sql.catalog.tokens import Between
+from sql.catalog.tokens import TokenRange
 from sql.executor.node import Batches, RowMeter, chunks, close_generator
 from sql.executor.ordering import sorted_positions
 from sql.executor.search import SearchScanNode, called
@@ -74,7 +74,7 @@ class _Regions:
             return None
         bound, _, region = heappop(self._heap)
         searcher, query = self._searcher, tagged(self._tag, region.query)
-        if region.parts is not None and isinstance(query, Between):
+        if region.parts is not None and isinstance(query, TokenRange):
             found = await searcher.find(query, most=REGION_ROWS_MAX)
             if found is not None:
                 return found

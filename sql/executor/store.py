@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
-    from sql.catalog.tokens import Between, TokenQuery
+    from sql.catalog.tokens import TokenQuery, TokenRange
     from sql.types.base import Datum, Row, SqlType
 
     KeysOf = Callable[[Sequence[Datum]], set[str] | None]
@@ -125,7 +125,7 @@ class Searcher(Protocol):
         None where that needs all rows, or reading more than ``most`` entries of one part.
         """
 
-    async def extent(self, query: Between) -> tuple[bytes, bytes]:
+    async def extent(self, query: TokenRange) -> tuple[bytes, bytes]:
         """Return the least and the greatest token of a stretch that has some."""
 
     def rows(

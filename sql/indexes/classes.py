@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.catalog.modules import load_module
 from sql.catalog.operator_classes import ClassKey
-from sql.catalog.tokens import AtLeast, Between, Sifted, Without, starting_with
+from sql.catalog.tokens import AtLeast, Sifted, TokenRange, Without, starting_with
 from sql.types.catalog import is_row, known_type
 
 if TYPE_CHECKING:
@@ -106,9 +106,9 @@ def tagged(tag: bytes, query: TokenQuery) -> TokenQuery:
     """Return a class's query as one to the table."""
     if isinstance(query, bytes):
         return tag + query
-    if isinstance(query, Between):
+    if isinstance(query, TokenRange):
         end = starting_with(tag).end if query.end is None else tag + query.end
-        return Between(tag + query.start, end)
+        return TokenRange(tag + query.start, end)
     if isinstance(query, Sifted):
         accepts, following = query.accepts, query.following
         return Sifted(

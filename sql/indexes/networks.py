@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.operator_classes import OperatorClass
-from sql.catalog.tokens import Between, any_of, starting_with
+from sql.catalog.tokens import TokenRange, any_of, starting_with
 from sql.indexes.scalars import comparisons, whole_value
 from sql.types.network import ADDRESS_BITS, make_inet, masklen_of
 
@@ -26,18 +26,18 @@ def _network(value: bytes) -> tuple[int, int]:
 def _inside(operand: bytes, _key: ClassKey) -> TokenQuery:
     first, size = _network(operand)
     last = first | (1 << 8 * size - masklen_of(operand)) - 1
-    return Between(operand[: 2 + size], operand[:1] + last.to_bytes(size) + b"\xff")
+    return TokenRange(operand[: 2 + size], operand[:1] + last.to_bytes(size) + b"\xff")
 
 
 def _around(operand: bytes, _key: ClassKey) -> TokenQuery:
     address, size = _network(operand)
     # Networks that differ in the length of their masks alone lie together.
-    stretches: dict[bytes, Between] = {}
+    stretches: dict[bytes, TokenRange] = {}
     for masklen in range(masklen_of(operand) + 1):
         token = make_inet(operand[0], address, masklen)[: 2 + size]
         begun = stretches.get(token[:-1])
         start = token if begun is None else begun.start
-        stretches[token[:-1]] = Between(start, starting_with(token).end)
+        stretches[token[:-1]] = TokenRange(start, starting_with(token).end)
     return any_of(stretches.values())
 
 

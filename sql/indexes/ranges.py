@@ -14,7 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.operator_classes import OperatorClass
-from sql.catalog.tokens import EVERYTHING, NOTHING, Between, any_of
+from sql.catalog.tokens import EVERYTHING, NOTHING, TokenRange, any_of
 from sql.types.range import IS_EMPTY
 
 if TYPE_CHECKING:
@@ -73,11 +73,11 @@ class _Line:
 
     def beginning(self, first: int, last: int, reach: int = 0) -> TokenQuery:
         """Ask for ranges that begin from ``first`` to ``last``, and do not end before ``reach``."""
-        parts = [] if first else [Between(_NO_LOWER + reach.to_bytes(self._size), _EMPTY)]
+        parts = [] if first else [TokenRange(_NO_LOWER + reach.to_bytes(self._size), _EMPTY)]
         for level in range(-(-8 * self._size // _LEVEL_BITS) + 1):
             start = max(first, reach - (1 << _LEVEL_BITS * level) + 1)
             if start <= last:
-                parts.append(Between(self._at(level, start), self._at(level, last) + b"\0"))
+                parts.append(TokenRange(self._at(level, start), self._at(level, last) + b"\0"))
         return any_of(parts)
 
 

@@ -14,7 +14,7 @@ from math import inf, isfinite, isnan
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.operator_classes import OperatorClass, Option
-from sql.catalog.tokens import EVERYTHING, Between, Exact, Region, any_of, starting_with
+from sql.catalog.tokens import EVERYTHING, Exact, Region, TokenRange, any_of, starting_with
 from sql.types.catalog import type_by_name
 
 if TYPE_CHECKING:
@@ -28,11 +28,11 @@ _ALIKE: Final = (("int2", "int4", "int8"), ("float4", "float8"))
 """Their values have the same keys."""
 _RULES: Final[dict[str, Callable[[bytes], TokenQuery]]] = {
     "=": lambda token: token,
-    "<": lambda token: Between(b"", token),
-    "<=": lambda token: Between(b"", token + b"\0"),
-    ">=": lambda token: Between(token, None),
-    ">": lambda token: Between(token + b"\0", None),
-    "<>": lambda token: any_of((Between(b"", token), Between(token + b"\0", None))),
+    "<": lambda token: TokenRange(b"", token),
+    "<=": lambda token: TokenRange(b"", token + b"\0"),
+    ">=": lambda token: TokenRange(token, None),
+    ">": lambda token: TokenRange(token + b"\0", None),
+    "<>": lambda token: any_of((TokenRange(b"", token), TokenRange(token + b"\0", None))),
 }
 _PARTS: Final = 8
 """Of a region with many rows; each ring around a value is that much wider than the last."""
@@ -83,7 +83,7 @@ def rings(operand: Datum, key: ClassKey) -> Iterator[Region]:
         nearest = min(max(centre, start), stop - 1)
         gap = abs(_float_at(nearest) - operand) * _ROUNDING if is_float else abs(nearest - centre)
         gap = inf if isnan(gap) else gap
-        query = Between(start.to_bytes(size), None if stop == end else stop.to_bytes(size))
+        query = TokenRange(start.to_bytes(size), None if stop == end else stop.to_bytes(size))
         return Region(gap, query, parts)
 
     def parts(first: bytes, last: bytes) -> list[Region]:

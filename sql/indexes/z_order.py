@@ -19,7 +19,7 @@ from functools import cache
 from math import floor, frexp, inf, isfinite, ldexp
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.catalog.tokens import Between, Region, Sifted, starting_with
+from sql.catalog.tokens import Region, Sifted, TokenRange, starting_with
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -193,7 +193,7 @@ class _NearestSearch:
         family = first[0]
         if family != last[0]:
             yield Region(-inf, starting_with(first[:1]), self.parts)
-            yield Region(-inf, Between(bytes((family + 1,)), None), self.parts)
+            yield Region(-inf, TokenRange(bytes((family + 1,)), None), self.parts)
             return
         count = (len(first) - _HEADER_BYTES) // _BYTES
         inner, outer = _exponent_of(first), _exponent_of(last)
@@ -212,7 +212,7 @@ class _NearestSearch:
             for outside in range(count)
             for side in ((-size, -hole), (hole, size))
         )
-        return Region(bound, Between(_header(family, start), _header(family, end)), self.parts)
+        return Region(bound, TokenRange(_header(family, start), _header(family, end)), self.parts)
 
     def _cells(self, first: bytes, last: bytes, count: int) -> Iterator[Region]:
         low, high, size = int.from_bytes(first), int.from_bytes(last), len(first)
@@ -226,7 +226,7 @@ class _NearestSearch:
                     _gathered(start, count), _gathered(end - 1, count), strict=True
                 )
             ]
-            query = Between(start.to_bytes(size), end.to_bytes(size))
+            query = TokenRange(start.to_bytes(size), end.to_bytes(size))
             yield Region(self._bound(first[0], ranges), query, self.parts)
 
 
@@ -238,9 +238,9 @@ def _gathered(place: int, count: int) -> list[int]:
 
 def nearest(bound: Callable[[int, Ranges], float]) -> list[Region]:
     """Return the regions of all rows; no point of a family in ranges is nearer than ``bound``."""
-    return [Region(-inf, Between(b"", None), _NearestSearch(bound).parts)]
+    return [Region(-inf, TokenRange(b"", None), _NearestSearch(bound).parts)]
 
 
 def unordered() -> list[Region]:
     """Return the regions of all rows where nothing is known of their distances."""
-    return [Region(-inf, Between(b"", None))]
+    return [Region(-inf, TokenRange(b"", None))]

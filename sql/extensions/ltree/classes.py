@@ -11,9 +11,9 @@ from typing import Final
 from sql.catalog.operator_classes import ClassKey, OperatorClass, Option
 from sql.catalog.tokens import (
     EVERYTHING,
-    Between,
     Exact,
     TokenQuery,
+    TokenRange,
     all_of,
     any_of,
     starting_with,
@@ -66,16 +66,16 @@ def _only(path: bytes) -> TokenQuery:
 
 
 def _up_to(path: bytes) -> TokenQuery:
-    return Between(_PATHS, path + b"\0")
+    return TokenRange(_PATHS, path + b"\0")
 
 
 def _from(path: bytes) -> TokenQuery:
-    return Between(path, _BEHIND_PATHS)
+    return TokenRange(path, _BEHIND_PATHS)
 
 
 def _below(path: bytes) -> TokenQuery:
     # A slash is the character behind the dot, and before all that a label may hold.
-    return Between(path, _BEHIND_PATHS if path == _PATHS else path + b"/")
+    return TokenRange(path, _BEHIND_PATHS if path == _PATHS else path + b"/")
 
 
 def _above(path: bytes) -> TokenQuery:
@@ -124,7 +124,7 @@ CLASSES: Final = (
         "ltree",
         tokens=_tokens,
         searches={
-            "< ltree": _by_path(lambda path: Between(_PATHS, path), _up_to),
+            "< ltree": _by_path(lambda path: TokenRange(_PATHS, path), _up_to),
             "<= ltree": _by_path(_up_to, _up_to),
             "= ltree": _by_path(_only, _only),
             ">= ltree": _by_path(_from, _from),

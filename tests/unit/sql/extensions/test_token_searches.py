@@ -9,7 +9,7 @@ import pytest
 
 from sql.catalog.modules import load_module
 from sql.catalog.operator_classes import ClassKey, OperatorClass
-from sql.catalog.tokens import EVERYTHING, NOTHING, Between, Exact, TokenQuery, Without
+from sql.catalog.tokens import EVERYTHING, NOTHING, Exact, TokenQuery, TokenRange, Without
 from sql.extensions.intarray.query_int import read_query
 from sql.extensions.ltree.lquery import matches, read_lquery
 from sql.extensions.ltree.ltxtquery import read_ltxtquery, satisfies
@@ -44,7 +44,7 @@ def class_named(module: str, name: str) -> OperatorClass:
 def finds(query: TokenQuery, tokens: set[bytes]) -> bool:
     if isinstance(query, bytes):
         return query in tokens
-    if isinstance(query, Between):
+    if isinstance(query, TokenRange):
         return any(query.start <= each and (not query.end or each < query.end) for each in tokens)
     if isinstance(query, Without):
         return finds(query.kept, tokens) and not finds(query.removed, tokens)

@@ -4,7 +4,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sql.catalog.text_search import LANGUAGES, built_in_names
-from sql.catalog.tokens import AtLeast, Between, Exact, Without
+from sql.catalog.tokens import AtLeast, Exact, TokenRange, Without
 from sql.functions.text_search.loading import analyzer_of
 from sql.functions.text_search.matching import Evaluator, matcher, positions_in
 from sql.functions.text_search.stemmers import pure_stemmer_of, stemmer_of
@@ -59,7 +59,7 @@ def test_stemmers_in_python_give_the_same_stems():
 
 def finds(query, tokens):
     match query:
-        case Between(start, end):
+        case TokenRange(start, end):
             return any(start <= token < end for token in tokens)
         case AtLeast(count, parts):
             return sum(finds(part, tokens) for part in parts) >= count
