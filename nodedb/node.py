@@ -39,8 +39,6 @@ from nodedb.clock import (
     boot_seconds,
     processor_seconds,
 )
-from nodedb.columns.driver import start_worker
-from nodedb.columns.pool import ColumnWorkers
 from nodedb.config.node_config import RELOADED_SETTINGS, Address, changed_settings
 from nodedb.console.console import Console
 from nodedb.cron.scheduler import Scheduler
@@ -81,15 +79,14 @@ from nodedb.metrics.cluster import (
     collect_swim,
     collect_transport,
 )
-from nodedb.metrics.columns import collect_columns
 from nodedb.metrics.logins import collect_logins
 from nodedb.metrics.memory import collect_memory
 from nodedb.metrics.processor import collect_processor
 from nodedb.metrics.schedules import collect_schedules
 from nodedb.metrics.sql import collect_sql
 from nodedb.metrics.storage import collect_storage, collect_wal
-from nodedb.metrics.vectors import collect_vectors
 from nodedb.node_data import NodeData
+from nodedb.node_workers import attach_workers
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
 from nodedb.pgwire.driver import PgWireServer
@@ -110,8 +107,6 @@ from nodedb.supervisor import LoopSchedule, loop_result
 from nodedb.temporary_files import TemporaryFiles
 from nodedb.tracing import Tracer
 from nodedb.variables.node_defaults import session_defaults
-from nodedb.vectors.driver import start_graph
-from nodedb.vectors.graphs import VectorGraphs
 from sql.ast.utility import MoveNode
 from sql.errors import SqlError
 from sql.functions.text_search.files import read_files_with
@@ -370,23 +365,7 @@ class NodeServer:
             temporary_files=TemporaryFiles(config.store, config.disk_reserve_bytes, self.node_id),
             room=self.room,
         )
-        workers = ColumnWorkers(
-            schedule,
-            count_max=config.column_workers,
-            node_memory_bytes=memory.limit_bytes,
-            start=start_worker,
-        )
-        self._closers.append(workers.close)
-        self.sessions.column_workers = workers if workers.count_max else None
-        self.metrics.add("columns", lambda: collect_columns(workers))
-        graphs = self.sessions.vector_graphs = VectorGraphs(
-            schedule,
-            node_memory_bytes=memory.limit_bytes,
-            start=start_graph,
-            catalog=lambda: self.sessions.metadata.catalog,
-        )
-        self._closers.append(graphs.close)
-        self.metrics.add("vectors", lambda: collect_vectors(graphs))
+        self._closers += attach_workers(self.sessions, self.metrics, config, schedule, memory)
         self._scheduler = Scheduler(self.sessions)
         self.metrics.add("schedules", lambda: collect_schedules(self._scheduler))
         self.metrics.add("sql", lambda: collect_sql(self.sessions))
