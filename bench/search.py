@@ -212,8 +212,9 @@ def measure(side: Side, query: str, seconds: float) -> Run:
 def show(name: str, ours: Run, theirs: Run, note: str) -> None:
     """Print a line of the table."""
     print(
-        f"  {name:18} {ours.ms:10.2f} {theirs.ms:9.2f} {ours.ms / theirs.ms:6.1f} {ours.cpu_ms:10.2f}"
-        f" {theirs.cpu_ms:9.2f} {ours.cpu_ms / max(theirs.cpu_ms, 0.001):6.1f}  {note}",
+        f"  {name:18} {ours.ms:10.2f} {theirs.ms:9.2f} {ours.ms / theirs.ms:6.1f}"
+        f" {ours.cpu_ms:10.2f} {theirs.cpu_ms:9.2f}"
+        f" {ours.cpu_ms / max(theirs.cpu_ms, 0.001):6.1f}  {note}",
         flush=True,
     )
 

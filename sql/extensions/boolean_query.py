@@ -15,7 +15,7 @@ ASKED_DEPTH_MAX: Final = 32
 _Operand = TypeVar("_Operand")
 
 
-class Mark(Enum):
+class Connective(Enum):
     """What stands between operands."""
 
     AND = "&"
@@ -25,23 +25,23 @@ class Mark(Enum):
     CLOSE = ")"
 
 
-_AND: Final = Mark.AND
-_OR: Final = Mark.OR
-_NOT: Final = Mark.NOT
+_AND: Final = Connective.AND
+_OR: Final = Connective.OR
+_NOT: Final = Connective.NOT
 
 
-def to_postfix(tokens: Iterable[_Operand | Mark]) -> list[_Operand | Mark]:
+def to_postfix(tokens: Iterable[_Operand | Connective]) -> list[_Operand | Connective]:
     """Reorder the tokens of a well-formed query: ``!`` binds most, ``|`` least."""
-    query: list[_Operand | Mark] = []
-    waiting: list[Mark] = []
+    query: list[_Operand | Connective] = []
+    waiting: list[Connective] = []
     for token in tokens:
         if token is _OR and waiting and waiting[-1] is _OR:
             query.append(token)
-        elif isinstance(token, Mark) and token is not Mark.CLOSE:
+        elif isinstance(token, Connective) and token is not Connective.CLOSE:
             waiting.append(token)
         else:
-            if token is Mark.CLOSE:
-                while (mark := waiting.pop()) is not Mark.OPEN:
+            if token is Connective.CLOSE:
+                while (mark := waiting.pop()) is not Connective.OPEN:
                     query.append(mark)
             else:
                 query.append(token)
@@ -54,7 +54,7 @@ def to_text(query: Sequence[object]) -> str:
     """Write a query as PostgreSQL does, its operands by ``str``."""
     starts: list[int] = []  # Where the subquery begins that ends at each item.
     for at, item in enumerate(query):
-        start = starts[-1] if isinstance(item, Mark) else at
+        start = starts[-1] if isinstance(item, Connective) else at
         starts.append(starts[start - 1] if item is _AND or item is _OR else start)
     parts: list[str] = []
     pending: list[str | tuple[int, bool]] = [(len(query) - 1, True)]
@@ -66,9 +66,9 @@ def to_text(query: Sequence[object]) -> str:
         at, is_enclosed = task
         item = query[at]
         if item is _NOT:
-            is_compound = isinstance(query[at - 1], Mark)
+            is_compound = isinstance(query[at - 1], Connective)
             pending += (" )", (at - 1, True), "!( ") if is_compound else ((at - 1, True), "!")
-        elif isinstance(item, Mark):
+        elif isinstance(item, Connective):
             sides = (at - 1, False), f" {item.value} ", (starts[at - 1] - 1, False)
             pending += (" )", *sides, "( ") if item is _OR and not is_enclosed else sides
         else:
@@ -76,11 +76,11 @@ def to_text(query: Sequence[object]) -> str:
     return "".join(parts)
 
 
-def holds(query: Sequence[_Operand | Mark], is_there: Callable[[_Operand], bool]) -> bool:
+def holds(query: Sequence[_Operand | Connective], is_there: Callable[[_Operand], bool]) -> bool:
     """Evaluate a query."""
     stack: list[bool] = []
     for item in query:
-        if not isinstance(item, Mark):
+        if not isinstance(item, Connective):
             stack.append(is_there(item))
         elif item is _NOT:
             stack[-1] = not stack[-1]
@@ -95,12 +95,12 @@ class _Rows(NamedTuple):
 
     query: TokenQuery
     is_negated: bool = False
-    mark: Mark | None = None
+    mark: Connective | None = None
     depth: int = 0
 
 
 def token_query(
-    query: Sequence[_Operand | Mark],
+    query: Sequence[_Operand | Connective],
     of_operand: Callable[[_Operand], TokenQuery],
     *,
     is_exact: bool,
@@ -114,7 +114,7 @@ def token_query(
         return EVERYTHING
     stack: list[_Rows] = []
     for item in query:
-        if not isinstance(item, Mark):
+        if not isinstance(item, Connective):
             stack.append(_Rows(of_operand(item)))
         elif item is _NOT:
             rows = stack.pop()
@@ -128,7 +128,7 @@ def token_query(
     return EVERYTHING if stack[0].is_negated else stack[0].query
 
 
-def _joined(mark: Mark, sides: list[_Rows]) -> _Rows:
+def _joined(mark: Connective, sides: list[_Rows]) -> _Rows:
     depth = max(side.depth + (side.mark is not mark or side.is_negated) for side in sides)
     plain = [side.query for side in sides if not side.is_negated]
     negated = [side.query for side in sides if side.is_negated]

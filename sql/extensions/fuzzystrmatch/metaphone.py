@@ -4,49 +4,49 @@ import re
 from typing import Final
 
 from sql.errors import InvalidParameterValue, ZeroLengthCharacterString
-from sql.extensions.fuzzystrmatch.rules import Rule, Rules, in_capitals
+from sql.extensions.fuzzystrmatch.rules import Sound, Spellings, in_capitals
 
 BYTES_MAX: Final = 255
 _FIRST: Final = r"(?<=\0)"
 """A zero stands before the first letter."""
 _LETTERS: Final = {
-    "A": [Rule(f"{_FIRST}AE", "E"), Rule(f"{_FIRST}A", "A")],
-    **{vowel: [Rule(_FIRST + vowel, vowel)] for vowel in "EIOU"},
-    "B": [Rule("(?<!M)B", "B")],
+    "A": [Sound(f"{_FIRST}AE", "E"), Sound(f"{_FIRST}A", "A")],
+    **{vowel: [Sound(_FIRST + vowel, vowel)] for vowel in "EIOU"},
+    "B": [Sound("(?<!M)B", "B")],
     "C": [
-        Rule("CI(?=A)", "X"),
-        Rule("(?<=S)C(?=[EIY])", ""),
-        Rule("C(?=[EIY])", "S"),
-        Rule("CH(?=R)|(?<=S)CH", "K"),
-        Rule("CH", "X"),
-        Rule("C", "K"),
+        Sound("CI(?=A)", "X"),
+        Sound("(?<=S)C(?=[EIY])", ""),
+        Sound("C(?=[EIY])", "S"),
+        Sound("CH(?=R)|(?<=S)CH", "K"),
+        Sound("CH", "X"),
+        Sound("C", "K"),
     ],
-    "D": [Rule("DG(?=[EIY])", "J"), Rule("D", "T")],
+    "D": [Sound("DG(?=[EIY])", "J"), Sound("D", "T")],
     "G": [
-        Rule(f"{_FIRST}GN", "N"),
-        Rule("(?:(?<=[BDH]..)|(?<=H...))G(?=H)", ""),
-        Rule("GH", "F"),
-        Rule("G(?=N(?![A-Z])|NED)", ""),
-        Rule("G(?=[EIY])", "J"),
-        Rule("G", "K"),
+        Sound(f"{_FIRST}GN", "N"),
+        Sound("(?:(?<=[BDH]..)|(?<=H...))G(?=H)", ""),
+        Sound("GH", "F"),
+        Sound("G(?=N(?![A-Z])|NED)", ""),
+        Sound("G(?=[EIY])", "J"),
+        Sound("G", "K"),
     ],
-    "H": [Rule("(?<![CGPST])H(?=[AEIOU])", "H")],
-    "K": [Rule(f"{_FIRST}KN", "N"), Rule("(?<!C)K", "K")],
-    "P": [Rule(f"{_FIRST}PN", "N"), Rule("P(?=H)", "F"), Rule("P", "P")],
-    "Q": [Rule("Q", "K")],
-    "S": [Rule("S(?=I[AO])|SH|SCH(?=W)", "X"), Rule("S", "S")],
-    "T": [Rule("T(?=I[AO])", "X"), Rule("TH", "0"), Rule("T", "T")],
-    "V": [Rule("V", "F")],
-    "W": [Rule(f"{_FIRST}WR", "R"), Rule(f"{_FIRST}WH", "H"), Rule("W(?=[AEIOU])", "W")],
-    "X": [Rule(f"{_FIRST}X", "S"), Rule("X", "KS")],
-    "Y": [Rule("Y(?=[AEIOU])", "Y")],
-    "Z": [Rule("Z", "S")],
-    **{letter: [Rule(letter, letter)] for letter in "FJLMNR"},
+    "H": [Sound("(?<![CGPST])H(?=[AEIOU])", "H")],
+    "K": [Sound(f"{_FIRST}KN", "N"), Sound("(?<!C)K", "K")],
+    "P": [Sound(f"{_FIRST}PN", "N"), Sound("P(?=H)", "F"), Sound("P", "P")],
+    "Q": [Sound("Q", "K")],
+    "S": [Sound("S(?=I[AO])|SH|SCH(?=W)", "X"), Sound("S", "S")],
+    "T": [Sound("T(?=I[AO])", "X"), Sound("TH", "0"), Sound("T", "T")],
+    "V": [Sound("V", "F")],
+    "W": [Sound(f"{_FIRST}WR", "R"), Sound(f"{_FIRST}WH", "H"), Sound("W(?=[AEIOU])", "W")],
+    "X": [Sound(f"{_FIRST}X", "S"), Sound("X", "KS")],
+    "Y": [Sound("Y(?=[AEIOU])", "Y")],
+    "Z": [Sound("Z", "S")],
+    **{letter: [Sound(letter, letter)] for letter in "FJLMNR"},
 }
-_RULES: Final = Rules(
+_RULES: Final = Spellings(
     {
         # Of a doubled letter the second is silent, but for C.
-        letter: rules if letter == "C" else [Rule(f"(?<={letter}){letter}", ""), *rules]
+        letter: rules if letter == "C" else [Sound(f"(?<={letter}){letter}", ""), *rules]
         for letter, rules in _LETTERS.items()
     }
 )

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 
-class Rule(NamedTuple):
+class Sound(NamedTuple):
     """What ``spelling`` matches is heard as ``sound``, and perhaps as ``other``."""
 
     spelling: str
@@ -15,10 +15,10 @@ class Rule(NamedTuple):
     """The rule holds only for words at whose beginning this matches."""
 
 
-class Rules:
+class Spellings:
     """Rules by the character at which they begin; where none fits, that one is silent."""
 
-    def __init__(self, table: Mapping[str, Sequence[Rule]]) -> None:
+    def __init__(self, table: Mapping[str, Sequence[Sound]]) -> None:
         self._by_character = {
             char: [
                 (re.compile(rule.spelling, re.DOTALL), re.compile(rule.word, re.DOTALL), rule)
@@ -28,7 +28,7 @@ class Rules:
             for char in characters
         }
 
-    def applied(self, word: str) -> Iterator[Rule]:
+    def applied(self, word: str) -> Iterator[Sound]:
         """Yield the rules that read a word, from left to right."""
         at = 0
         fits_word: dict[str, bool] = {"": True}

@@ -17,17 +17,17 @@ from sql.extensions.ltree.paths import (
     labels_of,
     syntax_error,
 )
-from sql.extensions.ltree.words import Word, read_word
+from sql.extensions.ltree.words import LabelWord, read_word
 
 _SHORT_CHARACTERS_MAX: Final = 500
 _OPEN_LEVELS_MAX: Final = 2
 _COUNT: Final = re.compile(r"\{(?:(?=[0-9,])([0-9]*)(?:(,)([0-9]*))?(\})?)?")
 
 
-class Level(NamedTuple):
+class QueryLevel(NamedTuple):
     """From ``low`` to ``high`` labels, each like one of ``words``; any if there are none."""
 
-    words: tuple[Word, ...]
+    words: tuple[LabelWord, ...]
     is_negated: bool
     low: int
     high: int
@@ -49,14 +49,17 @@ def read_lquery(text: str) -> str:
     return ".".join(map(str, levels_of(text)))
 
 
-def levels_of(text: str) -> list[Level]:
+def levels_of(text: str) -> list[QueryLevel]:
     """Parse a pattern."""
     check_count(text.count(".") + 1, "lquery items")
-    levels: list[Level] = []
+    levels: list[QueryLevel] = []
     at = 0
     while True:
         if text.startswith("*", at):
-            level, at = Level((), is_negated=False, low=0, high=LEVELS_MAX, has_count=False), at + 1
+            level, at = (
+                QueryLevel((), is_negated=False, low=0, high=LEVELS_MAX, has_count=False),
+                at + 1,
+            )
         else:
             level, at = _read_words(text, at)
         if count := _COUNT.match(text, at):
@@ -69,10 +72,10 @@ def levels_of(text: str) -> list[Level]:
         at += 1
 
 
-def _read_words(text: str, at: int) -> tuple[Level, int]:
+def _read_words(text: str, at: int) -> tuple[QueryLevel, int]:
     is_negated = text.startswith("!", at)
     at += is_negated
-    words: list[Word] = []
+    words: list[LabelWord] = []
     while True:
         start, end = at, label_end(text, at)
         if end == start and (words or not is_negated):
@@ -88,11 +91,11 @@ def _read_words(text: str, at: int) -> tuple[Level, int]:
         check_label(start, end)
         words.append(word)
         if not text.startswith("|", at):
-            return Level(tuple(words), is_negated, 1, 1, has_count=False), at
+            return QueryLevel(tuple(words), is_negated, 1, 1, has_count=False), at
         at += 1
 
 
-def _counted(level: Level, count: re.Match[str]) -> Level:
+def _counted(level: QueryLevel, count: re.Match[str]) -> QueryLevel:
     low = _limit("Low", count, 1) if count[1] else 0
     high = _limit("High", count, 3) if count[3] else LEVELS_MAX if count[2] else low
     if low > high:
@@ -169,7 +172,7 @@ def _steps(query: str) -> list[tuple[Callable[[str], bool] | None, int, int]]:
     return [(_test(level), level.low, level.high) for level in levels_of(query)]
 
 
-def _test(level: Level) -> Callable[[str], bool] | None:
+def _test(level: QueryLevel) -> Callable[[str], bool] | None:
     words, is_negated = level.words, level.is_negated
     if not words:
         return None

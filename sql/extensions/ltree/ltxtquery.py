@@ -8,9 +8,9 @@ from functools import lru_cache
 from typing import Final
 
 from sql.errors import InvalidParameterValue, SqlSyntaxError
-from sql.extensions.boolean_query import Mark, holds, to_postfix, to_text
+from sql.extensions.boolean_query import Connective, holds, to_postfix, to_text
 from sql.extensions.ltree.paths import label_end, labels_of
-from sql.extensions.ltree.words import Word, read_word
+from sql.extensions.ltree.words import LabelWord, read_word
 
 WORD_BYTES_MAX: Final = 255
 
@@ -21,7 +21,7 @@ def read_ltxtquery(text: str) -> str:
 
 
 @lru_cache(maxsize=256)
-def postfix_of(query: str) -> list[Word | Mark]:
+def postfix_of(query: str) -> list[LabelWord | Connective]:
     """Parse a datum; nobody may change the list."""
     return to_postfix(_tokens(query))
 
@@ -30,13 +30,13 @@ def satisfies(path: str, query: str) -> bool:
     """Tell whether a query holds for the labels of a path."""
     labels = labels_of(path)
 
-    def is_there(word: Word) -> bool:
+    def is_there(word: LabelWord) -> bool:
         return any(map(word.matches, labels)) if word.modifiers else word.text in labels
 
     return holds(postfix_of(query), is_there)
 
 
-def _tokens(text: str) -> Iterator[Word | Mark]:
+def _tokens(text: str) -> Iterator[LabelWord | Connective]:
     at = depth = 0
     wants_operand = True
     while at < len(text):
@@ -51,7 +51,7 @@ def _tokens(text: str) -> Iterator[Word | Mark]:
             if depth < 0:
                 raise SqlSyntaxError("syntax error")
             wants_operand = char != ")"
-            yield Mark(char)
+            yield Connective(char)
         elif not char.isspace():
             raise SqlSyntaxError("syntax error")
         at += 1
@@ -61,7 +61,7 @@ def _tokens(text: str) -> Iterator[Word | Mark]:
         raise SqlSyntaxError("syntax error")
 
 
-def _operand(text: str, start: int) -> tuple[Word, int]:
+def _operand(text: str, start: int) -> tuple[LabelWord, int]:
     end = label_end(text, start)
     if end == start:
         raise SqlSyntaxError("operand syntax error")

@@ -8,7 +8,7 @@ MODIFIERS: Final = "%@*"
 """By the parts between underscores, in any case, as a prefix; in the order of their output."""
 
 
-class Word(NamedTuple):
+class LabelWord(NamedTuple):
     """A label with some of ``MODIFIERS``."""
 
     text: str
@@ -30,10 +30,10 @@ class Word(NamedTuple):
         return all(any(agrees(part, each) for part in parts) for each in text.split("_") if each)
 
 
-def read_word(text: str, start: int, end: int) -> tuple[Word, int]:
+def read_word(text: str, start: int, end: int) -> tuple[LabelWord, int]:
     """Return the word of a label with the modifiers behind it, and the offset behind those."""
     at = end
     while at < len(text) and text[at] in MODIFIERS:
         at += 1
     given = text[end:at]
-    return Word(text[start:end], "".join([each for each in MODIFIERS if each in given])), at
+    return LabelWord(text[start:end], "".join([each for each in MODIFIERS if each in given])), at

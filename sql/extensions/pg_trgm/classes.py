@@ -11,7 +11,7 @@ from sql.extensions.pg_trgm.similarity import (
     SIMILARITY,
     STRICT_WORD_SIMILARITY,
     WORD_SIMILARITY,
-    Measure,
+    Likeness,
     distance,
     least_common,
     share,
@@ -26,7 +26,7 @@ def _tokens(text: str, _key: ClassKey) -> set[bytes]:
     return trigrams(text)
 
 
-def _similar(measure: Measure, sought: str, key: ClassKey) -> TokenQuery:
+def _similar(measure: Likeness, sought: str, key: ClassKey) -> TokenQuery:
     wanted = sorted(kept_trigrams(sought))
     return at_least(least_common(len(wanted), measure.threshold(key.setting)), wanted)
 

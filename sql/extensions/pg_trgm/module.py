@@ -12,7 +12,7 @@ from sql.extensions.pg_trgm.similarity import (
     SIMILARITY,
     STRICT_WORD_SIMILARITY,
     WORD_SIMILARITY,
-    Measure,
+    Likeness,
     distance,
     similarity_to,
 )
@@ -49,7 +49,7 @@ def _distance_to(_context: ExecutionContext, sought: str) -> Callable[[str], flo
     return lambda text: distance(compare(text))
 
 
-def _add_operators(measure: Measure, infix: str, signs: str, commutators: str) -> None:
+def _add_operators(measure: Likeness, infix: str, signs: str, commutators: str) -> None:
     """Add the test and the distance; the ``_commutator`` ones have the sought text second."""
     is_swapped = bool(infix)
     sign, distance_sign = signs.split()

@@ -24,7 +24,7 @@ _ENOUGH: Final = -2
 _VERDICTS_MAX: Final = 30_000
 
 
-class Measure(NamedTuple):
+class Likeness(NamedTuple):
     """One of the three similarities. None is above the share of the sought trigrams in a text."""
 
     name: str
@@ -161,14 +161,14 @@ def _test_of_parts(sought: str, threshold: float, *, is_strict: bool) -> Callabl
     return lambda text: best(wanted, words_of(text), threshold) >= threshold
 
 
-SIMILARITY: Final = Measure("similarity", 0.3, _of_wholes, _test_of_wholes)
-WORD_SIMILARITY: Final = Measure(
+SIMILARITY: Final = Likeness("similarity", 0.3, _of_wholes, _test_of_wholes)
+WORD_SIMILARITY: Final = Likeness(
     "word_similarity",
     0.6,
     _of_stretch,
     partial(_test_of_parts, is_strict=False),
 )
-STRICT_WORD_SIMILARITY: Final = Measure(
+STRICT_WORD_SIMILARITY: Final = Likeness(
     "strict_word_similarity",
     0.5,
     _of_words,
