@@ -19,10 +19,10 @@ from sql.catalog.tokens import (
     starting_with,
 )
 from sql.extensions.boolean_query import token_query
-from sql.extensions.ltree.lquery import Level, levels_of
+from sql.extensions.ltree.lquery import QueryLevel, levels_of
 from sql.extensions.ltree.ltxtquery import postfix_of
 from sql.extensions.ltree.paths import elements_of, labels_of
-from sql.extensions.ltree.words import Word
+from sql.extensions.ltree.words import LabelWord
 from sql.functions.strings import lower
 from sql.types.array import ArrayValue
 
@@ -87,13 +87,13 @@ def _joined(upper: bytes, label: bytes) -> bytes:
     return upper + b"." + label
 
 
-def _of_word(word: Word) -> TokenQuery:
+def _of_word(word: LabelWord) -> TokenQuery:
     if "%" in word.modifiers:
         return EVERYTHING
     return starting_with(_of_label(word.text)) if "*" in word.modifiers else _of_label(word.text)
 
 
-def _is_one_label(level: Level) -> bool:
+def _is_one_label(level: QueryLevel) -> bool:
     is_single = level.low == level.high == len(level.words) == 1
     return is_single and not level.is_negated and not level.words[0].modifiers
 
