@@ -5,7 +5,8 @@ clients, with one bare table for each table to come: its columns, key and indexe
 be loaded, and nothing that could refuse or change them. The second, one entry of the log, gives
 those tables their names, schemas, constraints and owners, makes everything else, and drops the
 staging database. Until then nothing of the restore can be seen, and DROP DATABASE undoes it.
-Indexes that run users' programs are built with the second: a program may need anything else.
+Indexes that run users' programs, or have an extension's class, are built with the second: they may
+need anything else.
 
 Ids of the backup mean something else in the target, so every object gets a new one, also where a
 stored expression names a relation by its id. What every cluster comes with keeps its id: predefined
@@ -171,9 +172,16 @@ class RestoredCatalog:
         return replace(new, name=str(old.id), schema_id=schema_id)
 
     def _late_indexes(self, table: Table) -> set[int]:
-        """Return the ``index_id`` of those that may run a program; stored casts do not say."""
+        """Return the ``index_id`` of those that need an extension or may run a program.
+
+        Stored casts do not say whether they do.
+        """
         has_casts = self._saved.has_any(UserCast)
         return {
+            index.index_id
+            for index in table.indexes
+            if any(key.chosen_class and key.chosen_class.extension_id for key in index.keys)
+        } | {
             index.index_id
             for index in table.indexes
             for tree in filter(None, (index.predicate, *(key.expression for key in index.keys)))

@@ -31,6 +31,7 @@ CREATE TABLE pet (owner citext REFERENCES person, place earth);
 CREATE UNIQUE INDEX ON person (shelf.fetchval(facts, 'a'));
 CREATE INDEX ON person USING gin (nicks);
 CREATE INDEX ON person USING gist (facts shelf.gist_hstore_ops (siglen = 32));
+CREATE INDEX ON pet (owner citext_pattern_ops);
 CREATE VIEW anns AS SELECT facts['a'] FROM person WHERE mail LIKE 'ann%';
 REVOKE ALL ON FUNCTION shelf.akeys FROM PUBLIC;
 INSERT INTO person VALUES ('Ann@x', DEFAULT, '{A,NULL}'), ('bob@x', 'a=>2, b=>NULL', NULL);
