@@ -47,7 +47,7 @@ from sql.functions.object_names import (
     type_place,
     type_text,
 )
-from sql.functions.text_search.names import object_by_oid, object_named, shown_name
+from sql.catalog.text_search_names import object_by_oid, object_named, shown_name
 from sql.parser import parse_type_name
 from sql.types.base import SqlType
 from sql.types.catalog import REGCONFIG, REGDICTIONARY, REGOPER, REGOPERATOR, REGTYPE

@@ -28,7 +28,7 @@ from sql.catalog.snapshot import IndexPlace
 from sql.catalog.text_search import KINDS
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedObject, WrongObjectType
 from sql.functions.tables import CAST_ROWS
-from sql.functions.text_search.names import name_parts, object_named
+from sql.catalog.text_search_names import name_parts, object_named
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:

@@ -46,7 +46,7 @@ from sql.errors import (
 )
 from sql.functions.object_names import signature_text
 from sql.functions.reg import RegResolver
-from sql.functions.text_search import names as text_search_names
+from sql.catalog import text_search_names
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment

@@ -37,7 +37,7 @@ from sql.errors import (
     UniqueViolation,
 )
 from sql.functions.text_search.loading import dictionary_of
-from sql.functions.text_search.names import ObjectT, name_parts, object_in, object_named
+from sql.catalog.text_search_names import ObjectT, name_parts, object_in, object_named
 from sql.functions.text_search.parser import TYPE_OF
 from sql.types.catalog import INT4, INTERNAL, TSQUERY
 

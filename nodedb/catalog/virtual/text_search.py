@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
-    from sql.functions.text_search.names import ObjectT
+    from sql.catalog.text_search_names import ObjectT
 
 _PARSER_COLUMNS: Final = ("prsstart", "prstoken", "prsend", "prsheadline", "prslextype")
 

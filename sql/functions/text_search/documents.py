@@ -17,7 +17,7 @@ from sql.functions.reg import split_name
 from sql.functions.text_search.headlines import headline, headline_options
 from sql.functions.text_search.loading import analyzer_of
 from sql.functions.text_search.matching import matcher
-from sql.functions.text_search.names import object_named
+from sql.catalog.text_search_names import object_named
 from sql.functions.text_search.queries import SYNTAXES, QuerySyntax, parsed_query
 from sql.types.json import check_escapes, jsonb_tree, quote_json
 

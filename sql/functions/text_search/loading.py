@@ -17,7 +17,7 @@ from sql.functions.reg import split_name
 from sql.functions.text_search.analyzer import Analyzer
 from sql.functions.text_search.dictionaries import Dictionary, Simple, Snowball, Synonym
 from sql.functions.text_search.ispell import Ispell
-from sql.functions.text_search.names import ObjectT, object_named
+from sql.catalog.text_search_names import ObjectT, object_named
 from sql.functions.text_search.thesaurus import Thesaurus
 
 if TYPE_CHECKING:

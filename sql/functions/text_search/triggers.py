@@ -17,7 +17,7 @@ from sql.errors import (
 )
 from sql.functions.reg import split_name
 from sql.functions.text_search.documents import texts_to_tsvector, to_tsvector
-from sql.functions.text_search.names import object_named
+from sql.catalog.text_search_names import object_named
 from sql.types.catalog import REGCONFIG, TEXT, TSVECTOR, VARCHAR
 
 if TYPE_CHECKING:
