@@ -19,9 +19,9 @@ from nodedb.catalog import acl
 from nodedb.context import characteristics, roles
 from nodedb.variables.settings import BY_NAME, CHARACTERISTICS
 from sql.catalog.text_search import TextSearchConfiguration
+from sql.catalog.text_search_names import object_named, shown_name
 from sql.errors import InsufficientPrivilege, InvalidParameterValue, SqlError
 from sql.functions.reg import split_name
-from sql.catalog.text_search_names import object_named, shown_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

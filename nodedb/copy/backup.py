@@ -31,6 +31,7 @@ from nodedb.copy.backup_message import (
     encode,
     join_rows,
 )
+from nodedb.copy.restored_rows import with_other_ids
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
@@ -195,6 +196,9 @@ class _TablesOut:
         if not rows:
             self._end_table()
             return
+        if not self._with_rows and self._table is not None:
+            snapshot = self._session.catalog().snapshot
+            rows = with_other_ids(snapshot, self._table, rows, backwards=True)
         data = join_rows(rows)
         self._digest.update(data)
         self._row_count += len(rows)

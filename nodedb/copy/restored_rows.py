@@ -2,38 +2,41 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from nodedb.txn.table_codec import codec_of
+from nodedb.storage.row_codec import decode_stored, encode_stored
 from sql.catalog.text_search import TextSearchObject
-from sql.types.array import ArrayValue
 from sql.types.catalog import REGCONFIG, REGDICTIONARY
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.types.base import Datum
 
 
-def with_new_ids(snapshot: CatalogSnapshot, staged: Table, rows: list[bytes]) -> list[bytes]:
-    """Return stored rows whose regconfig and regdictionary columns mean what they meant."""
+def with_other_ids(
+    snapshot: CatalogSnapshot, staged: Table, rows: list[bytes], *, backwards: bool = False
+) -> list[bytes]:
+    """Return stored rows whose regconfig and regdictionary columns have the new ids.
+
+    ``backwards`` gives them the backup's again, whose digest they must have.
+    """
     positions = {
         column.position
         for column in staged.visible_columns
         if (column.type.element or column.type).base in (REGCONFIG, REGDICTIONARY)
     }
     objects = snapshot.all(TextSearchObject) if positions else ()
-    ids = {int(each.name): each.id for each in objects if each.schema_id == staged.schema_id}
-    if not ids:
+    pairs = [(int(each.name), each.id) for each in objects if each.schema_id == staged.schema_id]
+    if not pairs:
         return rows
+    ids = {new: old for old, new in pairs} if backwards else dict(pairs)
 
-    def changed(value: Datum) -> Datum:
-        if isinstance(value, ArrayValue):
-            return ArrayValue(tuple(map(changed, value.elements)), value.dims, value.lower_bounds)
-        return ids.get(value, value)
+    def changed(form: Any) -> Any:
+        if isinstance(form, list):  # An array: its elements, then its shape.
+            return [list(map(changed, form[0])), *form[1:]]
+        return ids.get(form, form)
 
-    codec = codec_of(staged)
     return [
-        codec.encode(tuple(changed(v) if at in positions else v for at, v in enumerate(row)))
-        for row in codec.batch_decoder(None)(rows, 0)
+        encode_stored(tuple(changed(v) if at in positions else v for at, v in enumerate(row)))
+        for row in map(decode_stored, rows)
     ]

@@ -26,7 +26,7 @@ from nodedb.copy.backup_message import (
     decode_request,
     split_rows,
 )
-from nodedb.copy.restored_rows import with_new_ids
+from nodedb.copy.restored_rows import with_other_ids
 from nodedb.ddl.ddl import change_catalog
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_EXCLUSIVE
@@ -140,7 +140,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         rows = split_rows(request.rows)
     except ValueError as error:
         raise BadCopyFileFormat(str(error)) from error
-    rows = with_new_ids(session.catalog().snapshot, table, rows)
+    rows = with_other_ids(session.catalog().snapshot, table, rows)
     if len(request.rows) > LONG_LENGTH and manager.may_write_chunks():
         for row in rows:
             if len(row) > LONG_LENGTH:

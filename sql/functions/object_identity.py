@@ -17,12 +17,12 @@ from sql.catalog.listed_parts import listed_parts
 from sql.catalog.row_types import attributes_in
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.catalog.text_search import KINDS
+from sql.catalog.text_search_names import object_by_oid, shown_name
 from sql.catalog.user_types import Composite, Domain
 from sql.functions.implementation import implements
 from sql.functions.listed import built_in_casts, cast_of, operator_by_oid, routine_by_oid
 from sql.functions.object_names import qualified, signature_text, type_place, type_text
 from sql.functions.reg import RegResolver
-from sql.catalog.text_search_names import object_by_oid, shown_name
 from sql.types.array import ArrayValue
 from sql.types.catalog import REGCLASS
 

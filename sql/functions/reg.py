@@ -19,6 +19,7 @@ from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import fields_of
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary
+from sql.catalog.text_search_names import object_by_oid, object_named, shown_name
 from sql.catalog.type_names import is_unsupported, missing_type, resolve_type
 from sql.catalog.user_types import Composite
 from sql.errors import (
@@ -47,7 +48,6 @@ from sql.functions.object_names import (
     type_place,
     type_text,
 )
-from sql.catalog.text_search_names import object_by_oid, object_named, shown_name
 from sql.parser import parse_type_name
 from sql.types.base import SqlType
 from sql.types.catalog import REGCONFIG, REGDICTIONARY, REGOPER, REGOPERATOR, REGTYPE

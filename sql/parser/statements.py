@@ -43,7 +43,7 @@ class Parser(
     schedules.ScheduleParser,
     collections.CollectionParser,
     routines.RoutineParser,
-    text_search.TextSearchParser,
+    text_search.TextSearchDdlParser,
     triggers.TriggerParser,
 ):
     """Every statement."""

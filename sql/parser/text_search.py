@@ -18,7 +18,7 @@ from sql.parser.cursor import Productions
 from sql.parser.definitions import DefinitionParser
 
 
-class TextSearchParser(DefinitionParser):
+class TextSearchDdlParser(DefinitionParser):
     """Configurations, dictionaries, templates and parsers."""
 
     __slots__ = ()
@@ -74,6 +74,6 @@ class TextSearchParser(DefinitionParser):
 
 
 PRODUCTIONS: Final[Productions] = {
-    "create text search": TextSearchParser.parse_create_text_search,
-    "alter text search": TextSearchParser.parse_alter_text_search,
+    "create text search": TextSearchDdlParser.parse_create_text_search,
+    "alter text search": TextSearchDdlParser.parse_alter_text_search,
 }

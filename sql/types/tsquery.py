@@ -39,20 +39,20 @@ class Operand(NamedTuple):
     is_prefix: bool = False
 
 
-class Operator(NamedTuple):
+class Connective(NamedTuple):
     """``!``, ``&``, ``|``, or ``<`` for "followed by" at a distance."""
 
     sign: str
     distance: int = 0
 
 
-Item = Operand | Operator
-NOT: Final = Operator("!")
-AND: Final = Operator("&")
-OR: Final = Operator("|")
-NEXT: Final = Operator("<", 1)
-OPEN: Final = Operator("(")
-CLOSE: Final = Operator(")")
+Item = Operand | Connective
+NOT: Final = Connective("!")
+AND: Final = Connective("&")
+OR: Final = Connective("|")
+NEXT: Final = Connective("<", 1)
+OPEN: Final = Connective("(")
+CLOSE: Final = Connective(")")
 _PRIORITY: Final = {"(": 0, "|": 1, "&": 2, "<": 3, "!": 4}
 _OPERAND_PRIORITY: Final = 5
 SIGN_CODES: Final = {"!": 1, "&": 2, "|": 3, "<": 4}
@@ -82,7 +82,7 @@ def items_of(query: str) -> list[Item]:
     items: list[Item] = []
     for part in query.split("\0") if query else ():
         if part[0] in SIGN_CODES:
-            items.append(Operator(part[0], int(part[1:] or 0)))
+            items.append(Connective(part[0], int(part[1:] or 0)))
         else:
             flags = ord(part[0]) - _FLAGS
             items.append(Operand(part[1:], flags % _PREFIX, flags >= _PREFIX))
@@ -94,20 +94,20 @@ def operands_of(query: str) -> list[Operand]:
     return [item for item in items_of(query) if isinstance(item, Operand)]
 
 
-def followed_by(distance: int) -> Operator:
+def followed_by(distance: int) -> Connective:
     """Return ``<distance>``; InvalidParameterValue (22023)."""
     if not 0 <= distance <= DISTANCE_MAX:
         raise InvalidParameterValue(
             "distance in phrase operator must be an integer value between zero and "
             f"{DISTANCE_MAX} inclusive"
         )
-    return Operator("<", distance)
+    return Connective("<", distance)
 
 
 def postfix(infix: Iterable[Item], expand: Callable[[Operand], Iterable[Item]]) -> list[Item]:
     """Reorder well-formed items; each operand is replaced by the items that ``expand`` gives."""
     items: list[Item] = []
-    waiting: list[Operator] = []
+    waiting: list[Connective] = []
     for item in infix:
         if isinstance(item, Operand):
             items += expand(item)
@@ -138,7 +138,7 @@ def written_items(text: str) -> Iterator[Item]:
         at = match.end()
         if match[1]:
             depth += match[1] == "("
-            yield Operator(match[1])
+            yield Connective(match[1])
             continue
         letters = (match[4] or "").upper()
         weights = sum(1 << bit for bit, letter in enumerate(WEIGHTS) if letter in letters)
@@ -151,10 +151,10 @@ def written_items(text: str) -> Iterator[Item]:
         if not match.lastindex:
             return
         at = match.end()
-        yield Operator(match[1]) if match[1] else _phrase_operator(match[2])
+        yield Connective(match[1]) if match[1] else _phrase_operator(match[2])
 
 
-def _phrase_operator(written: str) -> Operator:
+def _phrase_operator(written: str) -> Connective:
     return NEXT if written == "-" else followed_by(int(written.lstrip("0")[:6] or 0))
 
 
@@ -240,7 +240,7 @@ def _received_item(data: bytes, at: int) -> tuple[Item, int]:
         raise InternalError(f"invalid tsquery: unrecognized operator type {code}")
     if sign == "<":
         return followed_by(*struct.unpack_from("!H", data, at + 2)), at + 4
-    return Operator(sign), at + 2
+    return Connective(sign), at + 2
 
 
 @cache
@@ -259,7 +259,7 @@ def operand_key(operand: Operand) -> bytes:
     return b"\1%b%b\0" % ((value ^ 0x80000000).to_bytes(4), data)
 
 
-def operator_key(operator: Operator, children: list[bytes]) -> bytes:
+def operator_key(operator: Connective, children: list[bytes]) -> bytes:
     """Return the place of an operator with the keys of its operands, the rightmost first."""
     head = struct.pack("!xBI", 4 - SIGN_CODES[operator.sign], 0xFFFFFFFF - len(children))
     return b"".join((head, *children, (0xFFFFFFFF - operator.distance).to_bytes(4)))

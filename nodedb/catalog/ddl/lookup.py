@@ -26,9 +26,9 @@ from sql.catalog.descriptor import AnyDescriptor, Table, View, is_materialized
 from sql.catalog.routines import EventTrigger, UserCast
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.text_search import KINDS
+from sql.catalog.text_search_names import name_parts, object_named
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedObject, WrongObjectType
 from sql.functions.tables import CAST_ROWS
-from sql.catalog.text_search_names import name_parts, object_named
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:

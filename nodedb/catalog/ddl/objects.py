@@ -12,6 +12,7 @@ from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.session_catalog import undefined_relation
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
+from sql.catalog import text_search_names
 from sql.catalog.base import FIRST_USER_ID, TypeDescriptor
 from sql.catalog.catalog import BindableRelation, VirtualTable
 from sql.catalog.descriptor import (
@@ -46,7 +47,6 @@ from sql.errors import (
 )
 from sql.functions.object_names import signature_text
 from sql.functions.reg import RegResolver
-from sql.catalog import text_search_names
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment

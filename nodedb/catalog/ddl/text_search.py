@@ -27,6 +27,7 @@ from sql.catalog.text_search import (
     TextSearchTemplate,
     built_in_objects,
 )
+from sql.catalog.text_search_names import ObjectT, name_parts, object_in, object_named
 from sql.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -37,7 +38,6 @@ from sql.errors import (
     UniqueViolation,
 )
 from sql.functions.text_search.loading import dictionary_of
-from sql.catalog.text_search_names import ObjectT, name_parts, object_in, object_named
 from sql.functions.text_search.parser import TYPE_OF
 from sql.types.catalog import INT4, INTERNAL, TSQUERY
 

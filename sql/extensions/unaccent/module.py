@@ -14,7 +14,7 @@ from sql.catalog.modules import LIBRARY_FOLDER, Module
 from sql.catalog.text_search import TextSearchDictionary
 from sql.errors import UndefinedObject
 from sql.extensions.unaccent.rule_table import DECOMPOSED, REPLACED
-from sql.functions.text_search.dictionaries import Dictionary, Lexeme, Lexemes, Options
+from sql.functions.text_search.dictionaries import Dictionary, DictionaryOptions, Lexeme, Lexemes
 from sql.functions.text_search.files import lines_of
 from sql.functions.text_search.loading import dictionary_of
 
@@ -48,7 +48,7 @@ class Unaccent(Dictionary):
     is_filter = True
 
     def __init__(self, given: Iterable[DictionaryOption]) -> None:
-        name = Options(given, "Unaccent", "Rules").text("Rules")
+        name = DictionaryOptions(given, "Unaccent", "Rules").text("Rules")
         if name == MODULE.name:
             self._rules = _standard_rules()
         else:

@@ -55,7 +55,7 @@ class Dictionary:
         raise NotImplementedError
 
 
-class Options:
+class DictionaryOptions:
     """A dictionary's options, checked against those that its template has."""
 
     def __init__(self, given: Iterable[DictionaryOption], template: str, *known: str) -> None:
@@ -100,7 +100,7 @@ class Simple(Dictionary):
     """Lower case, without stop words."""
 
     def __init__(self, given: Iterable[DictionaryOption]) -> None:
-        options = Options(given, "simple dictionary", "StopWords", "Accept")
+        options = DictionaryOptions(given, "simple dictionary", "StopWords", "Accept")
         self._stop_words = options.stop_words()
         self._accepts = options.flag("Accept", default=True)
 
@@ -116,7 +116,7 @@ class Snowball(Dictionary):
     """Stems of any word."""
 
     def __init__(self, given: Iterable[DictionaryOption]) -> None:
-        options = Options(given, "Snowball", "StopWords", "Language")
+        options = DictionaryOptions(given, "Snowball", "StopWords", "Language")
         self._stop_words = options.stop_words()
         language = options.text("Language")
         if language.lower() not in (*LANGUAGES, "porter"):
@@ -139,7 +139,7 @@ class Synonym(Dictionary):
     """One word for another; ``*`` behind it makes it a prefix in queries."""
 
     def __init__(self, given: Iterable[DictionaryOption]) -> None:
-        options = Options(given, "synonym", "Synonyms", "CaseSensitive")
+        options = DictionaryOptions(given, "synonym", "Synonyms", "CaseSensitive")
         self._fold = str if options.flag("CaseSensitive", default=False) else lower
         self._synonyms: dict[str, Lexemes] = {}
         for line in lines_of(options.text("Synonyms"), "syn", "synonym"):

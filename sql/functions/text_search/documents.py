@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.text_search import TextSearchConfiguration
+from sql.catalog.text_search_names import object_named
 from sql.errors import InvalidParameterValue, ProgramLimitExceeded
 from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
@@ -17,7 +18,6 @@ from sql.functions.reg import split_name
 from sql.functions.text_search.headlines import headline, headline_options
 from sql.functions.text_search.loading import analyzer_of
 from sql.functions.text_search.matching import matcher
-from sql.catalog.text_search_names import object_named
 from sql.functions.text_search.queries import SYNTAXES, QuerySyntax, parsed_query
 from sql.types.json import check_escapes, jsonb_tree, quote_json
 

@@ -16,12 +16,12 @@ from sql.catalog.text_search import (
     TextSearchParser,
     TextSearchTemplate,
 )
+from sql.catalog.text_search_names import is_visible, object_by_oid, object_named
 from sql.errors import InternalError, InvalidParameterValue
 from sql.functions.implementation import implements, register
 from sql.functions.reg import split_name
 from sql.functions.text_search.documents import register_configured
 from sql.functions.text_search.loading import dictionary_of
-from sql.catalog.text_search_names import is_visible, object_by_oid, object_named
 from sql.functions.text_search.parser import TOKEN_TYPES, tokens_of
 from sql.functions.text_search.rewriting import rewritten
 from sql.functions.text_search.values import result_row

@@ -18,7 +18,13 @@ from sql.functions.text_search.affixes import (
     Affix,
     Affixes,
 )
-from sql.functions.text_search.dictionaries import Dictionary, Lexeme, Lexemes, Options, lower
+from sql.functions.text_search.dictionaries import (
+    Dictionary,
+    DictionaryOptions,
+    Lexeme,
+    Lexemes,
+    lower,
+)
 from sql.functions.text_search.files import lines_of
 
 if TYPE_CHECKING:
@@ -41,7 +47,7 @@ class Ispell(Dictionary):
     is_plain = False
 
     def __init__(self, given: Iterable[DictionaryOption]) -> None:
-        options = Options(given, "Ispell", "DictFile", "AffFile", "StopWords")
+        options = DictionaryOptions(given, "Ispell", "DictFile", "AffFile", "StopWords")
         affix_name, name = options.text("AffFile"), options.text("DictFile")
         lines = lines_of(name, "dict", "dictionary")
         self._affixes = affixes = Affixes(lines_of(affix_name, "affix", "affix"))

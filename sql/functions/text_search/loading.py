@@ -12,12 +12,12 @@ from sql.catalog.text_search import (
     TextSearchTemplate,
     built_in_objects,
 )
+from sql.catalog.text_search_names import ObjectT, object_named
 from sql.errors import FeatureNotSupported, InternalError, InvalidParameterValue
 from sql.functions.reg import split_name
 from sql.functions.text_search.analyzer import Analyzer
 from sql.functions.text_search.dictionaries import Dictionary, Simple, Snowball, Synonym
 from sql.functions.text_search.ispell import Ispell
-from sql.catalog.text_search_names import ObjectT, object_named
 from sql.functions.text_search.thesaurus import Thesaurus
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.types.tsquery import NOT, Item, Operand, Operator, items_of
+from sql.types.tsquery import NOT, Connective, Item, Operand, items_of
 from sql.types.tsvector import END, START, unpack_marks
 
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ class Evaluator:
         for item in reversed(items):
             is_inside = expected.pop()
             self._steps.append((item, is_inside))
-            if isinstance(item, Operator):
+            if isinstance(item, Connective):
                 expected += [is_inside or item.sign == "<"] * (1 if item == NOT else 2)
         self._steps.reverse()
 
@@ -105,7 +105,7 @@ class Evaluator:
         return any(truths)
 
 
-def _applied(operator: Operator, parts: list[_Matches | None]) -> _Matches | None:
+def _applied(operator: Connective, parts: list[_Matches | None]) -> _Matches | None:
     """Take an operator's operands off the stack, and return its matches; None: nobody can tell."""
     right = parts.pop()
     if operator == NOT:

@@ -14,9 +14,9 @@ from sql.types.tsquery import (
     NEXT,
     NOT,
     OR,
+    Connective,
     Item,
     Operand,
-    Operator,
     postfix,
     query_of,
     written_items,
@@ -64,7 +64,7 @@ class QuerySyntax(NamedTuple):
     """How a text is read, and what joins the words of one operand."""
 
     items: Callable[[str], Iterable[Item]]
-    joiner: Operator
+    joiner: Connective
 
 
 SYNTAXES: Final = {
@@ -123,7 +123,7 @@ def _without_stop_words(items: list[Item]) -> list[Item]:
             right, left = stack.pop(), stack.pop()
             gap = left.after + item.distance + right.before
             if left.is_there and right.is_there:
-                kept.append(Operator("<", gap) if item.sign == "<" else item)
+                kept.append(Connective("<", gap) if item.sign == "<" else item)
             stack.append(_phrase(left, gap, right) if item.sign == "<" else _either(left, right))
     return kept
 

@@ -23,7 +23,7 @@ from sql.functions.text_search.matching import (
     needle_of,
     packed_marks,
 )
-from sql.types.tsquery import Operand, Operator, items_of
+from sql.types.tsquery import Connective, Operand, items_of
 from sql.types.tsvector import POSITION_MAX, START, columns_of, unpack_marks
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ def frequency_ranker(query: str, weights: Weights, method: int) -> Callable[[byt
     items = items_of(query)
     distinct = {item.lexeme: item for item in items if isinstance(item, Operand)}
     find = _finder([distinct[lexeme] for lexeme in sorted(distinct)])
-    is_joint = len(distinct) > 1 and isinstance(items[-1], Operator) and items[-1].sign in "&<"
+    is_joint = len(distinct) > 1 and isinstance(items[-1], Connective) and items[-1].sign in "&<"
 
     @lru_cache(_RANKS_MAX)
     def rank_of(found: Found) -> float:

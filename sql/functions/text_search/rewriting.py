@@ -12,9 +12,9 @@ from sql.types.tsquery import (
     AND,
     NOT,
     OR,
+    Connective,
     Item,
     Operand,
-    Operator,
     items_of,
     operand_key,
     operator_key,
@@ -51,7 +51,7 @@ def _sorted(nodes: Iterable[_Node]) -> list[_Node]:
 
 
 def _is_chain(item: Item) -> bool:
-    return isinstance(item, Operator) and item in (AND, OR)
+    return isinstance(item, Connective) and item in (AND, OR)
 
 
 def _normal(node: _Node) -> _Node:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import ConfigFileError
-from sql.functions.text_search.dictionaries import Dictionary, Lexeme, Lexemes, Options
+from sql.functions.text_search.dictionaries import Dictionary, DictionaryOptions, Lexeme, Lexemes
 from sql.functions.text_search.files import lines_of
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ class Thesaurus(Dictionary):
     def __init__(
         self, given: Iterable[DictionaryOption], dictionary_named: Callable[[str], Dictionary]
     ) -> None:
-        options = Options(given, "Thesaurus", "DictFile", "Dictionary")
+        options = DictionaryOptions(given, "Thesaurus", "DictFile", "Dictionary")
         lines = lines_of(options.text("DictFile"), "ths", "thesaurus")
         self._normalize = dictionary_named(options.text("Dictionary")).lexize
         self._phrases = _Phrases()

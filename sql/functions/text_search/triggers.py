@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.catalog.text_search import TextSearchConfiguration
+from sql.catalog.text_search_names import object_named
 from sql.errors import (
     DatatypeMismatch,
     InternalError,
@@ -17,7 +18,6 @@ from sql.errors import (
 )
 from sql.functions.reg import split_name
 from sql.functions.text_search.documents import texts_to_tsvector, to_tsvector
-from sql.catalog.text_search_names import object_named
 from sql.types.catalog import REGCONFIG, TEXT, TSVECTOR, VARCHAR
 
 if TYPE_CHECKING:

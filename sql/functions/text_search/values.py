@@ -31,9 +31,9 @@ from sql.types.tsquery import (
     AND,
     NOT,
     OR,
+    Connective,
     Item,
     Operand,
-    Operator,
     followed_by,
     items_of,
     operands_of,
@@ -215,7 +215,7 @@ def _of_array(array: ArrayValue) -> bytes:
     return vector_of(dict.fromkeys(_lexemes_in(array), ()))
 
 
-def _combined(left: str, operator: Operator, right: str) -> str:
+def _combined(left: str, operator: Connective, right: str) -> str:
     return f"{left}\0{right}\0{query_of((operator,))}" if left and right else left or right
 
 
