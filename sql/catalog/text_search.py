@@ -8,7 +8,9 @@ Source: PostgreSQL docs, "Full Text Search", "System Catalogs".
 from __future__ import annotations
 
 from functools import cache
-from typing import ClassVar, Final, NamedTuple
+from typing import ClassVar, Final
+
+import msgspec
 
 from sql.catalog.base import Need, SchemaObject
 
@@ -65,7 +67,7 @@ class TextSearchTemplate(TextSearchObject, frozen=True, kw_only=True):
         return [Need(self.init_id), Need(self.lexize_id)]
 
 
-class DictionaryOption(NamedTuple):
+class DictionaryOption(msgspec.Struct, frozen=True, array_like=True):
     """``name = value``; a number is shown without quotes."""
 
     name: str

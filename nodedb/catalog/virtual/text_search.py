@@ -63,8 +63,8 @@ def pg_ts_dict(view: CatalogView) -> Iterator[Record]:
     """List the dictionaries."""
     for each in _all(view, TextSearchDictionary):
         options = (
-            f"{quote_identifier(name)} = {value if is_number else quote_literal(value)}"
-            for name, value, is_number in each.options
+            f"{quote_identifier(o.name)} = {o.value if o.is_number else quote_literal(o.value)}"
+            for o in each.options
         )
         yield {
             "oid": each.id,

@@ -79,8 +79,8 @@ class DictionaryOptions:
         """Return a truth."""
         if name not in self._given:
             return default
-        _, value, is_number = self._given[name]
-        truth = ({"0": False, "1": True} if is_number else _TRUTHS).get(value.lower())
+        option = self._given[name]
+        truth = ({"0": False, "1": True} if option.is_number else _TRUTHS).get(option.value.lower())
         if truth is None:
             raise SqlSyntaxError(f"{name.lower()} requires a Boolean value")
         return truth
