@@ -9,12 +9,14 @@ from sql.catalog.text_search import TextSearchObject
 from sql.types.catalog import REGCONFIG, REGDICTIONARY
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot
 
 
 def with_other_ids(
-    snapshot: CatalogSnapshot, staged: Table, rows: list[bytes], *, backwards: bool = False
+    snapshot: CatalogSnapshot, staged: Table, rows: Sequence[bytes], *, backwards: bool = False
 ) -> list[bytes]:
     """Return stored rows whose regconfig and regdictionary columns have the new ids.
 
@@ -28,7 +30,7 @@ def with_other_ids(
     objects = snapshot.all(TextSearchObject) if positions else ()
     pairs = [(int(each.name), each.id) for each in objects if each.schema_id == staged.schema_id]
     if not pairs:
-        return rows
+        return list(rows)
     ids = {new: old for old, new in pairs} if backwards else dict(pairs)
 
     def changed(form: Any) -> Any:

@@ -18,7 +18,7 @@ from sql.catalog.descriptor import Enum
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import fields_of
 from sql.catalog.snapshot import CatalogSnapshot
-from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary
+from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary, TextSearchObject
 from sql.catalog.text_search_names import object_by_oid, object_named, shown_name
 from sql.catalog.type_names import is_unsupported, missing_type, resolve_type
 from sql.catalog.user_types import Composite
@@ -56,7 +56,10 @@ from sql.types.record import Fields
 from sql.types.scalar_text import oid_in
 
 _PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".]+))\s*(\.|$)')
-_TEXT_SEARCH: Final = {REGCONFIG: TextSearchConfiguration, REGDICTIONARY: TextSearchDictionary}
+_TEXT_SEARCH: Final[dict[SqlType, type[TextSearchObject]]] = {
+    REGCONFIG: TextSearchConfiguration,
+    REGDICTIONARY: TextSearchDictionary,
+}
 
 
 def split_name(text: str) -> list[str]:

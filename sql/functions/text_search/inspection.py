@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from sql.functions.programs import RowFields
     from sql.types.base import Row
 
-_KINDS: Final = {
+_KINDS: Final[dict[str, type[TextSearchObject]]] = {
     "config": TextSearchConfiguration,
     "dict": TextSearchDictionary,
     "parser": TextSearchParser,

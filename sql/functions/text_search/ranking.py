@@ -182,7 +182,7 @@ def cover_ranker(query: str, weights: Weights, method: int) -> Callable[[bytes],
     has_prefix = any(each.is_prefix for each in operands)
 
     def rank(vector: bytes) -> float:
-        names = own_names
+        names: Found = own_names
         if has_prefix:
             lexemes = columns_of(vector)[0]
             names = tuple(
