@@ -21,10 +21,9 @@ from nodedb.txn.table_codec import index_values, token_changes
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
     from nodedb.txn.routed_keys import RoutedKeys
-    from nodedb.txn.row_reads import RowReads
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
     from nodedb.txn.transaction import Transaction
@@ -48,11 +47,11 @@ class RowChange:
         self.come: list[tuple[bytes, bytes, int]] = []
 
 
-async def portions(store: RowReads, count: int) -> AsyncIterator[slice]:
+async def portions(pause: Callable[[], Awaitable[None]], count: int) -> AsyncIterator[slice]:
     """Cut up rows that may have hundreds of entries each; others run in between."""
     for start in range(0, count, TOKEN_ROWS_MAX):
         if start:
-            await store.let_others_run()
+            await pause()
         yield slice(start, start + TOKEN_ROWS_MAX)
 
 

@@ -162,7 +162,7 @@ class StatementStore(RowIds):
         self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row], *, is_fresh: bool
     ) -> None:
         if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
-            async for part in portions(self, len(rows)):
+            async for part in portions(self.let_others_run, len(rows)):
                 await self._insert(codec, makers, rows[part], is_fresh=is_fresh)
             return
         if is_fresh and not codec.filled_indexes:
@@ -394,7 +394,7 @@ class StatementStore(RowIds):
         codec = codec_of(access.table)
         index, makers = codec.index_by_id[index_id], dict(access.makers)
         if index.tokens is not None:
-            async for part in portions(self, len(rows)):
+            async for part in portions(self.let_others_run, len(rows)):
                 self._batches(codec, makers).put_tokens(index, rows[part])
             return
         if (
@@ -508,7 +508,7 @@ class StatementStore(RowIds):
         new_rows: Sequence[Row],
     ) -> None:
         if len(old_rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
-            async for part in portions(self, len(old_rows)):
+            async for part in portions(self.let_others_run, len(old_rows)):
                 await self._update(codec, makers, old_rows[part], new_rows[part])
             return
         if self._routed is not None:
@@ -644,7 +644,7 @@ class StatementStore(RowIds):
 
     async def _delete(self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row]) -> None:
         if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
-            async for part in portions(self, len(rows)):
+            async for part in portions(self.let_others_run, len(rows)):
                 await self._delete(codec, makers, rows[part])
             return
         if self._routed is not None:

@@ -15,7 +15,7 @@ ASKED_DEPTH_MAX: Final = 32
 _Operand = TypeVar("_Operand")
 
 
-class Connective(Enum):
+class BooleanOperator(Enum):
     """What stands between operands."""
 
     AND = "&"
@@ -25,23 +25,23 @@ class Connective(Enum):
     CLOSE = ")"
 
 
-_AND: Final = Connective.AND
-_OR: Final = Connective.OR
-_NOT: Final = Connective.NOT
+_AND: Final = BooleanOperator.AND
+_OR: Final = BooleanOperator.OR
+_NOT: Final = BooleanOperator.NOT
 
 
-def to_postfix(tokens: Iterable[_Operand | Connective]) -> list[_Operand | Connective]:
+def to_postfix(tokens: Iterable[_Operand | BooleanOperator]) -> list[_Operand | BooleanOperator]:
     """Reorder the tokens of a well-formed query: ``!`` binds most, ``|`` least."""
-    query: list[_Operand | Connective] = []
-    waiting: list[Connective] = []
+    query: list[_Operand | BooleanOperator] = []
+    waiting: list[BooleanOperator] = []
     for token in tokens:
         if token is _OR and waiting and waiting[-1] is _OR:
             query.append(token)
-        elif isinstance(token, Connective) and token is not Connective.CLOSE:
+        elif isinstance(token, BooleanOperator) and token is not BooleanOperator.CLOSE:
             waiting.append(token)
         else:
-            if token is Connective.CLOSE:
-                while (mark := waiting.pop()) is not Connective.OPEN:
+            if token is BooleanOperator.CLOSE:
+                while (mark := waiting.pop()) is not BooleanOperator.OPEN:
                     query.append(mark)
             else:
                 query.append(token)
@@ -54,7 +54,7 @@ def to_text(query: Sequence[object]) -> str:
     """Write a query as PostgreSQL does, its operands by ``str``."""
     starts: list[int] = []  # Where the subquery begins that ends at each item.
     for at, item in enumerate(query):
-        start = starts[-1] if isinstance(item, Connective) else at
+        start = starts[-1] if isinstance(item, BooleanOperator) else at
         starts.append(starts[start - 1] if item is _AND or item is _OR else start)
     parts: list[str] = []
     pending: list[str | tuple[int, bool]] = [(len(query) - 1, True)]
@@ -66,9 +66,9 @@ def to_text(query: Sequence[object]) -> str:
         at, is_enclosed = task
         item = query[at]
         if item is _NOT:
-            is_compound = isinstance(query[at - 1], Connective)
+            is_compound = isinstance(query[at - 1], BooleanOperator)
             pending += (" )", (at - 1, True), "!( ") if is_compound else ((at - 1, True), "!")
-        elif isinstance(item, Connective):
+        elif isinstance(item, BooleanOperator):
             sides = (at - 1, False), f" {item.value} ", (starts[at - 1] - 1, False)
             pending += (" )", *sides, "( ") if item is _OR and not is_enclosed else sides
         else:
@@ -76,11 +76,13 @@ def to_text(query: Sequence[object]) -> str:
     return "".join(parts)
 
 
-def holds(query: Sequence[_Operand | Connective], is_there: Callable[[_Operand], bool]) -> bool:
+def holds(
+    query: Sequence[_Operand | BooleanOperator], is_there: Callable[[_Operand], bool]
+) -> bool:
     """Evaluate a query."""
     stack: list[bool] = []
     for item in query:
-        if not isinstance(item, Connective):
+        if not isinstance(item, BooleanOperator):
             stack.append(is_there(item))
         elif item is _NOT:
             stack[-1] = not stack[-1]
@@ -95,12 +97,12 @@ class _Rows(NamedTuple):
 
     query: TokenQuery
     is_negated: bool = False
-    mark: Connective | None = None
+    mark: BooleanOperator | None = None
     depth: int = 0
 
 
 def token_query(
-    query: Sequence[_Operand | Connective],
+    query: Sequence[_Operand | BooleanOperator],
     of_operand: Callable[[_Operand], TokenQuery],
     *,
     is_exact: bool,
@@ -114,7 +116,7 @@ def token_query(
         return EVERYTHING
     stack: list[_Rows] = []
     for item in query:
-        if not isinstance(item, Connective):
+        if not isinstance(item, BooleanOperator):
             stack.append(_Rows(of_operand(item)))
         elif item is _NOT:
             rows = stack.pop()
@@ -128,7 +130,7 @@ def token_query(
     return EVERYTHING if stack[0].is_negated else stack[0].query
 
 
-def _joined(mark: Connective, sides: list[_Rows]) -> _Rows:
+def _joined(mark: BooleanOperator, sides: list[_Rows]) -> _Rows:
     depth = max(side.depth + (side.mark is not mark or side.is_negated) for side in sides)
     plain = [side.query for side in sides if not side.is_negated]
     negated = [side.query for side in sides if side.is_negated]

@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import Final
 
 from sql.errors import SqlSyntaxError
-from sql.extensions.boolean_query import Connective, to_postfix, to_text
+from sql.extensions.boolean_query import BooleanOperator, to_postfix, to_text
 
 NUMBER_CHARACTERS_MAX: Final = 15
 _TOKEN: Final = re.compile(r"([-0-9][0-9]*)|[^ ]")
@@ -23,12 +23,12 @@ def read_query(text: str) -> str:
 
 
 @lru_cache(maxsize=256)
-def postfix_of(query: str) -> list[int | Connective]:
+def postfix_of(query: str) -> list[int | BooleanOperator]:
     """Parse a datum; nobody may change the list."""
     return to_postfix(_tokens(query))
 
 
-def _tokens(text: str) -> Iterator[int | Connective]:
+def _tokens(text: str) -> Iterator[int | BooleanOperator]:
     depth = 0
     wants_operand = True
     for found in _TOKEN.finditer(text):
@@ -39,7 +39,7 @@ def _tokens(text: str) -> Iterator[int | Connective]:
             yield _number(piece)
         elif piece in ("!(" if wants_operand else "&|)") and depth >= 0:
             wants_operand = piece != ")"
-            yield Connective(piece)
+            yield BooleanOperator(piece)
         else:
             raise SqlSyntaxError("syntax error")
     if wants_operand or depth:

@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Final
 
 from sql.errors import InvalidParameterValue, SqlSyntaxError
-from sql.extensions.boolean_query import Connective, holds, to_postfix, to_text
+from sql.extensions.boolean_query import BooleanOperator, holds, to_postfix, to_text
 from sql.extensions.ltree.paths import label_end, labels_of
 from sql.extensions.ltree.words import LabelWord, read_word
 
@@ -21,7 +21,7 @@ def read_ltxtquery(text: str) -> str:
 
 
 @lru_cache(maxsize=256)
-def postfix_of(query: str) -> list[LabelWord | Connective]:
+def postfix_of(query: str) -> list[LabelWord | BooleanOperator]:
     """Parse a datum; nobody may change the list."""
     return to_postfix(_tokens(query))
 
@@ -36,7 +36,7 @@ def satisfies(path: str, query: str) -> bool:
     return holds(postfix_of(query), is_there)
 
 
-def _tokens(text: str) -> Iterator[LabelWord | Connective]:
+def _tokens(text: str) -> Iterator[LabelWord | BooleanOperator]:
     at = depth = 0
     wants_operand = True
     while at < len(text):
@@ -51,7 +51,7 @@ def _tokens(text: str) -> Iterator[LabelWord | Connective]:
             if depth < 0:
                 raise SqlSyntaxError("syntax error")
             wants_operand = char != ")"
-            yield Connective(char)
+            yield BooleanOperator(char)
         elif not char.isspace():
             raise SqlSyntaxError("syntax error")
         at += 1
