@@ -110,7 +110,8 @@ def test_a_reset_of_a_part(admin: psycopg.Connection) -> None:
     admin.execute("SELECT pg_stat_statements_reset(userid => 'plain'::regrole)")
     admin.execute("SELECT pg_stat_statements_reset(dbid => 1)")
     admin.execute(
-        "SELECT pg_stat_statements_reset(0, 0, queryid) FROM pg_stat_statements WHERE query ~ 'gone$'"
+        "SELECT pg_stat_statements_reset(0, 0, queryid) FROM pg_stat_statements"
+        " WHERE query ~ 'gone$'"
     )
     assert set(counted(admin)) == {"SELECT $1 AS kept", "RESET ROLE"}
     assert admin.execute("TABLE pg_stat_statements_info").fetchall() == since

@@ -186,7 +186,10 @@ def test_a_query_that_is_too_deep_is_refused(garden: NodeProcess) -> None:
 
 
 def test_a_long_vector_is_stored(garden: NodeProcess) -> None:
-    made = "SELECT to_tsvector('simple', string_agg(md5(n::text), ' ')) FROM generate_series(1, 9000) n"
+    made = (
+        "SELECT to_tsvector('simple', string_agg(md5(n::text), ' '))"
+        " FROM generate_series(1, 9000) n"
+    )
     with garden.connect() as connection, connection.transaction(force_rollback=True):
         connection.execute(f"CREATE TABLE long (v) AS {made}")
         found = connection.execute(f"SELECT v = ({made}), v @@ md5('77')::tsquery FROM long")

@@ -36,7 +36,10 @@ SEARCHES = (
     "ORDER BY id <-> {a} * 50, part, id LIMIT 20",
 )
 BY_INDEX = "SET LOCAL enable_seqscan = off"
-BY_SCAN = "SET LOCAL enable_seqscan = on; SET LOCAL enable_bitmapscan = off; SET LOCAL enable_indexscan = off"
+BY_SCAN = (
+    "SET LOCAL enable_seqscan = on; SET LOCAL enable_bitmapscan = off;"
+    " SET LOCAL enable_indexscan = off"
+)
 
 
 def values(chance: random.Random) -> tuple[Any, ...]:
@@ -59,7 +62,8 @@ def write(connection: psycopg.Connection, chance: random.Random) -> None:
             " ON CONFLICT (part, id) DO UPDATE SET doc = excluded.doc",
             f"UPDATE note SET tags = %(tags)s, span = %(span)s {where}",
             f"UPDATE note SET part = part + 100 {where}",
-            "UPDATE note SET tags = tags[2:] || (id %% 12) WHERE span @> %(id)s::int AND id %% 3 = 0",
+            "UPDATE note SET tags = tags[2:] || (id %% 12)"
+            " WHERE span @> %(id)s::int AND id %% 3 = 0",
             f"DELETE FROM note {where}",
         )
     )

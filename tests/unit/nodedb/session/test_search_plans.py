@@ -1,4 +1,4 @@
-"""When the planner takes an inverted index, what EXPLAIN shows, and what a search reads and writes."""
+"""When the planner takes an inverted index, what EXPLAIN shows, what is read and written."""
 
 from __future__ import annotations
 
@@ -104,7 +104,8 @@ def test_a_users_operator_of_the_same_name_is_not_served() -> None:
 def test_a_build_takes_rows_with_many_tokens_in_several_batches() -> None:
     user, count = Sessions().user(), backfill.TOKEN_ENTRIES_MAX // 2
     user.run(
-        f"CREATE TABLE t AS SELECT i, ARRAY(SELECT generate_series(i, {count + 5})) v FROM generate_series(1, 5) i"
+        f"CREATE TABLE t AS SELECT i, ARRAY(SELECT generate_series(i, {count + 5})) v"
+        " FROM generate_series(1, 5) i"
     )
     user.run("CREATE INDEX ON t USING gin (v)")
     user.run("SET enable_seqscan = off")

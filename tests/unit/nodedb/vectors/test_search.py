@@ -75,7 +75,8 @@ def test_queries_of_many_shapes() -> None:
         f"SELECT id FROM t WHERE {DISTANCE} > 0.9 ORDER BY {DISTANCE} LIMIT 5",
         f"SELECT id, part FROM k JOIN t USING (kind) WHERE part = 1 ORDER BY {DISTANCE} LIMIT 5",
         f"SELECT id, k.kind FROM t LEFT JOIN k ON part = t.kind ORDER BY {DISTANCE}, 2 LIMIT 9",
-        f"SELECT id FROM t WHERE EXISTS (SELECT FROM k WHERE part = t.kind) ORDER BY {DISTANCE} LIMIT 4",
+        f"SELECT id FROM t WHERE EXISTS (SELECT FROM k WHERE part = t.kind)"
+        f" ORDER BY {DISTANCE} LIMIT 4",
         f"SELECT key FROM seen ORDER BY {DISTANCE} LIMIT 5",
         "SELECT id FROM t ORDER BY v <-> (SELECT v FROM t WHERE id = 7) LIMIT 5",
         "SELECT a.id, b.id FROM t a, LATERAL (SELECT id FROM t ORDER BY v <-> a.v LIMIT 2) b"
@@ -214,7 +215,8 @@ def test_every_statement_searches_its_snapshot(seed: int, monkeypatch: pytest.Mo
                 f"UPDATE t SET v = v * '[-1,1,0.5,1]' + '{some_vector(rng)}' WHERE {mine}",
                 f"UPDATE t SET v = v + '{some_vector(rng)}' WHERE {mine}",
                 f"DELETE FROM t WHERE {mine} AND kind = {step % 10}",
-                f"INSERT INTO t VALUES ({3 * (ROWS + step) + users.index(user)}, 0, '{some_vector(rng)}')",
+                f"INSERT INTO t VALUES ({3 * (ROWS + step) + users.index(user)}, 0,"
+                f" '{some_vector(rng)}')",
                 "BEGIN ISOLATION LEVEL REPEATABLE READ" if user.status == "I" else "COMMIT",
                 "BEGIN" if user.status == "I" else "ROLLBACK",
             )
