@@ -147,8 +147,8 @@ def _positions_read(table: Table, index: Index) -> tuple[int, ...]:
     found = {key.position for key in index.keys if key.expression is None}
     for tree in filter(None, (index.predicate, *(key.expression for key in index.keys))):
         for node in walk(tree):
-            is_plain = isinstance(node, ColumnRef) and len(node.parts) == 1
-            if is_plain and (column := table.column_by_name.get(node.parts[0])):
+            parts = node.parts if isinstance(node, ColumnRef) else ()
+            if len(parts) == 1 and (column := table.column_by_name.get(parts[0])):
                 found.add(column.position)
             elif isinstance(node, ColumnRef | Star):  # It may be the whole row.
                 return tuple(range(len(table.columns)))

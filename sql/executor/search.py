@@ -160,8 +160,8 @@ class SearchScanNode(StagedNode):
         left = [each for each, (_, e) in zip(self._searched, asked, strict=True) if not e]
         pointers = await searcher.find(all_of(query for query, _ in asked), is_exact=bool(exact))
         measures = context.cache.get(INSTRUMENTATION)
-        shown = [] if measures is None else list(self.children)
-        while shown:
+        shown = list(self.children)
+        while measures is not None and shown:
             node = shown.pop()
             shown += node.children
             measure = measures.setdefault(id(node), Measure())

@@ -129,7 +129,7 @@ _MULTI: Final = (
     *("timestamp", "timestamptz", "interval", "uuid", "pg_lsn", "macaddr", "macaddr8", "inet"),
 )
 _BLOOM: Final = (*_MULTI, "bytea", "char", "name", "text", "bpchar")
-_BRIN_KINDS: Final = (
+_BRIN_KINDS: Final[tuple[tuple[str, tuple[str, ...], dict[str, Option]], ...]] = (
     ("minmax", (*_BLOOM, "bit", "varbit"), {}),
     ("minmax_multi", _MULTI, {"values_per_range": Option(32, 8, 256)}),
     (

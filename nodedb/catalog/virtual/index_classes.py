@@ -42,9 +42,9 @@ def members_of(extension: Extension) -> Iterator[tuple[int, int]]:
     """Yield catalog and OID of each method, family and class of an extension."""
     if EXTENSIONS[extension.name].has_module:
         module = load_module(extension.name)
-        lists = module.access_methods, module.operator_classes, module.operator_classes
-        for catalog, members in zip(_CATALOGS, lists, strict=True):
-            yield from ((catalog, _oid(module.name, catalog, at)) for at in range(len(members)))
+        counts = len(module.access_methods), *[len(module.operator_classes)] * 2
+        for catalog, count in zip(_CATALOGS, counts, strict=True):
+            yield from ((catalog, _oid(module.name, catalog, at)) for at in range(count))
 
 
 def _methods(view: CatalogView) -> dict[str, int]:
