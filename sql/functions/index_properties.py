@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Final
 
 from sql.catalog.access_methods import METHOD_OIDS, METHODS
 from sql.catalog.modules import load_module
-from sql.errors import WrongObjectType
+from sql.errors import NumericValueOutOfRange, WrongObjectType
 from sql.functions.implementation import implements
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Index, IndexKey
     from sql.functions.context import ExecutionContext
 
+_BLOCK_MAX: Final = 0xFFFFFFFE
 _NAMES: Final = {oid: name for name, oid in METHOD_OIDS.items()}
 _COLUMN_PROPERTIES: Final = (
     *("asc", "desc", "nulls_first", "nulls_last", "orderable", "distance_orderable"),
@@ -116,6 +117,11 @@ def _require_method(context: ExecutionContext, oid: int, method: str) -> None:
         raise WrongObjectType(f'"{name}" is not a {method.upper()} index')
 
 
+def _require_block(block: int) -> None:
+    if not 0 <= block <= _BLOCK_MAX:
+        raise NumericValueOutOfRange(f"block number out of range: {block}")
+
+
 # Every write makes its entries itself: there is never anything to catch up with.
 
 
@@ -128,12 +134,14 @@ def _clean_pending_list(context: ExecutionContext, oid: int) -> int:
 @implements(
     "brin_summarize_new_values(regclass)", "brin_summarize_range(regclass,int8)", context=True
 )
-def _summarize(context: ExecutionContext, oid: int, _block: int = 0) -> int:
+def _summarize(context: ExecutionContext, oid: int, block: int = 0) -> int:
+    _require_block(block)
     _require_method(context, oid, "brin")
     return 0
 
 
 @implements("brin_desummarize_range(regclass,int8)", context=True)
-def _desummarize(context: ExecutionContext, oid: int, _block: int) -> str:
+def _desummarize(context: ExecutionContext, oid: int, block: int) -> str:
+    _require_block(block)
     _require_method(context, oid, "brin")
     return ""
