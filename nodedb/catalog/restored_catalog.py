@@ -154,7 +154,7 @@ class RestoredCatalog:
             case Table():
                 late = self._late_indexes(old)
                 indexes = (index for index in old.indexes if index.index_id not in late)
-                old = _bare(old, indexes, self._allocate())
+                old = _bare(old, map(_without_extensions, indexes), self._allocate())
             case View():
                 columns = tuple(replace(c, default=None, acl=None) for c in old.columns)
                 old = View(id=old.id, name="", schema_id=0, columns=columns, query=Select(()))
@@ -172,16 +172,9 @@ class RestoredCatalog:
         return replace(new, name=str(old.id), schema_id=schema_id)
 
     def _late_indexes(self, table: Table) -> set[int]:
-        """Return the ``index_id`` of those that need an extension or may run a program.
-
-        Stored casts do not say whether they do.
-        """
+        """Return the ``index_id`` of those that may run a program; stored casts do not say."""
         has_casts = self._saved.has_any(UserCast)
         return {
-            index.index_id
-            for index in table.indexes
-            if any(key.chosen_class and key.chosen_class.extension_id for key in index.keys)
-        } | {
             index.index_id
             for index in table.indexes
             for tree in filter(None, (index.predicate, *(key.expression for key in index.keys)))
@@ -361,6 +354,15 @@ def staging_ids(target: CatalogSnapshot) -> list[int]:
     assert database is not None
     schemas = [schema.id for schema in target.all(Schema) if schema.database_id == database.id]
     return [*schemas, database.id]
+
+
+def _without_extensions(index: Index) -> Index:
+    """Return an index that needs no extension's descriptor: its classes name their modules."""
+    keys = tuple(
+        replace(key, chosen_class=key.chosen_class and replace(key.chosen_class, extension_id=0))
+        for key in index.keys
+    )
+    return replace(index, keys=keys)
 
 
 def _bare(table: Table, indexes: Iterable[Index], storage_id: int) -> Table:
