@@ -107,6 +107,8 @@ def is_key(expression: Any, key: Any, origins: ColumnOrigins) -> bool:
         for tree in (expression, key)
     )
     for node, constant in zip(given, wanted, strict=False):
+        if not isinstance(constant, b.Const):
+            return False
         # Numbers that are equal may still be written differently.
         if isinstance(node, b.ParameterRef) and not isinstance(constant.value, Decimal | float):
             if node.type is not constant.type:
