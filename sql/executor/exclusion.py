@@ -18,7 +18,8 @@ from sql.executor.after_queue import after_queue
 from sql.executor.foreign_keys import DEFERRED
 from sql.executor.node import datum_bytes
 from sql.functions.column_rights import may_read_key
-from sql.functions.definitions import key_text, shown
+from sql.functions.definitions import key_text
+from sql.functions.stored_text import shown
 from sql.indexes.classes import tagged
 from sql.types.io import text_output
 

@@ -99,9 +99,9 @@ class TriggerParser(RoleParser):
         while self.kinds[self.pos] in ("deferrable", "not", "initially", "no"):
             at = self.pos
             if self.accept_all("not", "valid"):
-                raise self._cannot_mark("trigger", "NOT VALID", at)
+                raise self._cannot_mark("trigger", "NOT VALID")
             if self.accept_words("no", "inherit"):
-                raise self._cannot_mark("trigger", "NO INHERIT", at)
+                raise self._cannot_mark("trigger", "NO INHERIT")
             said.add(self._attribute()[0])
             if said >= {"NOT DEFERRABLE", "INITIALLY DEFERRED"}:
                 raise self.error_at("constraint declared INITIALLY DEFERRED must be DEFERRABLE", at)
