@@ -28,6 +28,8 @@ from sql.types.calendar import (
     ymd_to_date,
 )
 from sql.types.json import jsonb_in
+from sql.types.tsquery import tsquery_in
+from sql.types.tsvector import tsvector_in
 
 UNITS = [
     "microseconds",
@@ -53,6 +55,8 @@ UNITS = [
     "timezone_hour",
     "nonsense",
 ]
+SIMPLE, ENGLISH = 3748, 13164
+"""OIDs of text search configurations."""
 ZONES = ["UTC", "+05:30", "Europe/Berlin", "America/St_Johns"]
 PREPARED_FUNCTIONS = [
     function
@@ -95,6 +99,12 @@ def arguments_of(function: Function) -> tuple[list[Any], list[Any]]:
         case "jsonb_contains":
             wanted = ['{"a": 1}', '{"a": "a"}', '{"a": null, "": true}', '{"": 0.0}', '{"\\"": 1}']
             return wanted + documents[:60], [*documents, '{"a": true}', '{"a": 1.0}', '{"": 0}']
+        case "to_tsvector":
+            return [SIMPLE, ENGLISH], ["", "The Cats ran", "a-b 1.5 x@y.org", "x" * 3000]
+        case "ts_match_vq" | "ts_match_qv" | "ts_rank" | "ts_rank_cd":
+            queries = ["a", "!a", "a & b", "a | c:*", "a <-> b", "a:A <2> !c", "b & !(a | c)"]
+            vectors = ["", "a b", "a:1 b:2", "a:1A,4 b:3 cd:2", "b:1 c:3B"]
+            return list(map(tsquery_in, queries)), list(map(tsvector_in, vectors))
         case name if not name.startswith("jsonb"):
             pieces = ["a", "b", "%", "_", ".", "*", "\\\\", "ab", "(", "\n"]
             patterns = ["".join(chance.choices(pieces, k=size % 5)) for size in range(300)]
