@@ -59,12 +59,18 @@ class Placement(IntEnum):
 # that is sent twice, for a leader was lost behind it, says nothing new.
 _HARMLESS: Final = frozenset(
     (
+        "amvalidate",
+        "brin_desummarize_range",
+        "brin_summarize_new_values",
+        "brin_summarize_range",
         "clock_timestamp",
         "gen_random_uuid",
+        "gin_clean_pending_list",
         "pg_cancel_backend",
         "pg_collation_actual_version",
         "pg_database_collation_actual_version",
         "pg_database_size",
+        "pg_extension_config_dump",
         "pg_indexes_size",
         "pg_is_in_recovery",
         "pg_is_wal_replay_paused",

@@ -108,4 +108,6 @@ def test_every_volatile_function_was_thought_of() -> None:
         "pg_try_advisory_xact_lock_shared",
         "pg_xact_commit_timestamp",
         "setval",
+        "ts_rewrite",
+        "ts_stat",
     }
