@@ -9,6 +9,7 @@ from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
+from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import SqlError
 from sql.functions.builtin import REGISTRY
@@ -34,13 +35,20 @@ class FakeSession:
     server_address = ""
 
     def get_setting(self, name: str) -> str | None:
-        return {"timezone": "America/New_York"}.get(name.lower())
+        settings = {"timezone": "America/New_York", "default_text_search_config": "english"}
+        return settings.get(name.lower())
 
 
 def make_context(zone: str = "America/New_York") -> ExecutionContext:
     return ExecutionContext(
         parameters=(),
-        catalog=SimpleNamespace(snapshot=CatalogSnapshot(), relation_by_id=lambda _: None),
+        catalog=SimpleNamespace(
+            snapshot=CatalogSnapshot(),
+            relation_by_id=lambda _: None,
+            database_name="postgres",
+            search_path_ids=lambda: (PG_CATALOG_ID,),
+            schema_id={"pg_catalog": PG_CATALOG_ID}.get,
+        ),
         format_context=FormatContext(time_zone=zone, now=NOW, reg_resolver=RegResolver(None)),
         session=FakeSession(),
         store=None,

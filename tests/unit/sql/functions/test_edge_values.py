@@ -39,6 +39,15 @@ VALUES: Final = {
     "interval": ("0", "1 day", "-1 mon", "178000000 years", "2147483647 days", "1 mon 04:05:06.7"),
     "json": ("{}", "[]", "1", '"a"', "null", '{"a":[1,{"b":null}]}'),
     "jsonb": ("{}", "[]", "1", '"a"', "null", '{"a":[1,{"b":null}]}', "1e1000"),
+    "tsvector": ("", "a", "a:1A,16383 b:2"),
+    "tsquery": ("", "a", "!a", "a:*B <16384> (b | !c)"),
+    "point": ("(0,0)", "(1,-2)", "(NaN,1)", "(Infinity,-Infinity)", "(1e308,5e-324)"),
+    "lseg": ("[(0,0),(0,0)]", "[(0,0),(1,2)]", "[(NaN,1),(Infinity,1e308)]"),
+    "line": ("{1,0,0}", "{0,1,-1}", "{1e308,NaN,Infinity}"),
+    "box": ("(0,0),(0,0)", "(0,0),(2,3)", "(NaN,1),(Infinity,-1e308)"),
+    "path": ("[(0,0)]", "((0,0),(1,1),(2,0))", "[(NaN,1),(Infinity,1e308)]"),
+    "polygon": ("((0,0))", "((0,0),(1,1),(2,0))", "((NaN,1),(Infinity,1e308),(0,0))"),
+    "circle": ("<(0,0),0>", "<(1,1),2>", "<(1e308,NaN),Infinity>"),
     "_int4": ("{}", "{1,2}", "{{1,2},{3,4}}", "{NULL}", "[0:1]={5,6}"),
     "_text": ("{}", "{a,b}", "{NULL}", "{{a,b},{c,d}}"),
     "_float8": ("{}", "{1.5,NaN}"),
@@ -48,7 +57,10 @@ STAND_INS: Final = {
     "anycompatible": "int4", "anycompatiblearray": "_int4", "anycompatiblenonarray": "int4",
 }  # fmt: skip
 ENDLESS: Final = frozenset(("repeat", "lpad", "rpad", "array_fill", "generate_series", "factorial"))
-NEED_A_SESSION: Final = ("pg_", "has_", "to_reg", "txid", "set_config", "current_", "row_security")
+NEED_A_SESSION: Final = (
+    *("pg_", "has_", "to_reg", "txid", "set_config", "current_", "row_security"),
+    *("ts_stat", "ts_rewrite"),  # They run queries.
+)
 CALLS: Final = 12
 
 
