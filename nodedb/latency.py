@@ -1,6 +1,7 @@
 """A latency histogram cheap enough for every statement."""
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Sequence
 from typing import Final
 
 BOUNDS_SECONDS: Final = (
@@ -54,3 +55,18 @@ class Latency:
             running += count
             buckets.append(("+Inf" if bound == float("inf") else str(bound), running))
         return buckets, self.total_seconds
+
+
+def quantile_ms(histogram: Sequence[int], share: float) -> float:
+    """Return the time that a share of the requests has not exceeded, in milliseconds.
+
+    Within a bucket durations are taken to be spread evenly, as Prometheus' histogram_quantile does;
+    of what took longer than the last bound no more is known than that.
+    """
+    wanted = sum(histogram) * share
+    below, seen = 0.0, 0
+    for count, bound in zip(histogram, BOUNDS_SECONDS, strict=False):
+        if count and seen + count >= wanted:
+            return (below + (bound - below) * (wanted - seen) / count) * 1000
+        below, seen = bound, seen + count
+    return below * 1000

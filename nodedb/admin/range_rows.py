@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import VSHARD_COUNT
 from nodedb.admin.gathering import reports
 from nodedb.context.reports import LoadReport, Stored
-from nodedb.context.vshard_load import by_vshard, quantile_ms
+from nodedb.context.vshard_load import by_vshard
 from nodedb.kv.group import DataGroup
+from nodedb.latency import quantile_ms
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -155,6 +155,8 @@ def _run_supervisor(config: NodeConfig, count: int, given: Sequence[str]) -> int
 def _run_process(
     config: NodeConfig, read_config: Callable[[], NodeConfig], seat: Seat | None
 ) -> int:
+    # numpy, which an extension may load, would start a thread for each core; no product is large.
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # What the modules define lives as long as the process: looking for garbage among it while they
     # are imported takes a fifth of the start.
     gc.disable()

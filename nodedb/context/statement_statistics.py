@@ -14,8 +14,7 @@ from operator import attrgetter, mul
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from zlib import crc32
 
-from nodedb.context.vshard_load import quantile_ms
-from nodedb.latency import BUCKET_COUNT
+from nodedb.latency import BUCKET_COUNT, quantile_ms
 from nodedb.statement_text import without_passwords
 from sql.functions.system_acl import PG_READ_ALL_STATS
 

@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.ids import VSHARD_COUNT
 from nodedb.clock import processor_seconds
-from nodedb.latency import BOUNDS_SECONDS, BUCKET_COUNT
+from nodedb.latency import BUCKET_COUNT
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Mapping
 
     from nodedb.clock import Clock
     from nodedb.latency import Latency
@@ -120,18 +120,3 @@ def by_vshard(cells: Mapping[int, int]) -> dict[int, list[int]]:
         vshard, bucket = divmod(cell, BUCKET_COUNT)
         histograms.setdefault(vshard, [0] * BUCKET_COUNT)[bucket] += count
     return histograms
-
-
-def quantile_ms(histogram: Sequence[int], share: float) -> float:
-    """Return the time that a share of the requests has not exceeded, in milliseconds.
-
-    Within a bucket durations are taken to be spread evenly, as Prometheus' histogram_quantile does;
-    of what took longer than the last bound no more is known than that.
-    """
-    wanted = sum(histogram) * share
-    below, seen = 0.0, 0
-    for count, bound in zip(histogram, BOUNDS_SECONDS, strict=False):
-        if count and seen + count >= wanted:
-            return (below + (bound - below) * (wanted - seen) / count) * 1000
-        below, seen = bound, seen + count
-    return below * 1000

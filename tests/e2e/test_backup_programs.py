@@ -36,11 +36,11 @@ CREATE TRIGGER noted AFTER INSERT ON item FOR ROW WHEN (folded(new.name) > 'a') 
 CREATE RULE kept AS ON DELETE TO item DO INSTEAD INSERT INTO log (what) VALUES (folded(old.name));
 CREATE OPERATOR ## (rightarg = text, function = folded);
 CREATE AGGREGATE joined(text) (sfunc = textcat, stype = text, finalfunc = folded);
-CREATE FUNCTION width(place) RETURNS float8 RETURN upper(($1).reach);
-CREATE CAST (place AS float8) WITH FUNCTION width;
+CREATE FUNCTION breadth(place) RETURNS float8 RETURN upper(($1).reach);
+CREATE CAST (place AS float8) WITH FUNCTION breadth;
 CREATE FUNCTION veto() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no''; END';
 CREATE EVENT TRIGGER veto ON sql_drop WHEN TAG IN ('DROP VIEW') EXECUTE FUNCTION veto();
-REVOKE ALL ON FUNCTION width FROM PUBLIC;
+REVOKE ALL ON FUNCTION breadth FROM PUBLIC;
 INSERT INTO item VALUES ('Bolt', ROW('A', span(1, 2.5)), ARRAY[ROW(1, 'x')::log], '{"(2,y)"}');
 """
 FLEETING = """

@@ -1,8 +1,4 @@
-"""numpy, loaded without the threads of its linear algebra: no product here is large."""
-
-import os
-
-os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+"""What the vector types share of numpy."""
 
 from typing import Any, Final
 

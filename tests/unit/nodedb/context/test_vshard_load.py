@@ -5,9 +5,8 @@ from nodedb.context.vshard_load import (
     PERIOD_SECONDS,
     VshardCounters,
     by_vshard,
-    quantile_ms,
 )
-from nodedb.latency import BUCKET_COUNT, Latency
+from nodedb.latency import BUCKET_COUNT, Latency, quantile_ms
 from tests.unit.nodedb.txn.simulation import SimulatedSchedule
 
 
