@@ -95,7 +95,6 @@ class RowSink:
         self._verify = verify_rows_function(target, catalog).call
         self._codes = TargetCodes(catalog)
         self._target = self._codes.of(target)
-        self._access = self._target.access
         self._deciding = self._target.before("INSERT", NO_COLUMNS)
         if stands_for_view(table) and self._target.triggers is not None:
             self._deciding = self._target.triggers.of("INSTEAD OF", "ROW", "INSERT")
