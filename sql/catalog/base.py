@@ -69,6 +69,10 @@ class Check(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     validated: bool = True
     no_inherit: bool = False
     comment: str = ""
+    inherited: int = 0
+    """From how many parents."""
+    is_local: bool = True
+    """Whether the table would have it without its parents."""
 
 
 class Descriptor(msgspec.Struct, frozen=True, array_like=True, tag=True, dict=True, kw_only=True):

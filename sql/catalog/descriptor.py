@@ -35,6 +35,7 @@ from sql.catalog.base import (
 )
 from sql.catalog.extensions import Extension
 from sql.catalog.operator_classes import ChosenClass
+from sql.catalog.partitions import PartitionEntry
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
 from sql.catalog.schedules import CronSchedule
 from sql.catalog.text_search import (
@@ -159,6 +160,10 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
     acl: tuple[AclItem, ...] | None = None
     layouts: tuple[RowLayout, ...] = ()
     """Of the composite types in its values."""
+    inherited: int = 0
+    """From how many parents."""
+    is_local: bool = True
+    """Whether the table would have it without its parents."""
 
     @cached_property
     def type(self) -> SqlType:
@@ -327,6 +332,14 @@ class StoredQuery(msgspec.Struct, frozen=True, array_like=True):
     is_populated: bool
 
 
+class Partitioning(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
+    """How a partitioned table divides its rows; ``partitions`` are in the order of attachment."""
+
+    strategy: Literal["range", "list", "hash"]
+    keys: tuple[IndexKey, ...]
+    partitions: tuple[PartitionEntry, ...] = ()
+
+
 class Table(SchemaObject, frozen=True, kw_only=True):
     """A table. ``clustering_key`` are the row positions of the storage key, in order.
 
@@ -373,6 +386,13 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """Ids of foreign keys whose checks and actions on this table DISABLE TRIGGER ALL has ended."""
     of_type: int = 0
     """The composite type of CREATE TABLE ... OF."""
+    parent_ids: tuple[int, ...] = ()
+    """The tables that it inherits from, in order, or the one that it is a partition of."""
+    heir_ids: tuple[int, ...] = ()
+    """The tables that name it in INHERITS."""
+    is_partition: bool = False
+    partitioning: Partitioning | None = None
+    """Of a partitioned table, which has no rows of its own."""
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""
@@ -382,6 +402,13 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def visible_columns(self) -> tuple[Column, ...]:
         """Columns that ``SELECT *`` sees, in order."""
         return tuple(c for c in self.columns if not c.hidden and not c.dropped)
+
+    @cached_property
+    def child_ids(self) -> tuple[int, ...]:
+        """Its partitions, or its heirs. Their columns match its own by name, not by position."""
+        if self.partitioning is None:
+            return self.heir_ids
+        return tuple(each.table_id for each in self.partitioning.partitions)
 
     @cached_property
     def has_unordered_indexes(self) -> bool:

@@ -22,6 +22,8 @@ PROGRAMS_VERSION: Final = 8
 """The one of routines, triggers, rules, and users' types other than enums."""
 SEARCH_VERSION: Final = 9
 """The one of extensions' modules, text search, geometry, and indexes other than btree and hash."""
+TABLES_VERSION: Final = 9
+"""The one of partitions, inheritance, row security, collations of one's own, and xml."""
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
 _NEW_TYPES: Final = (
     types.BIT,
@@ -81,6 +83,15 @@ def search_feature(descriptor: AnyDescriptor | None) -> str:
     for need in () if descriptor is None else descriptor.needs():
         if need.on in _SEARCH_TYPE_NAMES:
             return f"type {_SEARCH_TYPE_NAMES[need.on]}"
+    return ""
+
+
+def table_feature(descriptor: AnyDescriptor | None) -> str:
+    """Name what in a definition needs ``TABLES_VERSION``, "" if nothing does."""
+    if isinstance(descriptor, Table) and descriptor.partitioning is not None:
+        return "a partitioned table"
+    if isinstance(descriptor, Table) and descriptor.parent_ids:
+        return "table inheritance"
     return ""
 
 
