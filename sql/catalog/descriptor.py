@@ -423,6 +423,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield what its parts need, foreign keys aside; a materialized view needs as a whole."""
         yield Need(self.of_type)
+        if not self.is_partition:
+            yield from (Need(parent_id, column=WHOLE) for parent_id in self.parent_ids)
         if self.stored_query is not None:
             yield from read_needs(self.stored_query.depends_on)
             yield from tree_needs(self.stored_query.query)

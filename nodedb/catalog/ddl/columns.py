@@ -165,12 +165,24 @@ def _refuse_two_values(result: Definition, place: str, span: Span | None) -> Non
 
 async def add_column(editor: TableEditor, definition: Definition) -> Column:
     """Append a column with its default, identity or serial sequence; not yet what it generates."""
-    source = definition.source
-    visible = sum(1 for c in editor.table.columns if not c.hidden)
-    if visible >= COLUMNS_MAX:
+    return await give_values(
+        editor, append_column(editor, new_column(editor, definition)), definition
+    )
+
+
+def append_column(editor: TableEditor, column: Column) -> Column:
+    """Make a column the table's last; TooManyColumns (54011)."""
+    if column.number > COLUMNS_MAX:
         raise TooManyColumns("tables can have at most 1600 columns")
-    column = Column(
-        name=source.name,
+    editor.change(columns=(*editor.table.columns, column))
+    return column
+
+
+def new_column(editor: TableEditor, definition: Definition) -> Column:
+    """Return a definition as the table's next column, without what gives it values."""
+    visible = sum(1 for c in editor.table.columns if not c.hidden)
+    return Column(
+        name=definition.source.name,
         type_oid=definition.type.oid,
         position=len(editor.table.columns),
         number=visible + 1,
@@ -179,7 +191,10 @@ async def add_column(editor: TableEditor, definition: Definition) -> Column:
         collation=definition.collation,
         layouts=layouts_of(editor.env.catalog, definition.type),
     )
-    editor.change(columns=(*editor.table.columns, column))
+
+
+async def give_values(editor: TableEditor, column: Column, definition: Definition) -> Column:
+    """Give a column the default, identity or serial sequence of its definition."""
     if definition.default is not None:
         return editor.change_column(
             column.position, default=bind_default(editor, column, definition.default)

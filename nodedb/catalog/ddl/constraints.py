@@ -38,6 +38,7 @@ from sql.errors import (
     DuplicateTable,
     FeatureNotSupported,
     InvalidForeignKey,
+    InvalidObjectDefinition,
     InvalidTableDefinition,
     ObjectNotInPrerequisiteState,
     UndefinedColumn,
@@ -72,22 +73,58 @@ def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool)
     )
     name = constraint.name
     if name:
-        if is_new and name in {check.name for check in editor.table.checks}:
+        if is_new and name in {check.name for check in editor.table.checks if check.is_local}:
             raise DuplicateObject(f'check constraint "{name}" already exists')
-        editor.require_free_constraint(name)
     else:
         known = editor.table.column_by_name
         mentioned = [name for name in columns_in(constraint.expression) if name in known]
         name = editor.choose_constraint_name(mentioned[0] if len(mentioned) == 1 else "", "check")
-    editor.add_check(
+    if constraint.no_inherit and editor.table.partitioning is not None:
+        raise InvalidTableDefinition(
+            f'cannot add NO INHERIT constraint to partitioned table "{editor.table.name}"'
+        )
+    merge_check(
+        editor,
         Check(
             id=editor.env.overlay.allocate_id(),
             name=name,
             expression=storable(editor.env, constraint.expression, bound, editor.table),
             validated=is_new or not constraint.not_valid,
             no_inherit=constraint.no_inherit,
-        )
+        ),
     )
+
+
+def merge_check(editor: TableEditor, check: Check) -> bool:
+    """Add a check, the table's own or a parent's; False if it became one with a check there is."""
+    table = editor.table
+    known = next((each for each in table.checks if each.name == check.name), None)
+    may_merge = known is not None and (
+        editor.old is None or not check.is_local or not (known.is_local or table.is_partition)
+    )
+    if known is None or not may_merge or known.expression != check.expression:
+        editor.require_free_constraint(check.name)
+        editor.add_check(check)
+        return True
+    for is_conflict, kind in (
+        (known.no_inherit, "non-inherited"),
+        (known.inherited and check.no_inherit, "inherited"),
+        (check.validated and not known.validated, "NOT VALID"),
+    ):
+        if is_conflict:
+            raise InvalidObjectDefinition(
+                f'constraint "{check.name}" conflicts with {kind} constraint on relation'
+                f' "{table.name}"'
+            )
+    editor.env.notice(
+        "NOTICE", "00000", f'merging constraint "{check.name}" with inherited definition'
+    )
+    editor.change_check(
+        known,
+        inherited=known.inherited + check.inherited,
+        is_local=(known.is_local or check.is_local) and not table.is_partition,
+    )
+    return False
 
 
 def key_columns(editor: TableEditor, constraint: UniqueConstraint) -> tuple[Column, ...]:

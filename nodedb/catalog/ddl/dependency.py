@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
+from nodedb.catalog.ddl.inheritance import unlink_heir
 from nodedb.catalog.ddl.objects import describe, programs_of, qualified, required_by, shown_name
 from nodedb.catalog.ddl.parts import without_parts
 from nodedb.catalog.ddl.rewrite import columns_in
@@ -465,6 +466,8 @@ class DropPlan:
         if isinstance(found, Table):
             await _unlink(self.env, found, msgspec.structs.replace(found, foreign_keys=()))
             await self.env.clear_storage(found.storage_id)
+            for parent_id in found.parent_ids:
+                unlink_heir(self.env, parent_id, found.id)
         elif isinstance(found, Sequence):
             await self.env.clear_sequence(found.storage_id)
         elif isinstance(found, UserOperator):

@@ -33,7 +33,7 @@ class TableEditor:
         self.conversions: dict[int, Expression] = {}
         self.needs_rewrite = False
         self._not_nulls: list[int] = []
-        self._checks: list[Check] = []
+        self._checks: list[int] = []
         self._indexes: list[int] = []
         self._rebuilt: list[Index] = []
         self._foreign_keys: list[int] = []
@@ -94,7 +94,12 @@ class TableEditor:
         """Add a check; existing rows are validated unless it is NOT VALID."""
         self.change(checks=(*self.table.checks, check))
         if check.validated:
-            self._checks.append(check)
+            self._checks.append(check.id)
+
+    def change_check(self, check: Check, **fields: object) -> None:
+        """Replace fields of a check."""
+        changed = msgspec.structs.replace(check, **fields)
+        self.change(checks=tuple(changed if c.id == check.id else c for c in self.table.checks))
 
     def add_index(self, index: Index, *, fill: bool = True) -> None:
         """Add an index under the table's next index id, with entries for the rows there are."""
@@ -151,8 +156,8 @@ class TableEditor:
         for position in self._not_nulls:
             if not table.columns[position].dropped:
                 await self.env.validate_not_null(table, table.columns[position])
-        for check in self._checks:
-            if check in table.checks:
+        for check in table.checks:
+            if check.id in self._checks:
                 await self.env.validate_check(table, check)
         for index in table.indexes:
             if index.index_id in self._indexes and not self.needs_rewrite:

@@ -12,14 +12,17 @@ import msgspec
 from nodedb.catalog.ddl.binding import query_columns
 from nodedb.catalog.ddl.columns import (
     Definition,
-    add_column,
     analyze_definition,
+    append_column,
+    give_values,
+    new_column,
     set_generated,
 )
-from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key
+from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key, merge_check
 from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.enums import refuse_type_name
 from nodedb.catalog.ddl.exclusion import add_exclusion
+from nodedb.catalog.ddl.inheritance import Heritage, link_heir, named_parents
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     creation_schema,
@@ -104,8 +107,6 @@ async def create_table(env: DdlEnvironment, statement: CreateTable) -> str:
 
 
 def _refuse_unsupported(statement: CreateTable) -> None:
-    if statement.inherits:
-        raise FeatureNotSupported("table inheritance is not supported")
     if statement.partition_by:
         raise FeatureNotSupported("table partitioning is not supported")
     if statement.tablespace not in ("", "pg_default"):
@@ -167,6 +168,7 @@ class _Builder:
         self.constraints: list[TableConstraint] = []
         self.generated: list[tuple[int, GeneratedConstraint]] = []
         self.likes: list[tuple[Table, frozenset[str]]] = []
+        self.heritage = Heritage(editor)
 
     async def build(self, statement: CreateTable) -> Table:
         """Add all elements and store the table."""
@@ -185,6 +187,9 @@ class _Builder:
                     )
                 case _:
                     definitions.append(element)
+        parents = await named_parents(self.editor, statement.inherits)
+        for parent in parents:
+            self.heritage.take(parent)
         for definition in definitions:
             match definition:
                 case LikeClause():
@@ -193,6 +198,7 @@ class _Builder:
                     await self._add(definition)
                 case _:
                     self.constraints.append(definition)
+        self.heritage.finish()
         self._require_one_primary()
         for position, generated in self.generated:
             set_generated(self.editor, position, generated)
@@ -204,18 +210,25 @@ class _Builder:
         for constraint in self.constraints:
             if isinstance(constraint, ForeignKeyConstraint):
                 add_foreign_key(self.editor, constraint)
+        for parent in parents:
+            link_heir(self.env, parent.id, self.editor.table.id)
         return await finish_new(self.editor)
 
     async def _add(self, definition: Definition) -> None:
-        self._require_new(definition.source.name)
-        column = await add_column(self.editor, definition)
+        column = self._place(new_column(self.editor, definition))
+        self.heritage.override(column, definition)
+        await give_values(self.editor, column, definition)
         if definition.generated is not None:
             self.generated.append((column.position, definition.generated))
         self.constraints.extend(definition.table_constraints)
 
-    def _require_new(self, name: str) -> None:
-        if name in self.editor.table.column_by_name:
-            raise DuplicateColumn(f'column "{name}" specified more than once')
+    def _place(self, column: Column) -> Column:
+        """Append a column of the table's own, unless it has inherited one of this name."""
+        if merged := self.heritage.merge(column):
+            return merged
+        if column.name in self.editor.table.column_by_name:
+            raise DuplicateColumn(f'column "{column.name}" specified more than once')
+        return append_column(self.editor, column)
 
     def _require_one_primary(self) -> None:
         primaries = [c for c in self.constraints if isinstance(c, UniqueConstraint) and c.primary]
@@ -233,12 +246,15 @@ class _Builder:
             if "constraints" not in parts:
                 continue
             for check in source.checks:
-                self.editor.add_check(
+                merge_check(
+                    self.editor,
                     msgspec.structs.replace(
                         check,
+                        inherited=0,
+                        is_local=True,
                         id=self.env.overlay.allocate_id(),
                         comment=check.comment if "comments" in parts else "",
-                    )
+                    ),
                 )
 
     def _add_keys(self) -> None:
@@ -276,9 +292,7 @@ class _Builder:
                 require_type_usage(self.env, found.id)
             for each in attributes_in(found) or ():
                 if not each.dropped:
-                    self._require_new(each.name)
-                    new = self._append_plain(each.name, each.type_oid, each.typmod)
-                    self.editor.change_column(new.position, collation=each.collation)
+                    self._append_plain(each.name, each.type_oid, each.typmod, each.collation)
             return
         if found is None or isinstance(found, TypeDescriptor):
             raise undefined(self.env, name, placed=True)
@@ -299,7 +313,7 @@ class _Builder:
             await self._copy_column(column, parts)
         self.likes.append((found, frozenset(parts)))
 
-    def _append_plain(self, name: str, type_oid: int, typmod: int) -> Column:
+    def _append_plain(self, name: str, type_oid: int, typmod: int, collation: str) -> Column:
         columns = self.editor.table.columns
         column = Column(
             name=name,
@@ -307,21 +321,19 @@ class _Builder:
             position=len(columns),
             number=len(columns) + 1,
             typmod=typmod,
+            collation=collation,
         )
-        self.editor.change(columns=(*columns, column))
-        return column
+        return self._place(column)
 
     async def _copy_column(self, column: Column, parts: set[str]) -> None:
         from nodedb.catalog.ddl.columns import add_identity  # noqa: PLC0415 - one branch
 
-        self._require_new(column.name)
-        new = self._append_plain(column.name, column.type_oid, column.typmod)
+        new = self._append_plain(column.name, column.type_oid, column.typmod, column.collation)
         self.editor.change_column(
             new.position,
-            not_null=column.not_null,
-            collation=column.collation,
-            default=column.default if "defaults" in parts else None,
-            generated=column.generated if "generated" in parts else None,
+            not_null=column.not_null or new.not_null,
+            default=(column.default if "defaults" in parts else None) or new.default,
+            generated=(column.generated if "generated" in parts else None) or new.generated,
             comment=column.comment if "comments" in parts else "",
         )
         sequence = self.env.overlay.snapshot.get(column.sequence_id)

@@ -98,7 +98,6 @@ create temp table public.bad (a int);
 create table bad (a unknown);
 create table bad (a record);
 create table bad (primary key (a));
--- @differs: table inheritance is not supported
 create table bad (a int) inherits (nosuch);
 -- @differs: declarative partitioning is not supported: tables are spread by hash of the key
 create table bad (a int) partition by range (nosuch);
