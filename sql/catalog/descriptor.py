@@ -236,6 +236,8 @@ class Index(Descriptor, frozen=True, kw_only=True):
     constraint_comment: str = ""
     operators: tuple[str, ...] = ()
     """Of an exclusion constraint, one for each key."""
+    parent_oid: int = 0
+    """The index of the partitioned table that it is a part of."""
 
     @property
     def is_ordered(self) -> bool:
@@ -263,6 +265,15 @@ class ForeignKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     initially_deferred: bool = False
     validated: bool = True
     comment: str = ""
+    parent_key_id: int = 0
+    """The key that it is derived from, for a partition at either end (ADR 0073)."""
+    only_acts: bool = False
+    """Derived for a referenced partition; one that is derived for a referencing one only checks."""
+
+    @property
+    def acts(self) -> bool:
+        """Whether it answers for keys that leave the referenced table."""
+        return self.only_acts or not self.parent_key_id
 
 
 class ColumnStatistics(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
@@ -393,6 +404,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     is_partition: bool = False
     partitioning: Partitioning | None = None
     """Of a partitioned table, which has no rows of its own."""
+    primary_parent_oid: int = 0
+    """As ``Index.parent_oid``, of the clustering primary key."""
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""

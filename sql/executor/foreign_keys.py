@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
 from sql.catalog.keys import key_positions
-from sql.errors import ForeignKeyViolation
+from sql.errors import FeatureNotSupported, ForeignKeyViolation
 from sql.executor.after_queue import AFTER
 from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
 from sql.executor.store import KeySpan, TableAccess
@@ -76,6 +76,21 @@ class Constraint:
     child: Table
     parent: Table
     child_schema: str
+    above: tuple[Constraint, ...] = ()
+    """For a referenced partition: the key as it refers to each table that this is a part of."""
+
+    def level_of(self, root: Table) -> int:
+        """Return the place in ``above`` of the table within which rows move; 0A000 for none."""
+        for level, each in enumerate(self.above):
+            if each.parent.id == root.id:
+                return level
+        raise FeatureNotSupported(
+            "cannot move tuple across partitions when a non-root ancestor of the source partition"
+            " is directly referenced in a foreign key",
+            detail=f'A foreign key points to ancestor "{self.above[-1].parent.name}" but not the'
+            f' root ancestor "{root.name}".',
+            hint=f'Consider defining the foreign key on table "{root.name}".',
+        )
 
     def finder(self, keys: Collection[Key]) -> Callable[[Row], Key | None]:
         """Return what finds the one of ``keys`` that a child row has, as the parent compares."""
@@ -254,6 +269,8 @@ class StatementChanges:
     new_keys: dict[int, dict[Key, None]] = field(default_factory=dict)
     old_keys: dict[int, dict[Key, Key | None]] = field(default_factory=dict)
     """By number of the incoming constraint: old key -> new key (None: deleted)."""
+    moved_keys: dict[tuple[int, int], dict[Key, Key | None]] = field(default_factory=dict)
+    """The same of rows that left for another partition, by that and the place in its ``above``."""
 
     def inserted(self, rows: Sequence[Row]) -> None:
         """Note inserted rows."""
@@ -288,6 +305,23 @@ class StatementChanges:
                 key = _pick(row, constraint.key.referenced_columns)
                 if None not in key:
                     gone[key] = None
+
+    def moved(self, olds: Sequence[Row], news: Sequence[Row], root: Table) -> None:
+        """Note rows that an update of ``root`` takes out of this partition, in its layout.
+
+        To keys that refer to a table that keeps the row it is updated; to the others, deleted.
+        """
+        for number, constraint in enumerate(self.work.incoming):
+            columns = constraint.key.referenced_columns
+            if not constraint.above:
+                gone = self.old_keys.setdefault(number, {})
+                gone.update((key, None) for row in olds if None not in (key := _pick(row, columns)))
+                continue
+            gone = self.moved_keys.setdefault((number, constraint.level_of(root)), {})
+            for old, new in zip(olds, news, strict=True):
+                before, after = _pick(old, columns), _pick(new, columns)
+                if None not in before and not are_identical(before, after):
+                    gone[before] = after
 
     async def end(self, context: ExecutionContext) -> None:
         """Run actions and checks, in their turn if the statement has a queue."""
