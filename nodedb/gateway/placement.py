@@ -18,6 +18,7 @@ from sql.binder.bound import (
     CallExpr,
     CastExpr,
     DeletePlan,
+    HierarchyScan,
     InsertPlan,
     LockPlan,
     SequenceScan,
@@ -199,7 +200,8 @@ def place_bound(bound: BoundStatement) -> Placement:
 
 def reads_rows_and_catalog(bound: BoundStatement) -> bool:
     """Tell whether a statement scans both tables and system tables."""
-    return {TableScan, VirtualScan} <= set(map(type, walk(bound.plan)))
+    kinds = set(map(type, walk(bound.plan)))
+    return VirtualScan in kinds and (TableScan in kinds or HierarchyScan in kinds)
 
 
 def made_user_types(bound: BoundStatement) -> frozenset[SqlType]:
@@ -231,7 +233,7 @@ def needs_leader_beside_rows(bound: BoundStatement) -> bool:
 def _place_node(node: Any) -> Placement:
     if isinstance(node, CallExpr):
         return _place_function(node.function.name, node.function.volatility)
-    if isinstance(node, TableScan):
+    if isinstance(node, TableScan | HierarchyScan):
         return Placement.ROWS
     if isinstance(node, SequenceScan):
         return Placement.LEADER

@@ -14,6 +14,7 @@ from typing import Literal, Union
 from sql.ast.query import WindowFrame
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.hierarchy import Hierarchy
 from sql.functions.registry import AggregateFunction, Cast, Function, Operator, WindowFunction
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, Datum, SqlType
@@ -426,6 +427,38 @@ class TableScan:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
+class HierarchyScan:
+    """All rows of a table and of its partitions or heirs.
+
+    ``columns`` has one entry per ``table.columns``, NULL for dropped and hidden ones; then come
+    ``origin``, ``key`` and ``stored``.
+    """
+
+    table: Table
+    columns: tuple[OutputColumn, ...]
+    alias: str
+    hierarchy: Hierarchy
+
+    @property
+    def origin(self) -> OutputColumn:
+        """The OID of the member that a row is in."""
+        return self.columns[len(self.table.columns)]
+
+    @property
+    def key(self) -> OutputColumn:
+        """The row's clustering key in that member, as one tuple."""
+        return self.columns[len(self.table.columns) + 1]
+
+    @property
+    def stored(self) -> OutputColumn:
+        """The whole row as that member has it, as one tuple."""
+        return self.columns[len(self.table.columns) + 2]
+
+
+Scan = Union[TableScan, HierarchyScan]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
 class VirtualScan:
     """All rows of a virtual table."""
 
@@ -670,7 +703,7 @@ class RowLock:
     Its table's columns are all present in the input.
     """
 
-    scan: TableScan
+    scan: Scan
     strength: Literal["update", "no key update", "share", "key share"]
     wait: Literal["wait", "nowait", "skip"]
 
@@ -847,6 +880,7 @@ class RulePlan:
 LogicalPlan = Union[
     OneRow,
     TableScan,
+    HierarchyScan,
     VirtualScan,
     SequenceScan,
     ValuesPlan,

@@ -305,9 +305,9 @@ class _Pass:
             return self.derive(node)[0]
         return self.plan(node)
 
-    def scan(self, node: b.TableScan) -> Any:
+    def scan(self, node: b.Scan) -> Any:
         """Take in a table's columns."""
-        self.declare(node.columns, node.table)
+        self.declare(node.columns[: len(node.table.columns)], node.table)
         return node
 
     def values(self, node: b.ValuesPlan) -> Any:
@@ -642,6 +642,7 @@ _SPECIAL: Final[dict[type, Callable[[_Pass, Any], tuple[Any, Derivation]]]] = {
 }
 _PLANS: Final[dict[type, Callable[[_Pass, Any], Any]]] = {
     b.TableScan: _Pass.scan,
+    b.HierarchyScan: _Pass.scan,
     b.ValuesPlan: _Pass.values,
     b.FunctionScan: _Pass.functions,
     b.ProjectPlan: _Pass.project,

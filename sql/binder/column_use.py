@@ -16,7 +16,7 @@ from sql.binder.bound import (
     ConflictPlan,
     InsertPlan,
     ProjectPlan,
-    TableScan,
+    Scan,
     TargetTable,
     UpdatePlan,
 )
@@ -122,8 +122,8 @@ def _arbiter_columns(table: Table, conflict: ConflictPlan) -> list[int]:
 
 
 def _note_node(uses: _Uses, node: object, inserted: dict[int, tuple[int, ...]]) -> None:
-    if isinstance(node, TableScan):
-        uses.know(node.table.id, node.columns)
+    if isinstance(node, Scan):
+        uses.know(node.table.id, node.columns[: len(node.table.columns)])
         uses.scanned.add(node.table.id)
     elif isinstance(node, InsertPlan):
         uses.know(node.target.table.id, node.target.row_columns)

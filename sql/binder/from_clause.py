@@ -26,11 +26,13 @@ from sql.binder.bound import (
     CoalesceExpr,
     ColumnVar,
     CteScan,
+    HierarchyScan,
     JoinPlan,
     LogicalPlan,
     OneRow,
     OutputColumn,
     ProjectPlan,
+    Scan,
     SequenceScan,
     TableScan,
     ValuesPlan,
@@ -48,6 +50,7 @@ from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, RecordShape, var_of
 from sql.catalog.catalog import BindableRelation, VirtualTable, relation_oid
 from sql.catalog.descriptor import Table, View
+from sql.catalog.hierarchy import Hierarchy, has_members
 from sql.catalog.user_types import Composite
 from sql.errors import (
     AmbiguousColumn,
@@ -63,7 +66,7 @@ from sql.errors import (
 from sql.functions.reg import is_index_name
 from sql.functions.system_acl import RELATION_READERS
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import BOOL, INT8, UNKNOWN, type_by_oid
+from sql.types.catalog import ANY, BOOL, INT8, OID, UNKNOWN, type_by_oid
 
 if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
@@ -171,7 +174,9 @@ def bind_table(state: BindState, node: TableRef, scope: Scope) -> tuple[LogicalP
             return _bind_transition_table(state, node, state.transition_tables[name.name])
     relation = find_relation(state, node, scope)
     if isinstance(relation, Table):
-        return scan_table(state, relation, node.alias, privilege="r", width=node.width)
+        return scan_table(
+            state, relation, node.alias, privilege="r", width=node.width, whole=not node.only
+        )
     if isinstance(relation, View):
         return _bind_view(state, relation, node, scope)
     alias = node.alias.name if node.alias is not None else relation.name
@@ -205,11 +210,18 @@ def bind_table(state: BindState, node: TableRef, scope: Scope) -> tuple[LogicalP
 
 
 def scan_table(
-    state: BindState, table: Table, alias: Alias | None, privilege: str, width: int = 0
-) -> tuple[TableScan, Item]:
+    state: BindState,
+    table: Table,
+    alias: Alias | None,
+    privilege: str,
+    width: int = 0,
+    *,
+    whole: bool = False,
+) -> tuple[Scan, Item]:
     """Make the scan of a table and its namespace item (dropped and hidden columns have no name).
 
-    With ``width`` only the columns before that place have one.
+    With ``width`` only the columns before that place have one. ``whole``: with the rows of its
+    partitions or heirs.
     """
     shown = table.name if alias is None else alias.name
     table_id = table.id
@@ -234,7 +246,9 @@ def scan_table(
     state.relations[table_id] = None
     if privilege:
         state.require(table_id, privilege)
-    scan = TableScan(table, tuple(columns), shown)
+    scan: Scan = TableScan(table, tuple(columns), shown)
+    if whole and has_members(table):
+        scan = _with_members(state, scan)
     renames = alias is not None and alias.columns
     item = Item(
         shown,
@@ -249,6 +263,15 @@ def scan_table(
         pairs = [(c.name, var_of(o, shown)) for c, o in shapes if not c.hidden and not c.dropped]
         item.row = [n for n, _ in pairs], [v for _, v in pairs]
     return scan, item
+
+
+def _with_members(state: BindState, scan: Scan) -> HierarchyScan:
+    """Widen a scan to the table's descendants, which are locked but need no privileges."""
+    hierarchy = Hierarchy(state.catalog.snapshot, scan.table, state.catalog.session_id)
+    state.relations.update(dict.fromkeys(hierarchy.tables))
+    more = (("tableoid", OID), ("ctid", ANY), ("*", ANY))
+    columns = (*scan.columns, *(state.new_column(*each) for each in more))
+    return HierarchyScan(scan.table, columns, scan.alias, hierarchy)
 
 
 def _bind_transition_table(

@@ -37,10 +37,10 @@ from sql.binder.bound import (
     ProjectSet,
     RowExpr,
     RowLock,
+    Scan,
     SetOperationPlan,
     SortItem,
     SortPlan,
-    TableScan,
     ValuesPlan,
     WithPlan,
 )
@@ -320,7 +320,7 @@ class _Projection:
         """Tell whether there is anything to drop at the end."""
         return len(self._columns) > len(self.visible)
 
-    def pass_through(self, scan: TableScan) -> None:
+    def pass_through(self, scan: Scan) -> None:
         """Keep all of a scan's columns, under their own ids, for row locks."""
         for column in scan.columns:
             self._columns.append(column)

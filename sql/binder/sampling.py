@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.binder.bound import CallExpr, Const, FilterPlan, TableScan
+from sql.binder.bound import CallExpr, Const, FilterPlan, HierarchyScan, Scan
 from sql.binder.coerce import coerce_to_required
 from sql.binder.dispatch import bind
 from sql.binder.state import var_of
@@ -26,7 +26,7 @@ def bind_sample(state: BindState, node: TableRef, plan: LogicalPlan, scope: Scop
     """Leave the rows of the sample. Raises 0A000, 42704, 2202H for what cannot be sampled."""
     sample = node.sample
     assert sample is not None
-    if not isinstance(plan, TableScan):
+    if not isinstance(plan, Scan):
         raise FeatureNotSupported(
             "TABLESAMPLE clause can only be applied to tables and materialized views",
             span=node.span,
@@ -50,6 +50,9 @@ def bind_sample(state: BindState, node: TableRef, plan: LogicalPlan, scope: Scop
         seed = bind(state, sample.seed, scope)
         args.append(coerce_to_required(state, seed, FLOAT8, "REPEATABLE"))
     scope.clause = clause
-    args += [var_of(plan.columns[position]) for position in plan.table.clustering_key]
+    if type(plan) is HierarchyScan:
+        args += (var_of(plan.origin), var_of(plan.key))
+    else:
+        args += [var_of(plan.columns[position]) for position in plan.table.clustering_key]
     function = SAMPLED_ONCE if sample.seed is None else SAMPLED
     return FilterPlan(plan, CallExpr(function, tuple(args), BOOL, span=sample.span))

@@ -13,7 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from sql.binder.bound import ColumnVar, Const, CteDefinition, OutputColumn, TableScan
+from sql.binder.bound import ColumnVar, Const, CteDefinition, HierarchyScan, OutputColumn, Scan
 from sql.binder.fuzzy import column_hint
 from sql.catalog.descriptor import FIRST_USER_ID
 from sql.errors import (
@@ -74,7 +74,7 @@ class Item:
         *,
         relation_id: int = 0,
         has_user_alias: bool = False,
-        scan: TableScan | None = None,
+        scan: Scan | None = None,
     ) -> None:
         self.alias = alias
         self.names = names
@@ -113,6 +113,8 @@ class Item:
         if self.scan is None:
             return tuple(self.expressions)
         key = self.scan.columns[self.scan.table.clustering_key[0]]
+        if type(self.scan) is HierarchyScan:
+            key = self.scan.origin
         return (ColumnVar(key.id, key.type, key.typmod, "*", self.alias),)
 
 
@@ -351,6 +353,8 @@ def system_column(item: Item, name: str, span: Span) -> BoundExpr | None:
             if is_system_table and name == "tableoid"
             else None
         )
+    if name == "tableoid" and type(item.scan) is HierarchyScan:
+        return ColumnVar(item.scan.origin.id, OID, name=name, qualifier=item.alias, span=span)
     if name == "tableoid":
         return Const(item.scan.table.id, OID, span=span)
     if name in SYSTEM_COLUMNS:

@@ -30,7 +30,7 @@ from sql.ast.query import (
     Update,
     Values,
 )
-from sql.binder.bound import ColumnVar, OutputColumn, TableScan
+from sql.binder.bound import ColumnVar, OutputColumn, Scan
 from sql.binder.collation import assign_collations, column_collations
 from sql.binder.naming import UNNAMED, output_name
 from sql.binder.pinning import pinned_node
@@ -118,8 +118,8 @@ def dependencies_of(bound: BoundQuery, recorder: Recorder) -> Dependencies:
     places: dict[int, tuple[int, int]] = {}
     used: list[int] = []
     for node in walk(bound.plan):
-        if isinstance(node, TableScan) and node.table.id in direct:
-            for position, column in enumerate(node.columns):
+        if isinstance(node, Scan) and node.table.id in direct:
+            for position, column in enumerate(node.columns[: len(node.table.columns)]):
                 places[column.id] = (node.table.id, position)
         elif isinstance(node, ColumnVar):
             used.append(node.id)

@@ -54,6 +54,7 @@ class Catalog(Protocol):
     """One statement's view of the catalog in one database under one search path and role."""
 
     snapshot: CatalogSnapshot
+    session_id: int
     database_id: int
     database_name: str
     user_id: int

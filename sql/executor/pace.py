@@ -12,6 +12,7 @@ from copy import copy
 from typing import TYPE_CHECKING, Final
 
 from sql.executor.cte import CteScanNode, WithNode
+from sql.executor.hierarchy import HierarchyNode
 from sql.executor.node import BATCH_ROWS, Batches, PlanNode
 from sql.executor.scan import (
     FunctionScanNode,
@@ -102,7 +103,7 @@ def reads_backward(node: PlanNode) -> bool:
     """Tell whether PostgreSQL could run such a plan backward without storing its rows."""
     if isinstance(node, SortNode):
         return node.name == "Sort"
-    if isinstance(node, _BACKWARD_LEAVES):
+    if isinstance(node, _BACKWARD_LEAVES) or type(node) is HierarchyNode:
         return True
     if isinstance(node, _BACKWARD_WITH_INPUT):
         return all(reads_backward(child) for child in node.children)

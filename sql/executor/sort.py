@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "SELECT", LIMIT clause and The Locking Clause.
 
 from __future__ import annotations
 
+from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InvalidRowCountInLimitClause, InvalidRowCountInResultOffsetClause
@@ -14,7 +15,7 @@ from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.scan import FIRST_ROWS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.executor.join import LoopCode
@@ -247,7 +248,7 @@ class LockTarget:
     Where its row stands in the input's rows, and how to lock it.
     """
 
-    __slots__ = ("positions", "strength", "table", "wait")
+    __slots__ = ("members", "positions", "strength", "table", "wait")
 
     def __init__(
         self, table: Table, positions: Sequence[int], strength: LockStrength, wait: WaitPolicy
@@ -256,6 +257,8 @@ class LockTarget:
         self.positions = tuple(positions)
         self.strength = strength
         self.wait = wait
+        self.members: Mapping[int, Table] | None = None
+        """Of a hierarchy, whose ``positions`` are those of a ``HierarchyScan``'s columns."""
 
 
 class LockRowsNode(PlanNode):
@@ -323,6 +326,9 @@ class LockRowsNode(PlanNode):
         changed: list[bool],
         context: ExecutionContext,
     ) -> None:
+        if target.members is not None:
+            await _lock_members(target, target.members, current, changed, context)
+            return
         key = target.table.clustering_key
         wanted: list[tuple[int, Row]] = []
         for at, row in enumerate(current):
@@ -344,3 +350,29 @@ class LockRowsNode(PlanNode):
                 for position, value in zip(target.positions, newest, strict=True):
                     fresh[position] = value
                 current[at] = tuple(fresh)
+
+
+async def _lock_members(
+    target: LockTarget,
+    members: Mapping[int, Table],
+    current: list[Row | None],
+    changed: list[bool],
+    context: ExecutionContext,
+) -> None:
+    """Lock each row in the table that it is in, in the order of the rows."""
+    origin, _, stored = target.positions[len(target.table.columns) :][:3]
+    found = [(at, row) for at, row in enumerate(current) if row and row[origin] is not None]
+    for member_id, run in groupby(found, lambda each: each[1][origin]):
+        member, wanted = members[member_id], list(run)
+        rows = [row[stored] for _, row in wanted]
+        results = await context.store.lock(member, rows, target.strength, target.wait)
+        for (at, row), (newest, differs) in zip(wanted, results, strict=True):
+            if newest is None:
+                current[at] = None
+            elif differs:
+                fresh = list(row)
+                fresh[stored] = newest
+                for column in target.table.visible_columns:
+                    value = newest[member.column_by_name[column.name].position]
+                    fresh[target.positions[column.position]] = value
+                current[at], changed[at] = tuple(fresh), True

@@ -12,6 +12,7 @@ projection are known to be one loop.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from math import log2
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -156,6 +157,23 @@ class Planner:
         """Return an id for a column that the planner makes."""
         self._last_column += 1
         return self._last_column
+
+    def offshoots(self) -> Callable[[Catalog, est.ExecutionValues | None], Planner]:
+        """Return what makes planners for parts of this plan, at any later time.
+
+        Such a part has no sub-queries and reads no WITH query.
+        """
+        handlers, semi_joins, avoided = self._handlers, self._semi_joins, self._avoided
+        calls, locked = copy(self.calls), dict(self.locked)
+        last_column = self._last_column + _OWN_COLUMNS
+
+        def make(catalog: Catalog, values: est.ExecutionValues | None) -> Planner:
+            planner = Planner(catalog, handlers, semi_joins, values, avoided)
+            planner.calls, planner.locked = copy(calls), locked
+            planner._last_column = last_column
+            return planner
+
+        return make
 
     def avoids(self, method: str) -> bool:
         """Tell whether a method is to be taken only where nothing else will do."""

@@ -9,6 +9,7 @@ from sql.planner.joins import plan_join
 from sql.planner.merge import plan_merge
 from sql.planner.modify import plan_modify
 from sql.planner.rules_aggregate import plan_aggregate
+from sql.planner.rules_hierarchy import plan_hierarchy_scan
 from sql.planner.rules_row import (
     plan_distinct,
     plan_filter,
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
 HANDLERS: Final[dict[type, Handler]] = {
     b.OneRow: plan_one_row,
     b.TableScan: plan_table_scan,
+    b.HierarchyScan: plan_hierarchy_scan,
     b.VirtualScan: plan_virtual_scan,
     b.SequenceScan: plan_sequence_scan,
     b.ValuesPlan: plan_values,

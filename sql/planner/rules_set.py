@@ -223,10 +223,7 @@ def plan_lock(
     produced = {c.id for c in plan.columns}
     child = self.plan(plan.input, conditions, wanted & produced | needed, want)
     at = {column: number for number, column in enumerate(child.layout)}
-    targets = [
-        LockTarget(lock.scan.table, [at[c.id] for c in lock.scan.columns], lock.strength, lock.wait)
-        for lock in plan.locks
-    ]
+    targets = [_lock_target(lock, at) for lock in plan.locks]
     checks = [c for c in checks if used_columns(c) <= set(at)]
     recheck = None
     if checks:
@@ -239,6 +236,14 @@ def plan_lock(
     node = LockRowsNode(child, targets, recheck)
     self.inherit(node, child)
     return node
+
+
+def _lock_target(lock: b.RowLock, at: dict[int, int]) -> LockTarget:
+    scan = lock.scan
+    target = LockTarget(scan.table, [at[c.id] for c in scan.columns], lock.strength, lock.wait)
+    if type(scan) is b.HierarchyScan:
+        target.members = scan.hierarchy.tables
+    return target
 
 
 def _below_projection(plan: b.LockPlan) -> b.ProjectPlan | None:

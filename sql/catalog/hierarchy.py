@@ -1,0 +1,42 @@
+"""A table with all its partitions or heirs, and theirs, as one catalog has them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sql.catalog.descriptor import Table
+    from sql.catalog.snapshot import CatalogSnapshot
+
+
+class Hierarchy:
+    """``tables`` by id, the root first and then level by level; ``members`` are those with rows.
+
+    Temporary heirs of other sessions than ``session_id`` are left out; None leaves out nothing.
+    """
+
+    __slots__ = ("members", "root", "tables")
+
+    def __init__(
+        self, snapshot: CatalogSnapshot, root: Table, session_id: int | None = None
+    ) -> None:
+        self.root = root
+        self.tables = {root.id: root}
+        found = [root]
+        for table in found:
+            for child_id in table.child_ids:
+                child = None if child_id in self.tables else snapshot.table(child_id)
+                if child and (session_id is None or child.temporary_session in (0, session_id)):
+                    self.tables[child_id] = child
+                    found.append(child)
+        self.members = tuple(table for table in found if table.partitioning is None)
+
+
+def has_members(table: Table) -> bool:
+    """Tell whether a table's name may stand for other rows than its own."""
+    return table.partitioning is not None or bool(table.heir_ids)
+
+
+def members(snapshot: CatalogSnapshot, table: Table) -> tuple[Table, ...]:
+    """Return the tables that hold the rows which a table's name stands for."""
+    return Hierarchy(snapshot, table).members

@@ -1,0 +1,156 @@
+"""Reading the members of a hierarchy, one after the other or merged in an order (ADR 0072).
+
+Which parts are read is decided each time the node starts, and a part is planned when it is first
+read. So the node has no ``children``: EXPLAIN asks it for its parts.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+from sql.executor.node import FEW_ROWS, SLOTS, Batches, PlanNode, RowMeter, RunningNode, row_bytes
+from sql.executor.ordering import sorted_positions
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sql.executor.join import LoopCode
+    from sql.executor.ordering import SortSpec
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, Row
+
+
+class PlannedPart(NamedTuple):
+    """One part's plan, with EXPLAIN's names of its columns."""
+
+    node: PlanNode
+    names: dict[int, Any]
+
+
+class PartSource(Protocol):
+    """What plans the parts (``sql.planner.hierarchy``)."""
+
+    bound: Callable[[ExecutionContext], Any] | None
+    """How many rows suffice of each part."""
+
+    def part(self, number: int, context: ExecutionContext) -> PlannedPart:
+        """Return a part's plan."""
+
+
+class PartChoice(NamedTuple):
+    """Which parts may have rows: ``pick`` tells by what ``values`` computes.
+
+    ``candidates`` are those that constants leave. ``slots`` are (column id, place among the
+    values) of what the parts take from there. ``is_early``: the values are known before any row.
+    """
+
+    candidates: Sequence[int]
+    values: LoopCode | None = None
+    pick: Callable[[Sequence[Datum]], Sequence[int]] | None = None
+    slots: tuple[tuple[int, int], ...] = ()
+    is_early: bool = False
+
+
+class HierarchyNode(PlanNode):
+    """The rows of one part after the other."""
+
+    name = "Append"
+
+    def __init__(self, layout: Sequence[int], source: PartSource, choice: PartChoice) -> None:
+        super().__init__(layout)
+        self.source = source
+        self.choice = choice
+
+    def shown(self, context: ExecutionContext) -> Sequence[int]:
+        """Return the parts that are not ruled out before the first row is read."""
+        values, pick = self.choice.values, self.choice.pick
+        if values is None or pick is None or not self.choice.is_early:
+            return self.choice.candidates
+        return pick(values.call(context))
+
+    def _chosen(self, values: Sequence[Datum], context: ExecutionContext) -> Sequence[int]:
+        choice = self.choice
+        for column, place in choice.slots:
+            context.cache[SLOTS][column] = values[place]
+        return choice.candidates if choice.pick is None else choice.pick(values)
+
+    async def _choose(self, context: ExecutionContext) -> Sequence[int]:
+        code = self.choice.values
+        if code is None:
+            return self.choice.candidates
+        values = code.call(context)
+        return self._chosen(await values if code.is_async else values, context)
+
+    async def run(self, context: ExecutionContext) -> Batches:
+        """Yield the parts' rows."""
+        for number in await self._choose(context):
+            operator = self.source.part(number, context).node.open(context)
+            try:
+                while rows := await operator.next_batch():
+                    yield rows
+            finally:
+                operator.close()
+            await context.checkpoint()
+
+    def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
+        """Return the rows in one plain call where at most one part is left."""
+        code = self.choice.values
+        if code is None or code.is_async:
+            return None
+        chosen = self._chosen(code.call(context), context)
+        if len(chosen) != 1:
+            return None if chosen else []
+        return self.source.part(chosen[0], context).node.few_rows(context, wanted)
+
+
+class MergedHierarchyNode(HierarchyNode):
+    """The rows of all parts in the order that each has; ``keys`` are its places in the rows."""
+
+    name = "Merge Append"
+    keys: tuple[int, ...] = ()
+    specs: Sequence[SortSpec] = ()
+
+    async def run(self, context: ExecutionContext) -> Batches:
+        """Yield the rows up to the first that may be followed by one not yet read, and so on."""
+        meter = RowMeter(context)
+        operators: dict[int, RunningNode] = {}
+        waiting: dict[int, list[Row]] = {}
+        try:
+            for number in await self._choose(context):
+                operators[number] = self.source.part(number, context).node.open(context)
+                waiting[number] = []
+                await context.checkpoint()
+            while True:
+                for number, operator in list(operators.items()):
+                    if len(waiting[number]) < FEW_ROWS:
+                        more = await operator.next_batch()
+                        waiting[number] += more
+                        if not more:
+                            del operators[number]
+                meter.release()
+                meter.add_bytes(sum(len(rows) * row_bytes(rows) for rows in waiting.values()))
+                batch = self._first_rows(waiting)
+                if not batch:
+                    return
+                yield batch
+                await context.checkpoint()
+        finally:
+            meter.release()
+            for operator in operators.values():
+                operator.close()
+
+    def _first_rows(self, waiting: dict[int, list[Row]]) -> list[Row]:
+        """Take out the rows before which none can come: of one part, all that were looked at."""
+        heads = [(number, row) for number, rows in waiting.items() for row in rows[:FEW_ROWS]]
+        keys = [tuple([row[at] for at in self.keys]) for _, row in heads]
+        taken = dict.fromkeys(waiting, 0)
+        batch = []
+        for position in sorted_positions(keys, self.specs):
+            number, row = heads[position]
+            batch.append(row)
+            taken[number] += 1
+            if taken[number] == min(FEW_ROWS, len(waiting[number])):
+                break
+        for number, count in taken.items():
+            del waiting[number][:count]
+        return batch
