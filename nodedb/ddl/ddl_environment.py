@@ -18,7 +18,7 @@ from nodedb.context.roles import acting_as
 from nodedb.ddl import materialized, schema_rows
 from nodedb.ddl.lock_modes import LOCK_MODES
 from nodedb.ddl.truncate_triggers import fire_truncate
-from nodedb.execution import admission, constraints, preparing
+from nodedb.execution import admission, constraints, planned, preparing
 from nodedb.kv.keys import index_prefix, storage_prefix
 from nodedb.kv.locks import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.txn import run_records
@@ -40,10 +40,10 @@ if TYPE_CHECKING:
     from nodedb.gateway.plan_cache import PreparedPlan
     from sql.ast.indexes import OptionValue
     from sql.ast.query import Expression, Query
-    from sql.binder.bound import OutputColumn
+    from sql.binder.bound import BoundExpr, OutputColumn
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row
 
 
 class LookAgain(Exception):
@@ -275,6 +275,10 @@ class SessionDdlEnvironment:
             yield
         finally:
             self._session.reads_newest = before
+
+    async def evaluate(self, expression: BoundExpr) -> Datum:
+        """Compute an expression without columns."""
+        return await planned.evaluate(self._session, expression)
 
     async def missing_value(self, column: Column) -> bytes | None:
         """Evaluate a new column's default once; None: volatile."""

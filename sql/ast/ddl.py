@@ -10,6 +10,7 @@ from typing import Literal, Union
 from sql.ast.drops import DropDetail, ForeignKind, ObjectKind
 from sql.ast.indexes import ExclusionConstraint, IndexElement, OptionValue, StorageOption
 from sql.ast.node import Node, ObjectDdl
+from sql.ast.partitions import PartitionBy, PartitionOf  # noqa: TC001 (decoded)
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
 from sql.ast.triggers import CreateTrigger, SetFiring
@@ -153,10 +154,11 @@ class CreateTable(Node, frozen=True):
     options: tuple[StorageOption, ...] = ()
     on_commit: Literal["", "preserve rows", "delete rows", "drop"] = ""
     inherits: tuple[QualifiedName, ...] = ()
-    partition_by: bool = False
+    partition_by: PartitionBy | None = None
     tablespace: str = ""
     span: Span = NO_SPAN
     of_type: TypeName | None = None
+    partition_of: PartitionOf | None = None
 
 
 class CreateTableAs(Node, frozen=True):

@@ -19,6 +19,8 @@ CLAUSE_NOUNS = {
     "default": "DEFAULT expressions",
     "index": "index expressions",
     "statistics": "statistics expressions",
+    "partition key": "partition key expressions",
+    "partition bound": "partition bound",
     "predicate": "index predicates",
     "using": "transform expressions",
     "execute": "EXECUTE parameters",

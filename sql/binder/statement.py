@@ -50,6 +50,8 @@ Purpose = Literal[
     "index",
     "statistics",
     "predicate",
+    "partition key",
+    "partition bound",
     "using",
     "copy",
     "execute",
@@ -71,15 +73,22 @@ _SUBQUERY: Final = {
     "index": "cannot use subquery in index expression",
     "statistics": "cannot use subquery in statistics expression",
     "predicate": "cannot use subquery in index predicate",
+    "partition key": "cannot use subquery in partition key expression",
+    "partition bound": "cannot use subquery in partition bound",
     "using": "cannot use subquery in transform expression",
     "copy": "cannot use subquery in COPY FROM WHERE condition",
     "execute": "cannot use subquery in EXECUTE parameter",
+}
+_COLUMN: Final = {
+    "default": "cannot use column reference in DEFAULT expression",
+    "partition bound": "cannot use column reference in partition bound expression",
 }
 _BOOLEAN: Final = {"check": "CHECK", "predicate": "WHERE", "copy": "WHERE"}
 _IMMUTABLE: Final = {
     "index": "functions in index expression must be marked IMMUTABLE",
     "statistics": "functions in statistics expression must be marked IMMUTABLE",
     "predicate": "functions in index predicate must be marked IMMUTABLE",
+    "partition key": "functions in partition key expression must be marked IMMUTABLE",
     "generated": "generation expression is not immutable",
 }
 _HANDLER_MODULES: Final = (calls, comparison, current_row, expression, subquery, subscripts)
@@ -211,8 +220,7 @@ def bind_expression(
     state.fixed_parameters = True
     state.recorder = recorder
     state.forbidden_subquery = _SUBQUERY.get(purpose, "")
-    if purpose == "default":
-        state.forbidden_column = "cannot use column reference in DEFAULT expression"
+    state.forbidden_column = _COLUMN.get(purpose, "")
     scope = Scope(None, purpose)
     names = [c.name for c in columns]
     scope.items = scope.all_items = [item_over(relation, names, tuple(columns))]
@@ -257,6 +265,11 @@ def _to_target(
         message = (
             f'column "{column}" is of type {target.display_name} '
             f"but generation expression is of type {name}"
+        )
+    elif purpose == "partition bound":
+        raise DatatypeMismatch(
+            f'specified value cannot be cast to type {target.display_name} for column "{column}"',
+            span=location(bound),
         )
     elif purpose == "execute":
         raise DatatypeMismatch(

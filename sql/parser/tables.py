@@ -29,12 +29,14 @@ from sql.ast.ddl import (
     UnsupportedDdl,
 )
 from sql.ast.indexes import ExclusionConstraint, IndexElement, OptionValue, StorageOption
+from sql.ast.partitions import PartitionOf
 from sql.ast.query import OperatorName, QualifiedName, Select, TypeName
 from sql.ast.sequences import SequenceOptions
 from sql.ast.utility import CreateFromPrepared
 from sql.errors import FeatureNotSupported
 from sql.parser.cursor import COL_ID
 from sql.parser.expressions import OPERATOR_TOKENS
+from sql.parser.partitions import parse_bound, parse_partition_by
 from sql.parser.session import SessionParser
 from sql.span import NO_SPAN, Span
 
@@ -79,31 +81,31 @@ class TableParser(SessionParser):
         if_not_exists = self.accept_if_not_exists()
         name = self.parse_qualified_name()
         kind = self.kinds[self.pos]
-        if kind == "partition" and self.kinds[self.pos + 1] != "by":
-            return self.skip_statement("CREATE TABLE ... PARTITION OF", start)
-        named = self.parse_qualified_name() if self.accept("of") else None
+        parent = self.parse_qualified_name() if self.accept_all("partition", "of") else None
+        named = self.parse_qualified_name() if parent is None and self.accept("of") else None
         of_type = None if named is None else TypeName(named.name, named.schema)
         is_query = kind != "(" or (
             self.kinds[self.pos + 1] in COL_ID and self.kinds[self.pos + 2] in (",", ")")
         )
-        if is_query and of_type is None:
+        if is_query and not (named or parent):
             columns = self.parse_paren_names() if kind == "(" else ()
             return self._create_table_as(
                 start, name, columns, if_not_exists=if_not_exists, temporary=temporary
             )
         elements: tuple[TableElement, ...] = ()
         if self.accept("("):
-            if of_type is not None:
+            if named or parent:
                 elements = self.parse_list(self._typed_table_element)
             elif self.kinds[self.pos] != ")":
                 elements = self.parse_list(self._table_element)
             self.expect(")")
         inherits: tuple[QualifiedName, ...] = ()
-        if self.accept("inherits"):
+        partition_of = None if parent is None else PartitionOf(parent, parse_bound(self))
+        if not (named or parent) and self.accept("inherits"):
             self.expect("(")
             inherits = self.parse_list(self.parse_qualified_name)
             self.expect(")")
-        partition_by = self._partition_by()
+        partition_by = parse_partition_by(self, self.parse_index_expression)
         options, on_commit, tablespace = self._table_suffixes()
         return CreateTable(
             name,
@@ -118,17 +120,8 @@ class TableParser(SessionParser):
             tablespace,
             self.span(start),
             of_type,
+            partition_of,
         )
-
-    def _partition_by(self) -> bool:
-        if not self.accept("partition"):
-            return False
-        self.expect("by")
-        self.parse_name()
-        self.expect("(")
-        self.parse_list(self._index_element)
-        self.expect(")")
-        return True
 
     def _table_suffixes(
         self,

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.ast.indexes import OptionValue
     from sql.ast.query import Expression, Query
-    from sql.binder.bound import OutputColumn
+    from sql.binder.bound import BoundExpr, OutputColumn
     from sql.catalog.descriptor import (
         Check,
         Column,
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
         Table,
     )
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row
 
 
 class PendingBuild(NamedTuple):
@@ -138,6 +138,9 @@ class DdlEnvironment(Protocol):
 
         Raises ObjectInUse (55006).
         """
+
+    async def evaluate(self, expression: BoundExpr) -> Datum:
+        """Compute an expression without columns."""
 
     async def missing_value(self, column: Column) -> bytes | None:
         """Evaluate a new column's default once, as a one-column row.

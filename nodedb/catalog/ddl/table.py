@@ -34,6 +34,8 @@ from nodedb.catalog.ddl.objects import (
     undefined,
 )
 from nodedb.catalog.ddl.options import check_options, distribution
+from nodedb.catalog.ddl.partition_by import partitioning_of
+from nodedb.catalog.ddl.partitions import NewPartition
 from nodedb.catalog.ddl.routine_names import require_type_usage
 from nodedb.catalog.ddl.statistics import copy_statistics
 from nodedb.catalog.ddl.typed_tables import table_type, typed_columns
@@ -59,7 +61,7 @@ from sql.catalog.user_types import Composite
 from sql.errors import (
     DuplicateColumn,
     DuplicateTable,
-    FeatureNotSupported,
+    InvalidObjectDefinition,
     InvalidTableDefinition,
     SqlSyntaxError,
     UndefinedObject,
@@ -107,8 +109,8 @@ async def create_table(env: DdlEnvironment, statement: CreateTable) -> str:
 
 
 def _refuse_unsupported(statement: CreateTable) -> None:
-    if statement.partition_by:
-        raise FeatureNotSupported("table partitioning is not supported")
+    if statement.partition_by is not None and statement.inherits:
+        raise InvalidObjectDefinition("cannot create partitioned table as inheritance child")
     if statement.tablespace not in ("", "pg_default"):
         raise UndefinedObject(f'tablespace "{statement.tablespace}" does not exist')
 
@@ -170,16 +172,19 @@ class _Builder:
         self.likes: list[tuple[Table, frozenset[str]]] = []
         self.heritage = Heritage(editor)
 
-    async def build(self, statement: CreateTable) -> Table:
+    async def build(self, statement: CreateTable) -> None:
         """Add all elements and store the table."""
         definitions: list[Definition | LikeClause | TableConstraint] = []
         if statement.of_type is not None:
             composite = table_type(self.env, statement.of_type)
             self.editor.change(of_type=composite.id)
             definitions += typed_columns(self.env, composite, statement)
+        partition = statement.partition_of and NewPartition(self.editor, statement.partition_of)
+        if partition is not None:
+            definitions += await partition.begin(statement)
         for element in statement.elements:
             match element:
-                case ColumnDefinition() if statement.of_type is not None:
+                case ColumnDefinition() if statement.of_type or statement.partition_of:
                     pass
                 case ColumnDefinition():
                     definitions.append(
@@ -202,6 +207,9 @@ class _Builder:
         self._require_one_primary()
         for position, generated in self.generated:
             set_generated(self.editor, position, generated)
+        if statement.partition_by is not None:
+            partitioning = partitioning_of(self.env, self.editor.table, statement.partition_by)
+            self.editor.change(partitioning=partitioning)
         self._add_checks()
         self._add_keys()
         for source, parts in self.likes:
@@ -212,7 +220,9 @@ class _Builder:
                 add_foreign_key(self.editor, constraint)
         for parent in parents:
             link_heir(self.env, parent.id, self.editor.table.id)
-        return await finish_new(self.editor)
+        await finish_new(self.editor)
+        if partition is not None:
+            await partition.finish()
 
     async def _add(self, definition: Definition) -> None:
         column = self._place(new_column(self.editor, definition))

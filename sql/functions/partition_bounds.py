@@ -1,0 +1,207 @@
+"""A partitioned table's keys and bounds as values, and which partition takes a row.
+
+A bound's constant is stored as ``'text'::type`` in the default formats, or as NULL. *Ordered* is a
+value after its key's ``order``: those compare and hash in Python as the values do in SQL.
+
+Source: PostgreSQL docs, "Table Partitioning", "CREATE TABLE".
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from functools import lru_cache
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from sql.ast.query import Collate, ColumnRef, NullLiteral, StringLiteral, TypeCast
+from sql.catalog.types import stored_type_name
+from sql.functions.reg import RegResolver
+from sql.functions.value_hashes import LONG, hasher
+from sql.types.base import NO_TYPMOD
+from sql.types.catalog import known_type
+from sql.types.compare import sort_key
+from sql.types.io import FormatContext, text_input, text_output
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sql.ast.query import Expression
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import IndexKey, Table
+    from sql.catalog.partitions import PartitionEntry, RangeEnd
+    from sql.functions.value_hashes import Hasher
+    from sql.types.base import Datum, SqlType
+
+Point = tuple[tuple[Any, ...], ...]
+"""A place among range keys. For each key ``(0, ordered)``, or ``BELOW_ALL`` or ``ABOVE_ALL``."""
+BELOW_ALL: Final = (-1,)
+ABOVE_ALL: Final = (1,)
+_HASH_SEED: Final = 0x7A5B22367996DCFD
+_HASH_SPREAD: Final = 0x49A0F4DD15E5A8E3
+_CONSTANTS_KEPT: Final = 16384
+
+
+class PartitionKey(NamedTuple):
+    """One key: ``expression`` is over column names; ``position`` is -1 unless it is a column."""
+
+    expression: Expression
+    position: int
+    type: SqlType
+    typmod: int
+    collation: str
+    """The key's own, or else its column's; "" is the default."""
+    order: Callable[[Datum], Any] | None
+    """None where values are ordered as they are."""
+    compared: Expression
+    """``expression`` with the key's COLLATE, if it has one."""
+
+    def ordered(self, value: Datum) -> Any:
+        """Return a value that is not NULL as bounds hold it."""
+        return value if self.order is None else self.order(value)
+
+
+class PartitionRange(NamedTuple):
+    """A partition that takes ``lower <= point < upper``."""
+
+    lower: Point
+    upper: Point
+    table_id: int
+
+
+class Bounds:
+    """The partitions of one version of a table. An id of 0 is no partition.
+
+    ``ids`` has them all in the order of their bounds, the default one last. By strategy they are
+    in ``ranges`` (sorted; ``lowers`` is parallel), in ``by_value`` (ordered values, inserted in
+    their order) and ``null_id``, or in ``by_modulus`` (modulus, then remainder).
+    """
+
+    def __init__(self, catalog: Catalog, table: Table) -> None:
+        assert table.partitioning is not None, table.name
+        self.strategy = table.partitioning.strategy
+        self.keys = tuple(_key(table, key) for key in table.partitioning.keys)
+        self.entries = {each.table_id: each for each in table.partitioning.partitions}
+        bounded = [each for each in self.entries.values() if not each.is_default]
+        self.default_id = next((e.table_id for e in self.entries.values() if e.is_default), 0)
+        self.null_id = 0
+        self.ranges: list[PartitionRange] = []
+        self.by_value: dict[Any, int] = {}
+        self.by_modulus: dict[int, dict[int, int]] = {}
+        self._hashers: list[Hasher] = []
+        if self.strategy == "range":
+            self.ranges = sorted(self.range_of(catalog, each) for each in bounded)
+            ids = [each.table_id for each in self.ranges]
+        elif self.strategy == "list":
+            self._fill_lists(catalog, bounded)
+            ids = [*self.by_value.values(), self.null_id]
+        else:
+            self._hashers = [hasher(key.type) for key in self.keys]
+            bounded.sort(key=attrgetter("modulus", "remainder"))
+            for each in bounded:
+                self.by_modulus.setdefault(each.modulus, {})[each.remainder] = each.table_id
+            ids = [each.table_id for each in bounded]
+        self.lowers = [each.lower for each in self.ranges]
+        self.ids = tuple(filter(None, dict.fromkeys([*ids, self.default_id])))
+
+    def _fill_lists(self, catalog: Catalog, entries: list[PartitionEntry]) -> None:
+        (key,) = self.keys
+        pairs = []
+        for entry in entries:
+            for constant in entry.values:
+                value = constant_value(catalog, constant, key.type)
+                if value is None:
+                    self.null_id = entry.table_id
+                else:
+                    pairs.append((key.ordered(value), entry.table_id))
+        self.by_value = dict(sorted(pairs))
+
+    def range_of(self, catalog: Catalog, entry: PartitionEntry) -> PartitionRange:
+        """Return a range partition's bound decoded."""
+        lower, upper = self._point(catalog, entry.lower), self._point(catalog, entry.upper)
+        return PartitionRange(lower, upper, entry.table_id)
+
+    def _point(self, catalog: Catalog, ends: tuple[RangeEnd, ...]) -> Point:
+        return tuple(
+            (end.infinite,)
+            if end.value is None
+            else (0, key.ordered(constant_value(catalog, end.value, key.type)))
+            for key, end in zip(self.keys, ends, strict=True)
+        )
+
+    def find(self, values: Sequence[Datum]) -> int:
+        """Return the partition that takes a row with these values of the keys."""
+        if self.strategy == "range":
+            if None in values:
+                return self.default_id
+            point = tuple([(0, k.ordered(v)) for k, v in zip(self.keys, values, strict=True)])
+            at = bisect_right(self.lowers, point) - 1
+            if at >= 0 and point < self.ranges[at].upper:
+                return self.ranges[at].table_id
+            return self.default_id
+        if self.strategy == "list":
+            if values[0] is None:
+                return self.null_id or self.default_id
+            return self.by_value.get(self.keys[0].ordered(values[0]), self.default_id)
+        number = self.hash_of(values)
+        for modulus, by_remainder in self.by_modulus.items():
+            if found := by_remainder.get(number % modulus):
+                return found
+        return 0
+
+    def hash_of(self, values: Sequence[Datum]) -> int:
+        """Return the number whose remainder chooses a hash partition; NULLs add nothing."""
+        result = 0
+        for value, hash_value in zip(values, self._hashers, strict=True):
+            if value is not None:
+                added = hash_value(value, _HASH_SEED) + _HASH_SPREAD
+                result ^= (added + (result << 54) + (result >> 7)) & LONG
+        return result
+
+
+def bounds_of(catalog: Catalog, table: Table) -> Bounds:
+    """Return a partitioned table's bounds, which stay with its descriptor."""
+    found: Bounds | None = table.__dict__.get("bounds")
+    if found is None:
+        found = table.__dict__["bounds"] = Bounds(catalog, table)
+    return found
+
+
+def _key(table: Table, key: IndexKey) -> PartitionKey:
+    if key.expression is not None:
+        expression, sql_type, typmod = key.expression, known_type(key.type_oid), key.typmod
+        collation = key.collation
+    else:
+        column = table.columns[key.position]
+        expression, sql_type, typmod = ColumnRef((column.name,)), column.type, column.typmod
+        collation = key.collation or column.collation
+    compared = Collate(expression, (key.collation,)) if key.collation else expression
+    order = sort_key(sql_type)
+    return PartitionKey(expression, key.position, sql_type, typmod, collation, order, compared)
+
+
+def stored_constant(catalog: Catalog, value: Datum, sql_type: SqlType) -> Expression:
+    """Return a value as a bound keeps it."""
+    if value is None:
+        return NullLiteral()
+    text = text_output(sql_type, _formats(catalog, sql_type))(value)
+    return TypeCast(StringLiteral(text), stored_type_name(sql_type.base))
+
+
+def constant_value(catalog: Catalog, constant: Expression, sql_type: SqlType) -> Datum:
+    """Return the value of a bound's constant."""
+    if not isinstance(constant, TypeCast):
+        return None
+    assert isinstance(constant.operand, StringLiteral), constant
+    if not sql_type.base.descriptor_id:
+        return _built_in_value(sql_type.base, constant.operand.value)
+    return text_input(sql_type.base, _formats(catalog, sql_type))(constant.operand.value, NO_TYPMOD)
+
+
+@lru_cache(maxsize=_CONSTANTS_KEPT)
+def _built_in_value(sql_type: SqlType, text: str) -> Datum:
+    """Read a text once: each new partition makes a new version with all the older bounds."""
+    return text_input(sql_type)(text, NO_TYPMOD)
+
+
+def _formats(catalog: Catalog, sql_type: SqlType) -> FormatContext:
+    return FormatContext(reg_resolver=RegResolver(catalog) if sql_type.base.descriptor_id else None)

@@ -1,0 +1,120 @@
+"""SQL functions about partitions: their definitions, their tree, and the test of a hash bound.
+
+Source: PostgreSQL docs, "System Catalog Information Functions", "Partitioning Information
+Functions".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.catalog.descriptor import Table
+from sql.errors import InternalError, InvalidParameterValue
+from sql.functions.definitions import key_text
+from sql.functions.implementation import implements
+from sql.functions.partition_bounds import bounds_of
+from sql.functions.partition_constraints import partition_ancestors, partition_constraint
+from sql.functions.stored_text import shown, tree_text
+
+if TYPE_CHECKING:
+    from sql.catalog.catalog import Catalog
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, SqlType
+
+
+@implements("pg_get_partkeydef(oid)", context=True)
+def _key_definition(context: ExecutionContext, oid: int) -> str | None:
+    table = context.catalog.snapshot.table(oid)
+    if table is None or table.partitioning is None:
+        return None
+    keys = (
+        key_text(table, key, ordered=True, pretty=False, catalog=context.catalog)
+        for key in table.partitioning.keys
+    )
+    return shown(context, f"{table.partitioning.strategy.upper()} ({', '.join(keys)})")
+
+
+@implements("pg_get_partition_constraintdef(oid)", context=True)
+def _constraint_definition(context: ExecutionContext, oid: int) -> str | None:
+    table = context.catalog.snapshot.table(oid)
+    constraint = table and partition_constraint(context.catalog, table)
+    return constraint and shown(context, tree_text(constraint))
+
+
+def _is_in_tree(table: Table | None) -> bool:
+    return table is not None and (table.is_partition or table.partitioning is not None)
+
+
+def _upwards(catalog: Catalog, oid: int) -> list[int]:
+    """Return a relation and its ancestors; nothing for one that is in no partition tree."""
+    table = catalog.snapshot.table(oid)
+    if table is None or not _is_in_tree(table):
+        return []
+    return [oid, *(each.id for each in partition_ancestors(catalog, table))]
+
+
+@implements("pg_partition_ancestors(regclass)", context=True)
+def _ancestors(context: ExecutionContext, oid: int) -> list[int]:
+    return _upwards(context.catalog, oid)
+
+
+@implements("pg_partition_root(regclass)", context=True)
+def _root(context: ExecutionContext, oid: int) -> int | None:
+    return next(reversed(_upwards(context.catalog, oid)), None)
+
+
+@implements("pg_partition_tree(regclass)", context=True)
+def _tree(context: ExecutionContext, oid: int) -> list[tuple[int, int | None, bool, int]]:
+    catalog = context.catalog
+    above = _upwards(catalog, oid)
+    pending = [(oid, above[1] if above[1:] else None, 0)] if above else []
+    rows = []
+    for member, parent, level in pending:
+        table = catalog.snapshot.table(member)
+        assert table is not None, member
+        rows.append((member, parent, table.partitioning is None, level))
+        pending += [(child, member, level + 1) for child in sorted(table.child_ids)]
+    return rows
+
+
+@implements("satisfies_hash_partition(oid,int4,int4,any)", context=True, types=True)
+def _satisfies_hash(
+    context: ExecutionContext,
+    oid: int | None,
+    modulus: int | None,
+    remainder: int | None,
+    *values: Datum,
+    types: tuple[SqlType, ...],
+) -> bool:
+    if oid is None or modulus is None or remainder is None:
+        return False
+    if modulus <= 0:
+        raise InvalidParameterValue(
+            "modulus for hash partition must be an integer value greater than zero"
+        )
+    if remainder < 0:
+        raise InvalidParameterValue(
+            "remainder for hash partition must be an integer value greater than or equal to zero"
+        )
+    if remainder >= modulus:
+        raise InvalidParameterValue("remainder for hash partition must be less than modulus")
+    table = context.catalog.snapshot.table(oid) or context.catalog.relation_by_id(oid)
+    if table is None:
+        raise InternalError(f"could not open relation with OID {oid}")
+    if not (isinstance(table, Table) and table.partitioning) or (
+        table.partitioning.strategy != "hash"
+    ):
+        raise InvalidParameterValue(f'"{table.name}" is not a hash partitioned table')
+    bounds = bounds_of(context.catalog, table)
+    if len(values) != len(bounds.keys):
+        raise InvalidParameterValue(
+            f"number of partitioning columns ({len(bounds.keys)}) does not match "
+            f"number of partition keys provided ({len(values)})"
+        )
+    for number, (key, given) in enumerate(zip(bounds.keys, types[3:], strict=True), 1):
+        if given.base is not key.type.base and {given.name, key.type.name} != {"text", "varchar"}:
+            raise InvalidParameterValue(
+                f"column {number} of the partition key has type {key.type.display_name}, "
+                f"but supplied value is of type {given.display_name}"
+            )
+    return bounds.hash_of(values) % modulus == remainder

@@ -1,0 +1,69 @@
+"""Keys and bounds of partitions as SQL text."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.ast.deparse_names import quote_literal
+from sql.functions.partition_bounds import constant_value
+from sql.functions.reg import RegResolver
+from sql.functions.stored_text import tree_text, with_names
+from sql.types.catalog import BOOL, INT4, NUMERIC
+from sql.types.io import FormatContext, text_output
+
+if TYPE_CHECKING:
+    from sql.ast.query import ColumnRef, Expression
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.partitions import PartitionEntry, RangeEnd
+    from sql.functions.partition_bounds import Bounds, PartitionKey
+    from sql.types.base import SqlType
+
+
+def key_name(catalog: Catalog, key: PartitionKey) -> str:
+    """Return a key as messages name it."""
+    if key.position >= 0:
+        column: ColumnRef = key.expression  # type: ignore[assignment]  # it has a position
+        return column.parts[0]
+    return with_names(catalog, tree_text(key.expression))
+
+
+class BoundTexts:
+    """Writes one table's bounds, in a session's formats or else the default ones."""
+
+    def __init__(
+        self, catalog: Catalog, bounds: Bounds, formats: FormatContext | None = None
+    ) -> None:
+        self._catalog = catalog
+        self._bounds = bounds
+        self._formats = formats or FormatContext(reg_resolver=RegResolver(catalog))
+
+    def bound(self, entry: PartitionEntry) -> str:
+        """Return ``FOR VALUES ...`` or DEFAULT."""
+        if entry.is_default:
+            return "DEFAULT"
+        if entry.modulus:
+            return f"FOR VALUES WITH (modulus {entry.modulus}, remainder {entry.remainder})"
+        if entry.lower:
+            return f"FOR VALUES FROM {self.ends(entry.lower)} TO {self.ends(entry.upper)}"
+        values = (self._constant(each, self._bounds.keys[0].type) for each in entry.values)
+        return f"FOR VALUES IN ({', '.join(values)})"
+
+    def ends(self, ends: tuple[RangeEnd, ...]) -> str:
+        """Return what follows FROM or TO."""
+        texts = (
+            ("MAXVALUE" if end.infinite > 0 else "MINVALUE")
+            if end.value is None
+            else self._constant(end.value, key.type)
+            for end, key in zip(ends, self._bounds.keys, strict=True)
+        )
+        return f"({', '.join(texts)})"
+
+    def _constant(self, constant: Expression, sql_type: SqlType) -> str:
+        value = constant_value(self._catalog, constant, sql_type)
+        if value is None:
+            return "NULL"
+        if sql_type is BOOL:
+            return "true" if value else "false"
+        text = text_output(sql_type, self._formats)(value)
+        is_number = sql_type is INT4 or (sql_type is NUMERIC and "." in text)
+        return text if is_number and text[0].isdecimal() else quote_literal(text)
