@@ -112,17 +112,6 @@ def _explode(context: ExecutionContext, acl: ArrayValue) -> list[tuple[int, int,
     return rows
 
 
-@implements("pg_partition_ancestors(regclass)")
-def _partition_ancestors(_relation: int) -> tuple[int, ...]:
-    """Return no rows, as for a relation that is no partition."""
-    return ()
-
-
-@implements("pg_partition_tree(regclass)")
-def _partition_tree(_relation: int) -> tuple[tuple[int, int | None, bool, int], ...]:
-    return ()
-
-
 def _tablespace(name: str) -> int:
     found = _TABLESPACES.get(name)
     if found is None:
@@ -174,7 +163,7 @@ def _file_path(context: ExecutionContext, oid: int) -> str | None:
 
 @implements("pg_collation_actual_version(oid)", "pg_database_collation_actual_version(oid)")
 @implements("pg_column_compression(any)")
-@implements("pg_get_replica_identity_index(regclass)", "pg_partition_root(regclass)")
+@implements("pg_get_replica_identity_index(regclass)")
 @implements("pg_last_wal_receive_lsn()")
 @implements("pg_last_wal_replay_lsn()", "pg_last_xact_replay_timestamp()")
 @implements("pg_xact_commit_timestamp(xid)")

@@ -95,14 +95,27 @@ def _not_null(key: PartitionKey) -> q.Expression:
 
 
 def _compared(key: PartitionKey, operator: str, constant: q.Expression) -> q.Expression:
-    return q.BinaryOp(q.OperatorName(operator), key.compared, constant)
+    return q.BinaryOp(q.OperatorName(operator), key.compared, _plain(constant))
+
+
+def _plain(constant: q.Expression) -> q.Expression:
+    """Return a constant without its cast where a literal has the type by itself."""
+    match constant:
+        case q.TypeCast(q.StringLiteral(text), q.TypeName(name, array_dimensions=0)):
+            if name == "bool":
+                return q.BooleanLiteral(text == "t")
+            if name == "int4" and text.isdecimal():
+                return q.IntegerLiteral(int(text))
+            if name == "numeric" and text[0].isdecimal() and "." in text:
+                return q.NumericLiteral(text)
+    return constant
 
 
 def _list_terms(key: PartitionKey, constants: list[q.Expression]) -> list[q.Expression]:
     values = tuple(each for each in constants if not isinstance(each, q.NullLiteral))
     terms = [_compared(key, "=", each) for each in values]
     if len(values) > 1 and not key.type.is_array:
-        array = q.ArrayConstructor(values)
+        array = q.ArrayConstructor(tuple(map(_plain, values)))
         terms = [q.QuantifiedComparison(q.OperatorName("="), key.compared, "any", array)]
     if len(values) == len(constants):
         return [_not_null(key), _disjunction(terms)]
