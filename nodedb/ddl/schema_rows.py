@@ -246,6 +246,8 @@ async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
 
 async def validate_check(session: SessionContext, table: Table, check: Check) -> None:
     """Raise CheckViolation (23514) if a row makes the check false."""
+    if table.partitioning is not None:
+        return  # Each partition has the check too.
     if await _first_row(session, table, q.Not(check.expression)) is not None:
         raise CheckViolation(
             f'check constraint "{check.name}" of relation "{table.name}" is violated by some row',
@@ -357,7 +359,12 @@ async def validate_foreign_key(
 
 def _table_ref(session: SessionContext, table: Table, alias: str = "") -> q.TableRef:
     name = q.QualifiedName(table.name, session.catalog().schema_name(table.schema_id))
-    return q.TableRef(name, alias=q.Alias(alias) if alias else None, relation_id=table.id)
+    return q.TableRef(
+        name,
+        alias=q.Alias(alias) if alias else None,
+        relation_id=table.id,
+        only=table.partitioning is None,
+    )
 
 
 async def open_query(

@@ -13,6 +13,13 @@ from sql.ast.node import Node, ObjectDdl
 from sql.ast.partitions import PartitionBy, PartitionOf  # noqa: TC001 (decoded)
 from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC001 (decoded)
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
+from sql.ast.table_settings import (
+    AlterColumnOptions,
+    ReplicaIdentity,
+    SetColumnStatistics,
+    SetParent,
+    TableSetting,
+)
 from sql.ast.triggers import CreateTrigger, SetFiring
 from sql.span import NO_SPAN, Span
 
@@ -257,17 +264,6 @@ class AlterColumnDropExpression(Node, frozen=True):
     if_exists: bool = False
 
 
-class AlterColumnOptions(Node, frozen=True):
-    """``ALTER COLUMN c SET STATISTICS n | SET STORAGE s | SET (..)``.
-
-    Accepted, without effect on storage.
-    """
-
-    name: str
-    option: str
-    value: str
-
-
 class AddConstraint(Node, frozen=True):
     """``ADD constraint``."""
 
@@ -314,12 +310,6 @@ class OwnerTo(Node, frozen=True):
     role: RoleSpec
 
 
-class ReplicaIdentity(Node, frozen=True):
-    """``REPLICA IDENTITY ...`` and other actions PostgreSQL accepts that change nothing here."""
-
-    kind: str
-
-
 class RowSecurity(Node, frozen=True):
     """``ENABLE | DISABLE | FORCE | NO FORCE ROW LEVEL SECURITY``.
 
@@ -349,6 +339,9 @@ AlterTableAction = Union[
     ResetOptions,
     OwnerTo,
     ReplicaIdentity,
+    SetColumnStatistics,
+    SetParent,
+    TableSetting,
     RowSecurity,
 ]
 
@@ -386,6 +379,7 @@ class Rename(Node, frozen=True):
     relation_kind: ObjectKind = "table"
     span: Span = NO_SPAN
     detail: DropDetail = DropDetail()
+    only: bool = False
 
 
 class SetSchema(Node, frozen=True):

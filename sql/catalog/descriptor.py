@@ -164,6 +164,10 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
     """From how many parents."""
     is_local: bool = True
     """Whether the table would have it without its parents."""
+    storage: str = ""
+    """As pg_attribute.attstorage; "" is the type's own. This and what follows is only shown."""
+    compression: str = ""
+    options: tuple[tuple[str, str], ...] = ()
 
     @cached_property
     def type(self) -> SqlType:
@@ -197,6 +201,7 @@ class IndexKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """None for the built-in classes of btree and hash, which all order alike."""
     typmod: int = NO_TYPMOD
     """Of an expression."""
+    statistics_target: int = -1
 
 
 IndexState = Literal["delete_only", "write_only", "public", "invisible"]
@@ -406,6 +411,13 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """Of a partitioned table, which has no rows of its own."""
     primary_parent_oid: int = 0
     """As ``Index.parent_oid``, of the clustering primary key."""
+    unlogged: bool = False
+    """Only shown, as are the next three: its rows are as durable as any."""
+    replica_identity: str = "d"
+    """As pg_class.relreplident; with "i", ``replica_index`` is the OID of the index."""
+    replica_index: int = 0
+    clustered_index: int = 0
+    """The OID of the index of CLUSTER ON."""
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""
@@ -549,6 +561,7 @@ class Sequence(SchemaObject, frozen=True, kw_only=True):
     identity: bool = False
     storage_id: int = 0
     temporary_session: int = 0
+    unlogged: bool = False
 
     def needs(self) -> Iterator[Need]:
         """Yield the column that it belongs to."""

@@ -13,7 +13,6 @@ from sql.ast.ddl import (
     AlterColumnDropExpression,
     AlterColumnDropIdentity,
     AlterColumnNotNull,
-    AlterColumnOptions,
     AlterColumnSetIdentity,
     AlterColumnType,
     AlterConstraint,
@@ -26,7 +25,6 @@ from sql.ast.ddl import (
     DropConstraint,
     OwnerTo,
     Rename,
-    ReplicaIdentity,
     ResetOptions,
     RoleSpec,
     RowSecurity,
@@ -36,9 +34,16 @@ from sql.ast.ddl import (
 )
 from sql.ast.query import QualifiedName
 from sql.ast.sequences import SequenceOptions
+from sql.ast.table_settings import (
+    AlterColumnOptions,
+    ReplicaIdentity,
+    SetColumnStatistics,
+    SetParent,
+    TableSetting,
+)
 from sql.ast.triggers import Firing, SetFiring
 from sql.ast.user_types import SetTableType
-from sql.errors import SqlError
+from sql.errors import InvalidParameterValue, SqlError
 from sql.parser.tables import TableParser
 
 if TYPE_CHECKING:
@@ -48,7 +53,6 @@ RelationKind = Literal["table", "index", "view", "materialized view", "sequence"
 _UNSUPPORTED_ACTIONS: Final = {
     "attach": "ALTER TABLE ATTACH PARTITION",
     "detach": "ALTER TABLE DETACH PARTITION",
-    "inherit": "ALTER TABLE INHERIT",
 }
 _ROLE_WORDS: Final = frozenset(("current_user", "session_user", "current_role"))
 
@@ -89,7 +93,7 @@ class AlterParser(TableParser):
         table = self.parse_relation()
         name, word = table.name, self.kinds[self.pos]
         if word == "rename":
-            return self._rename(start, kind, name, if_exists=if_exists)
+            return self._rename(start, kind, name, if_exists=if_exists, only=table.only)
         if word == "set" and self.kinds[self.pos + 1] == "schema":
             self.pos += 2
             return SetSchema(kind, name, self.parse_name(), if_exists, self.span(start))
@@ -126,6 +130,7 @@ class AlterParser(TableParser):
         name: QualifiedName,
         *,
         if_exists: bool,
+        only: bool,
     ) -> Rename:
         self.pos += 1
         if self.accept("to"):
@@ -141,7 +146,9 @@ class AlterParser(TableParser):
         sub_name = self.parse_name()
         self.expect("to")
         new_name = self.parse_name()
-        return Rename(sub_kind, name, new_name, sub_name, if_exists, kind, self.span(start))
+        return Rename(
+            sub_kind, name, new_name, sub_name, if_exists, kind, self.span(start), only=only
+        )
 
     def _action(self) -> AlterTableAction:
         method = _ACTIONS.get(self.kinds[self.pos])
@@ -169,8 +176,9 @@ class AlterParser(TableParser):
         if self.accept("constraint"):
             return self._alter_constraint()
         self.accept("column")
-        is_number = self.kinds[self.pos] == "ICONST"
-        name = str(self.parse_integer()) if is_number else self.parse_name()
+        if self.kinds[self.pos] == "ICONST":
+            return self._numbered_column()
+        name = self.parse_name()
         word = self.expect_any(("set", "drop", "type", "add", "reset", "restart"))
         if word == "set":
             return self._alter_column_set(name)
@@ -189,9 +197,18 @@ class AlterParser(TableParser):
         if word == "restart":
             self.pos -= 1
             return self._alter_identity(name)
-        for option in self.parse_storage_options():
-            return AlterColumnOptions(name, "reset", option.name)
-        raise self.unexpected()
+        return AlterColumnOptions(name, "reset", options=self.parse_storage_options())
+
+    def _numbered_column(self) -> SetColumnStatistics:
+        at = self.pos
+        number = self.parse_integer()
+        self.expect_all("set", "statistics")
+        target = self.parse_signed_integer()
+        if not 0 < number <= 32767:
+            raise InvalidParameterValue(
+                "column number must be in range from 1 to 32767", span=self.token_span(at)
+            )
+        return SetColumnStatistics(number, target)
 
     def _alter_constraint(self) -> AlterConstraint:
         name = self.parse_name()
@@ -217,13 +234,15 @@ class AlterParser(TableParser):
             return self._alter_column_type(name)
         if kind == "statistics":
             self.pos += 1
-            return AlterColumnOptions(name, "statistics", str(self.parse_signed_integer()))
+            return SetColumnStatistics(name, self.parse_signed_integer())
         if kind in ("storage", "compression"):
             self.pos += 1
-            return AlterColumnOptions(name, kind, self.parse_label())
+            option: Literal["storage", "compression"] = (
+                "storage" if kind == "storage" else "compression"
+            )
+            return AlterColumnOptions(name, option, self.parse_label())
         if kind == "(":
-            option = self.parse_storage_options()[0]
-            return AlterColumnOptions(name, "set", f"{option.name}={option.value}")
+            return AlterColumnOptions(name, "set", options=self.parse_storage_options())
         self.pos -= 1
         return self._alter_identity(name)
 
@@ -276,14 +295,15 @@ class AlterParser(TableParser):
             return SetOptions(self.parse_storage_options())
         self.pos += 1
         if word in ("logged", "unlogged"):
-            return ReplicaIdentity(f"set {word}")
+            return TableSetting(f"SET {word.upper()}")
         if word == "without":
             what = self.expect_any(("oids", "cluster"))
-            return ReplicaIdentity(f"set without {what}")
-        if word in ("tablespace", "access"):
-            if word == "access":
-                self.expect("method")
-            return ReplicaIdentity(f"set {word} {self.parse_name()}")
+            return TableSetting(f"SET WITHOUT {what.upper()}")
+        if word == "tablespace":
+            return TableSetting("SET TABLESPACE", self.parse_name())
+        if word == "access":
+            self.expect("method")
+            return TableSetting("SET ACCESS METHOD", self.parse_name())
         raise self.unexpected(self.pos - 1)
 
     def _reset(self) -> AlterTableAction:
@@ -298,7 +318,7 @@ class AlterParser(TableParser):
         word = self.expect_any(("nothing", "full", "default", "using"))
         if word == "using":
             self.expect("index")
-            word = f"using index {self.parse_name()}"
+            return ReplicaIdentity("index", self.parse_name())
         return ReplicaIdentity(word)
 
     def _enable(self) -> AlterTableAction:
@@ -323,11 +343,14 @@ class AlterParser(TableParser):
             self.expect_all("row", "level", "security")
             return RowSecurity("no force")
         self.expect("inherit")
-        raise self.not_supported("ALTER TABLE NO INHERIT", self.pos - 2)
+        return SetParent(self.parse_qualified_name(), is_added=False)
+
+    def _inherit(self) -> AlterTableAction:
+        return SetParent(self.parse_qualified_name(), is_added=True)
 
     def _cluster(self) -> AlterTableAction:
         self.expect("on")
-        return ReplicaIdentity(f"cluster on {self.parse_name()}")
+        return TableSetting("CLUSTER ON", self.parse_name())
 
     # --- sequence options ---
 
@@ -405,6 +428,7 @@ class AlterParser(TableParser):
         "force": _force,
         "no": _no,
         "cluster": _cluster,
+        "inherit": _inherit,
     }
 
 

@@ -11,27 +11,24 @@ from typing import TYPE_CHECKING, assert_never
 
 import msgspec
 
-from nodedb.catalog.ddl import owner
-from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
-from nodedb.catalog.ddl.column_type import alter_type
-from nodedb.catalog.ddl.columns import (
-    add_column,
-    add_identity,
-    analyze_definition,
-    bind_default,
-    check_identity_type,
-    set_generated,
+from nodedb.catalog.ddl import alter_columns, owner, table_settings
+from nodedb.catalog.ddl.alter_drops import drop_column, drop_constraint
+from nodedb.catalog.ddl.constraints import (
+    add_check,
+    add_foreign_key,
+    add_key,
+    constraint_id,
+    merge_check,
 )
-from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key, primary_positions
-from nodedb.catalog.ddl.dependency import DropPlan, constraint_name
-from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.exclusion import add_exclusion
+from nodedb.catalog.ddl.family import Family
 from nodedb.catalog.ddl.index_classes import index_options
+from nodedb.catalog.ddl.inheritance import inherited_check, whole_row_error
 from nodedb.catalog.ddl.objects import find_any, kind_of, require_owner, require_table
 from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options
+from nodedb.catalog.ddl.parents import set_parent
 from nodedb.catalog.ddl.places import without_position
-from nodedb.catalog.ddl.rewrite import columns_in
-from nodedb.catalog.ddl.sequence import change_sequence
+from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row
 from nodedb.catalog.ddl.triggers import set_firing
 from nodedb.catalog.ddl.view import alter_view
 from sql.ast.ddl import (
@@ -42,7 +39,6 @@ from sql.ast.ddl import (
     AlterColumnDropExpression,
     AlterColumnDropIdentity,
     AlterColumnNotNull,
-    AlterColumnOptions,
     AlterColumnSetIdentity,
     AlterColumnType,
     AlterConstraint,
@@ -53,7 +49,6 @@ from sql.ast.ddl import (
     DropConstraint,
     ForeignKeyConstraint,
     OwnerTo,
-    ReplicaIdentity,
     ResetOptions,
     RowSecurity,
     SetOptions,
@@ -61,34 +56,33 @@ from sql.ast.ddl import (
     ValidateConstraint,
 )
 from sql.ast.indexes import ExclusionConstraint
+from sql.ast.table_settings import (
+    AlterColumnOptions,
+    ReplicaIdentity,
+    SetColumnStatistics,
+    SetParent,
+    TableSetting,
+)
 from sql.ast.triggers import SetFiring
-from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.descriptor import (
     Check,
-    Column,
-    ForeignKey,
     Sequence,
-    Table,
     View,
     is_materialized,
 )
+from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
-    DuplicateColumn,
     FeatureNotSupported,
-    InvalidParameterValue,
-    InvalidTableDefinition,
-    ObjectNotInPrerequisiteState,
-    SqlSyntaxError,
-    UndefinedColumn,
     UndefinedObject,
     WrongObjectType,
 )
 
 if TYPE_CHECKING:
-    from nodedb.catalog.ddl.columns import Definition
+    from nodedb.catalog.ddl.editor import TableEditor
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from nodedb.catalog.ddl.objects import AnyRelation
 
+_LOCK_MODES = ("share update exclusive", "share row exclusive", "access exclusive")
 _ACTION_NAMES = {
     AddColumn: "ADD COLUMN",
     DropColumn: "DROP COLUMN",
@@ -100,6 +94,12 @@ _ACTION_NAMES = {
     AlterConstraint: "ALTER CONSTRAINT",
     SetOptions: "SET",
     ResetOptions: "RESET",
+    SetColumnStatistics: "ALTER COLUMN ... SET STATISTICS",
+    AlterColumnAddIdentity: "ALTER COLUMN ... ADD IDENTITY",
+    AlterColumnSetIdentity: "ALTER COLUMN ... SET",
+    AlterColumnDropIdentity: "ALTER COLUMN ... DROP IDENTITY",
+    AlterColumnDropExpression: "ALTER COLUMN ... DROP EXPRESSION",
+    ReplicaIdentity: "REPLICA IDENTITY",
 }
 
 
@@ -107,8 +107,13 @@ def _action_name(action: AlterTableAction) -> str:
     """Return what PostgreSQL calls an action where a relation does not take it."""
     if isinstance(action, AlterColumnNotNull):
         return f"ALTER COLUMN ... {'SET' if action.not_null else 'DROP'} NOT NULL"
-    if isinstance(action, SetFiring):
+    if isinstance(action, SetFiring | TableSetting):
         return action.words
+    if isinstance(action, SetParent):
+        return "INHERIT" if action.is_added else "NO INHERIT"
+    if isinstance(action, AlterColumnOptions):
+        is_listed = action.option in ("set", "reset")
+        return f"ALTER COLUMN ... {'' if is_listed else 'SET '}{action.option.upper()}"
     return _ACTION_NAMES.get(type(action), "ALTER COLUMN")
 
 
@@ -137,8 +142,25 @@ def _pass(action: AlterTableAction) -> int:
             return 7
 
 
-_OF_MATERIALIZED = (AlterColumnOptions, SetOptions, ResetOptions, OwnerTo, ReplicaIdentity)
-"""What can be changed about a materialized view, besides its names."""
+def _is_inherited(action: AlterTableAction) -> bool:
+    """Tell whether an action changes children by their editors, if at all."""
+    if isinstance(action, AddConstraint):
+        return isinstance(action.constraint, CheckConstraint)
+    return _pass(action) < 5
+
+
+def _suits_materialized(action: AlterTableAction) -> bool:
+    if isinstance(action, TableSetting):
+        return not action.words.endswith(("LOGGED", "OIDS"))
+    return isinstance(
+        action,
+        AlterColumnOptions
+        | SetColumnStatistics
+        | SetOptions
+        | ResetOptions
+        | OwnerTo
+        | ReplicaIdentity,
+    )
 
 
 async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
@@ -147,7 +169,7 @@ async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
     found = find_any(env, statement.name)
     if isinstance(found, (View, Sequence)) or (found is not None and kind_of(found) == "index"):
         return await _alter_other(env, statement, tag)
-    refused = [a for a in statement.actions if not isinstance(a, _OF_MATERIALIZED)]
+    refused = [a for a in statement.actions if not _suits_materialized(a)]
     if is_materialized(found) and not refused:
         require_owner(env, found)
         table = found
@@ -163,9 +185,10 @@ async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
             return tag
         table = allowed
     _require_kind(statement, table)
-    await env.lock_table(table.id, _lock_mode(statement.actions))
+    mode = max(map(_lock_mode, statement.actions), key=_LOCK_MODES.index)
+    await env.lock_table(table.id, mode)
     env.require_unused(table, "ALTER TABLE")
-    await _Alteration(env, table).run(statement.actions)
+    await _Alteration(Family(env, table, mode, only=statement.only)).run(statement.actions)
     return tag
 
 
@@ -177,30 +200,34 @@ def _require_kind(statement: AlterTable, found: AnyRelation) -> None:
         raise WrongObjectType(f'"{statement.name.name}" is not {article} {kind}')
 
 
-def _lock_mode(actions: tuple[AlterTableAction, ...]) -> str:
-    """Return the lock that the actions need: the strongest of theirs (AlterTableGetLockLevel)."""
-    if all(isinstance(action, ValidateConstraint) or _is_statistics(action) for action in actions):
-        return "share update exclusive"
-    if all(
-        (isinstance(action, AddConstraint) and isinstance(action.constraint, ForeignKeyConstraint))
-        or (isinstance(action, SetFiring) and action.kind == "trigger")
-        for action in actions
-    ):
-        return "share row exclusive"
-    return "access exclusive"
-
-
-def _is_statistics(action: AlterTableAction) -> bool:
-    return isinstance(action, AlterColumnOptions) and action.option.lower() == "statistics"
+def _lock_mode(action: AlterTableAction) -> str:
+    """Return the lock that an action needs."""
+    match action:
+        case (
+            ValidateConstraint()
+            | SetColumnStatistics()
+            | AlterColumnOptions(option="set" | "reset")
+            | TableSetting("CLUSTER ON" | "SET WITHOUT CLUSTER")
+        ):
+            return "share update exclusive"
+        case AddConstraint(ForeignKeyConstraint()) | SetFiring(kind="trigger"):
+            return "share row exclusive"
+        case _:
+            return "access exclusive"
 
 
 class _Alteration:
-    """One ALTER TABLE over one table."""
+    """One ALTER TABLE."""
 
-    def __init__(self, env: DdlEnvironment, table: Table) -> None:
-        self.env = env
-        self.table_id = table.id
-        self.editor = TableEditor(env, table, table)
+    def __init__(self, family: Family) -> None:
+        self.env = family.env
+        self.family = family
+        self._waiting: list[AlterTableAction] = []
+
+    @property
+    def editor(self) -> TableEditor:
+        """The editor of the table that the statement names."""
+        return self.family.root
 
     async def run(self, actions: tuple[AlterTableAction, ...]) -> None:
         """Run the actions pass by pass.
@@ -219,89 +246,52 @@ class _Alteration:
             is_read = isinstance(action, DropColumn) and action.name in converted
             return (1, True) if is_read else (_pass(action), False)
 
-        for action in sorted(actions, key=order):
-            if isinstance(action, (DropColumn, DropConstraint)):
-                await self._drop(action)
-            else:
-                await self._edit(action)
-        await self.editor.store()
-
-    async def _drop(self, action: DropColumn | DropConstraint) -> None:
-        await self.editor.store()
-        table = self.env.overlay.snapshot.table(self.table_id)
-        assert table is not None
-        address = (
-            self._column_to_drop(table, action)
-            if isinstance(action, DropColumn)
-            else self._constraint_to_drop(table, action)
-        )
-        if address is not None:
-            if isinstance(action, DropConstraint):
-                self._require_unused_parent(table, address.part)
-            plan = DropPlan(self.env, [address])
-            await plan.lock()
-            plan.run_checks(cascade=action.behavior == "cascade")
-            await plan.execute()
-            table = self.env.overlay.snapshot.table(self.table_id)
-            assert table is not None
-        self.editor = TableEditor(self.env, table, table)
-
-    def _require_unused_parent(self, table: Table, key_id: int) -> None:
-        for key in table.foreign_keys:
-            parent = self.env.overlay.snapshot.table(key.referenced_table_id)
-            if key.id == key_id and parent is not None:
-                self.env.require_unused(parent, "ALTER TABLE")
-
-    def _column_to_drop(self, table: Table, action: DropColumn) -> ObjectAddress | None:
-        column = table.column_by_name.get(action.name)
-        if column is None and action.name in SYSTEM_COLUMNS:
-            raise FeatureNotSupported(f'cannot drop system column "{action.name}"')
-        if column is None:
-            what = f'column "{action.name}" of relation "{table.name}" does not exist'
-            if not action.if_exists:
-                raise UndefinedColumn(what)
-            self.env.notice("NOTICE", "00000", f"{what}, skipping")
-            return None
-        return ObjectAddress("column", table.id, column.position)
-
-    def _constraint_to_drop(self, table: Table, action: DropConstraint) -> ObjectAddress | None:
-        for trigger in table.triggers:
-            if trigger.constraint_id and trigger.name == action.name:
-                return ObjectAddress("trigger", table.id, trigger.id)
-        found = constraint_id(table, action.name)
-        if found is None:
-            what = f'constraint "{action.name}" of relation "{table.name}" does not exist'
-            if not action.if_exists:
-                raise UndefinedObject(what)
-            self.env.notice("NOTICE", "00000", f"{what}, skipping")
-            return None
-        return ObjectAddress("constraint", table.id, found)
+        waiting = sorted(actions, key=order)
+        while waiting:
+            await self._edit(waiting.pop(0))
+            waiting = sorted((*self._waiting, *waiting), key=order)
+            self._waiting.clear()
+        await self.family.store()
 
     async def _edit(self, action: AlterTableAction) -> None:
+        family = self.family
+        if not _is_inherited(action):
+            await family.store_children()
         editor = self.editor
         match action:
             case AddColumn():
-                await self._add_column(action)
+                self._waiting += map(AddConstraint, await alter_columns.add(family, action))
+            case DropColumn():
+                await drop_column(family, action)
+            case DropConstraint():
+                await drop_constraint(family, action)
             case SetFiring():
                 editor.table = set_firing(self.env, editor.table, action)
             case AlterColumnType():
-                await alter_type(self.editor, action)
+                await alter_columns.set_type(family, action)
             case AlterColumnDefault():
-                self._set_default(action)
+                for each in await family.reached():
+                    alter_columns.set_default(each, action)
+            case AlterColumnNotNull(not_null=True):
+                await alter_columns.set_not_null(family, action.name)
             case AlterColumnNotNull():
-                self._set_not_null(action)
+                await alter_columns.drop_not_null(family, action.name)
             case AlterColumnAddIdentity():
-                await self._add_identity(action)
+                await alter_columns.make_identity(editor, action)
             case AlterColumnSetIdentity():
-                await self._set_identity(action)
+                await alter_columns.set_identity(editor, action)
             case AlterColumnDropIdentity():
-                await self._drop_identity(action)
+                await alter_columns.drop_identity(editor, action)
             case AlterColumnDropExpression():
-                self._drop_expression(action)
+                await alter_columns.drop_expression(family, action)
+            case SetColumnStatistics():
+                for each in await family.reached():
+                    table_settings.set_statistics(each, action)
             case AlterColumnOptions():
-                self._set_column_option(action)
+                for each in await family.reached() if action.option == "storage" else (editor,):
+                    table_settings.set_column_option(each, action)
             case AddConstraint():
-                self._add_constraint(action)
+                await self._add_constraint(action)
             case AlterConstraint():
                 self._alter_constraint(action)
             case ValidateConstraint():
@@ -313,60 +303,33 @@ class _Alteration:
                     options=tuple(o for o in editor.table.options if o[0] not in action.names)
                 )
             case OwnerTo():
-                await editor.store()
+                await family.store()
                 await owner.change_owner(self.env, editor.table, action.role)
-                table = self.env.overlay.snapshot.table(self.table_id)
-                assert table is not None
-                self.editor = TableEditor(self.env, table, table)
             case ReplicaIdentity():
-                pass
+                table_settings.set_replica_identity(editor, action)
+            case TableSetting():
+                await table_settings.apply_setting(editor, action)
+            case SetParent():
+                await set_parent(editor, action)
             case RowSecurity():
                 if "disable" not in action.kind.lower():
                     raise FeatureNotSupported("row-level security is not supported")
-            case DropColumn() | DropConstraint():
-                raise AssertionError(action)
             case _:
                 assert_never(action)
 
-    async def _add_column(self, action: AddColumn) -> None:
-        editor = self.editor
-        name = action.definition.name
-        if name in editor.table.column_by_name:
-            what = f'column "{name}" of relation "{editor.table.name}" already exists'
-            if not action.if_not_exists:
-                raise DuplicateColumn(what)
-            self.env.notice("NOTICE", "42701", f"{what}, skipping")
-            return
-        definition = analyze_definition(self.env, action.definition, editor.table.name)
-        with without_position():
-            await self._add_analyzed(definition)
-
-    async def _add_analyzed(self, definition: Definition) -> None:
-        editor = self.editor
-        column = await add_column(editor, definition)
-        if definition.generated is not None:
-            set_generated(editor, column.position, definition.generated)
-            editor.needs_rewrite = True
-        elif column.identity or column.type.kind == "d":
-            editor.needs_rewrite = True
-        elif column.default is not None:
-            value = await self.env.missing_value(column)
-            if value is None:
-                editor.needs_rewrite = True
-            else:
-                column = editor.change_column(column.position, missing_value=value)
-        if column.not_null:
-            editor.change_column(column.position, not_null=False)
-            editor.set_not_null(column.position)
-        for constraint in definition.table_constraints:
-            self._add_constraint(AddConstraint(constraint))
-
-    def _add_constraint(self, action: AddConstraint) -> None:
+    async def _add_constraint(self, action: AddConstraint) -> None:
         constraint = action.constraint
+        if (
+            isinstance(constraint, UniqueConstraint)
+            and constraint.primary
+            and self.editor.table.child_ids
+        ):
+            for name in constraint.columns:
+                await alter_columns.set_not_null(self.family, name)
+            await self.family.store_children()
         match constraint:
             case CheckConstraint():
-                with without_position():
-                    add_check(self.editor, constraint, is_new=False)
+                await self._add_check(constraint)
             case UniqueConstraint():
                 add_key(self.editor, constraint)
             case ExclusionConstraint():
@@ -374,116 +337,31 @@ class _Alteration:
             case ForeignKeyConstraint():
                 add_foreign_key(self.editor, constraint)
 
-    def _set_default(self, action: AlterColumnDefault) -> None:
-        editor = self.editor
-        column = editor.column(action.name)
-        what = f'column "{column.name}" of relation "{editor.table.name}"'
-        if column.identity:
-            raise SqlSyntaxError(
-                f"{what} is an identity column",
-                hint=""
-                if action.expression is not None
-                else "Use ALTER TABLE ... ALTER COLUMN ... DROP IDENTITY instead.",
-            )
-        if column.generated is not None:
-            raise SqlSyntaxError(
-                f"{what} is a generated column",
-                hint=""
-                if action.expression is not None
-                else "Use ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION instead.",
-            )
-        expression = action.expression
-        if expression is None:
-            address = ObjectAddress("default", self.table_id, column.position)
-            self.env.dropped.append(DroppedObject(address, is_original=True, is_cascaded=False))
-            editor.change_column(column.position, default=None)
-        else:
-            with without_position():
-                default = bind_default(editor, column, expression)
-            editor.change_column(column.position, default=default)
-
-    def _set_not_null(self, action: AlterColumnNotNull) -> None:
-        editor = self.editor
-        column = editor.column(action.name)
-        if action.not_null:
-            editor.set_not_null(column.position)
+    async def _add_check(self, constraint: CheckConstraint) -> None:
+        with without_position():
+            check = add_check(self.editor, constraint, is_new=False)
+        if check is None or check.no_inherit:
             return
-        table = editor.table
-        if column.identity:
-            raise SqlSyntaxError(
-                f'column "{column.name}" of relation "{table.name}" is an identity column'
-            )
-        primary = primary_positions(table)
-        if primary is not None and column.position in primary[1]:
-            raise InvalidTableDefinition(f'column "{column.name}" is in a primary key')
-        editor.change_column(column.position, not_null=False)
+        self.family.require_whole("constraint must be added to child tables too")
+        name = self.editor.table.name
+        waiting = (await self.family.children(self.editor))[::-1]
+        while waiting:
+            child = waiting.pop()
+            if has_whole_row(check.expression):
+                raise whole_row_error(
+                    f'Constraint "{check.name}" contains a whole-row reference to table "{name}".'
+                )
+            if merge_check(child, inherited_check(self.env, check)):
+                waiting += reversed(await self.family.children(child))
 
-    async def _add_identity(self, action: AlterColumnAddIdentity) -> None:
-        editor = self.editor
-        column = editor.column(action.name)
-        check_identity_type(column)
-        what = f'column "{column.name}" of relation "{editor.table.name}"'
-        if not column.not_null:
-            raise ObjectNotInPrerequisiteState(
-                f"{what} must be declared NOT NULL before identity can be added"
-            )
-        if column.identity:
-            raise ObjectNotInPrerequisiteState(f"{what} is already an identity column")
-        if column.default is not None:
-            raise ObjectNotInPrerequisiteState(f"{what} already has a default value")
-        await add_identity(editor, column, always=action.always, options=action.options)
-
-    async def _set_identity(self, action: AlterColumnSetIdentity) -> None:
-        column = self._identity_column(action.name)
-        assert column is not None
-        if action.always is not None:
-            self.editor.change_column(
-                column.position, identity="always" if action.always else "by default"
-            )
-        sequence = self.env.overlay.snapshot.get(column.sequence_id)
-        assert isinstance(sequence, Sequence), column
-        await change_sequence(self.env, sequence, action.options)
-
-    def _identity_column(self, name: str, *, missing_ok: bool = False) -> Column | None:
-        column = self.editor.column(name)
-        if column.identity:
-            return column
-        what = f'column "{name}" of relation "{self.editor.table.name}" is not an identity column'
-        if not missing_ok:
-            raise ObjectNotInPrerequisiteState(what)
-        self.env.notice("NOTICE", "00000", f"{what}, skipping")
-        return None
-
-    async def _drop_identity(self, action: AlterColumnDropIdentity) -> None:
-        column = self._identity_column(action.name, missing_ok=action.if_exists)
-        if column is not None:
-            sequence = self.env.overlay.snapshot.get(column.sequence_id)
-            assert isinstance(sequence, Sequence), column
-            await self.env.lock_table(sequence.id, "access exclusive")
-            self.env.overlay.delete(sequence.id)
-            await self.env.clear_sequence(sequence.storage_id)
-            self.editor.change_column(column.position, identity="", sequence_id=0)
-
-    def _drop_expression(self, action: AlterColumnDropExpression) -> None:
-        column = self.editor.column(action.name)
-        if column.generated is None:
-            what = (
-                f'column "{column.name}" of relation "{self.editor.table.name}"'
-                " is not a stored generated column"
-            )
-            if not action.if_exists:
-                raise ObjectNotInPrerequisiteState(what)
-            self.env.notice("NOTICE", "00000", f"{what}, skipping")
-            return
-        self.editor.change_column(column.position, generated=None)
-
-    def _set_column_option(self, action: AlterColumnOptions) -> None:
-        column = self.editor.column(action.name)
-        if action.option.lower() == "statistics":
-            target = int(action.value)
-            if target < -1:
-                raise InvalidParameterValue(f"statistics target {target} is too low")
-            self.editor.change_column(column.position, statistics_target=min(target, 10_000))
+    async def _validate_check(self, check: Check) -> None:
+        if not check.no_inherit:
+            self.family.require_whole("constraint must be validated on child tables too")
+        below = () if check.no_inherit else await self.family.descendants()
+        for editor in (*below, self.editor):
+            for own in editor.table.checks:
+                if own.name == check.name and not own.validated:
+                    editor.validate_check(own)
 
     def _alter_constraint(self, action: AlterConstraint) -> None:
         table = self.editor.table
@@ -507,10 +385,7 @@ class _Alteration:
         for check in table.checks:
             if check.name == action.name:
                 if not check.validated:
-                    await self.env.validate_check(table, check)
-                    done = msgspec.structs.replace(check, validated=True)
-                    checks = tuple(done if c is check else c for c in table.checks)
-                    self.editor.change(checks=checks)
+                    await self._validate_check(check)
                 return
         for key in table.foreign_keys:
             if key.name == action.name:
@@ -534,22 +409,6 @@ class _Alteration:
         self.editor.change(options=tuple((options | given).items()))
 
 
-def constraint_id(table: Table, name: str) -> int | None:
-    """Return the OID of a table's constraint by name."""
-    items: tuple[Check | ForeignKey, ...] = (*table.checks, *table.foreign_keys)
-    for item in items:
-        if item.name == name:
-            return item.id
-    for index in table.indexes:
-        if index.constraint and index.name == name:
-            return index.constraint_id
-    if table.primary_name and table.primary_name == name:
-        found = table.primary_id + 1
-        assert constraint_name(table, found) == name
-        return found
-    return None
-
-
 async def _alter_other(env: DdlEnvironment, statement: AlterTable, tag: str) -> str:
     """Run the few actions that views, sequences and indexes take."""
     found = find_any(env, statement.name)
@@ -564,6 +423,20 @@ async def _alter_other(env: DdlEnvironment, statement: AlterTable, tag: str) -> 
             await alter_view(env, found.id, action)
         elif isinstance(action, (SetOptions, ResetOptions)) and kind_of(found) == "index":
             _alter_index_options(env, found, action)
+        elif isinstance(action, SetColumnStatistics) and isinstance(found, IndexPlace):
+            await table_settings.set_index_statistics(env, found, action)
+        elif (
+            isinstance(action, TableSetting)
+            and isinstance(found, Sequence)
+            and action.words.endswith("LOGGED")
+        ):
+            require_owner(env, found)
+            await table_settings.set_sequence_unlogged(
+                env, found, unlogged=action.words == "SET UNLOGGED"
+            )
+        elif isinstance(found, IndexPlace) and _action_name(action) == "SET TABLESPACE":
+            assert isinstance(action, TableSetting)
+            table_settings.require_tablespace(action.name)
         elif isinstance(action, OwnerTo):
             env.notice(
                 "WARNING",
@@ -579,8 +452,6 @@ async def _alter_other(env: DdlEnvironment, statement: AlterTable, tag: str) -> 
 def _alter_index_options(
     env: DdlEnvironment, found: object, action: SetOptions | ResetOptions
 ) -> None:
-    from sql.catalog.snapshot import IndexPlace  # noqa: PLC0415 - one branch
-
     assert isinstance(found, IndexPlace)
     index_name = found.table.primary_name if found.definition is None else found.definition.name
     require_owner(env, found.table, "index", index_name)

@@ -62,8 +62,8 @@ _KEY_FAMILIES: Final = (
 )
 
 
-def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool) -> None:
-    """Add a CHECK constraint."""
+def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool) -> Check | None:
+    """Add a CHECK constraint; None if it has become one with an inherited one."""
     bound = bind_over(
         editor.env,
         constraint.expression,
@@ -83,7 +83,7 @@ def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool)
         raise InvalidTableDefinition(
             f'cannot add NO INHERIT constraint to partitioned table "{editor.table.name}"'
         )
-    merge_check(
+    is_added = merge_check(
         editor,
         Check(
             id=editor.env.overlay.allocate_id(),
@@ -93,6 +93,7 @@ def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool)
             no_inherit=constraint.no_inherit,
         ),
     )
+    return editor.table.checks[-1] if is_added else None
 
 
 def merge_check(editor: TableEditor, check: Check) -> bool:
@@ -125,6 +126,20 @@ def merge_check(editor: TableEditor, check: Check) -> bool:
         is_local=(known.is_local or check.is_local) and not table.is_partition,
     )
     return False
+
+
+def constraint_id(table: Table, name: str) -> int | None:
+    """Return the OID of a table's constraint by name."""
+    items: tuple[Check | ForeignKey, ...] = (*table.checks, *table.foreign_keys)
+    for item in items:
+        if item.name == name:
+            return item.id
+    for index in table.indexes:
+        if index.constraint and index.name == name:
+            return index.constraint_id
+    if table.primary_name and table.primary_name == name:
+        return table.primary_id + 1
+    return None
 
 
 def key_columns(editor: TableEditor, constraint: UniqueConstraint) -> tuple[Column, ...]:

@@ -101,6 +101,11 @@ class TableEditor:
         changed = msgspec.structs.replace(check, **fields)
         self.change(checks=tuple(changed if c.id == check.id else c for c in self.table.checks))
 
+    def validate_check(self, check: Check) -> None:
+        """Make a NOT VALID check valid, and have the rows validated."""
+        self.change_check(check, validated=True)
+        self._checks.append(check.id)
+
     def add_index(self, index: Index, *, fill: bool = True) -> None:
         """Add an index under the table's next index id, with entries for the rows there are."""
         self.change(

@@ -10,12 +10,14 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.catalog.ddl.objects import find_any, kind_of, refuse_system, require_owner, undefined
+from nodedb.catalog.ddl.rewrite import has_whole_row
 from sql.catalog.descriptor import Column, Table, is_plain_table
 from sql.errors import (
     CollationMismatch,
     DatatypeMismatch,
     DuplicateObject,
     DuplicateTable,
+    FeatureNotSupported,
     InvalidColumnDefinition,
     WrongObjectType,
 )
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
     from sql.catalog.descriptor import Check
 
+_WORDS: Final = {"p": "PLAIN", "e": "EXTERNAL", "x": "EXTENDED", "m": "MAIN"}
 _OMIT_EXPRESSION: Final = (
     "Omit the generation expression in the definition of the child table column to inherit the"
     " generation expression from the parent table."
@@ -107,6 +110,11 @@ class Heritage:
         for column in parent.visible_columns:
             self._take_column(column)
         for check in sorted(parent.checks, key=lambda each: each.name):
+            if not check.no_inherit and has_whole_row(check.expression):
+                raise whole_row_error(
+                    f'Constraint "{check.name}" contains a whole-row reference to table'
+                    f' "{parent.name}".'
+                )
             if not check.no_inherit:
                 self._take_check(check)
 
@@ -120,6 +128,7 @@ class Heritage:
             "NOTICE", "00000", f'merging multiple inherited definitions of column "{name}"'
         )
         self._require_alike(f'inherited column "{name}"', known, column)
+        self._merge_storage(f'inherited column "{name}"', known, column)
         if (known.generated is None) != (column.generated is None):
             raise DatatypeMismatch(f'inherited column "{name}" has a generation conflict')
         defaults = {known.default is None, column.default is None}
@@ -164,6 +173,7 @@ class Heritage:
                 "User-specified column moved to the position of the inherited column.",
             )
         self._require_alike(what, known, own)
+        self._merge_storage(what, known, own)
         return self.editor.change_column(
             known.position, is_local=True, not_null=known.not_null or own.not_null
         )
@@ -199,6 +209,23 @@ class Heritage:
                 hint="To resolve the conflict, specify a default explicitly.",
             )
 
+    def _merge_storage(self, what: str, known: Column, other: Column) -> None:
+        if known.storage and other.storage and known.storage != other.storage:
+            raise DatatypeMismatch(
+                f"{what} has a storage parameter conflict",
+                detail=f"{_WORDS[known.storage]} versus {_WORDS[other.storage]}",
+            )
+        if known.compression and other.compression and known.compression != other.compression:
+            raise DatatypeMismatch(
+                f'column "{known.name}" has a compression method conflict',
+                detail="pglz versus lz4" if known.compression == "p" else "lz4 versus pglz",
+            )
+        self.editor.change_column(
+            known.position,
+            storage=known.storage or other.storage,
+            compression=known.compression or other.compression,
+        )
+
     def _require_alike(self, what: str, known: Column, other: Column) -> None:
         if (known.type_oid, known.typmod) != (other.type_oid, other.typmod):
             names = RegResolver(self.env.catalog)
@@ -206,11 +233,25 @@ class Heritage:
             raise DatatypeMismatch(f"{what} has a type conflict", detail=" versus ".join(shown))
         if known.collation != other.collation:
             raise CollationMismatch(
-                f"{what} has a collation conflict", detail=collations_of(known, other)
+                f"{what} has a collation conflict", detail=_collations(known, other)
             )
 
 
-def collations_of(first: Column, second: Column) -> str:
+def require_same_type(child: Table, own: Column, wanted: Column) -> None:
+    """Refuse a child's column of another type (42804) or collation (42P21) than its parent's."""
+    differs = f'child table "{child.name}" has different'
+    if (own.type_oid, own.typmod) != (wanted.type_oid, wanted.typmod):
+        raise DatatypeMismatch(f'{differs} type for column "{own.name}"')
+    if own.collation != wanted.collation:
+        raise CollationMismatch(f'{differs} collation for column "{own.name}"')
+
+
+def whole_row_error(detail: str) -> FeatureNotSupported:
+    """Return the error for an expression over a parent's whole row, which a child has not."""
+    return FeatureNotSupported("cannot convert whole-row table reference", detail=detail)
+
+
+def _collations(first: Column, second: Column) -> str:
     """Return the detail of an error about two collations."""
     return f'"{first.collation or "default"}" versus "{second.collation or "default"}"'
 
@@ -228,6 +269,8 @@ def inherited_column(column: Column, heir: Table) -> Column:
         generated=column.generated,
         collation=column.collation,
         layouts=column.layouts,
+        storage=column.storage,
+        compression=column.compression,
         inherited=1,
         is_local=False,
     )

@@ -7,6 +7,7 @@ PostgreSQL docs, "CREATE TABLE" (Storage Parameters), "CREATE INDEX", "CREATE VI
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.objects import split_name
@@ -114,6 +115,15 @@ def check_options(kind: str, options: tuple[StorageOption, ...]) -> tuple[tuple[
             raise InvalidParameterValue(f'parameter "{name}" specified more than once')
         result[option.name] = text
     return tuple(result.items())
+
+
+def check_column_options(options: tuple[StorageOption, ...]) -> tuple[tuple[str, str], ...]:
+    """Do the same for a column."""
+    for option in options:
+        if option.name not in ("n_distinct", "n_distinct_inherited"):
+            raise InvalidParameterValue(f'unrecognized parameter "{option.name}"')
+        _check_real(option.name, option_text(option.value), (-1.0, sys.float_info.max))
+    return _each_once(options)
 
 
 def check_index_options(

@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from nodedb.catalog.ddl.alter import constraint_id
+from nodedb.catalog.ddl.constraints import constraint_id
 from nodedb.catalog.ddl.enums import refuse_type_name
+from nodedb.catalog.ddl.family import Family
 from nodedb.catalog.ddl.objects import (
     find_any,
     is_relation_name_taken,
@@ -36,8 +37,9 @@ from nodedb.catalog.ddl.view_queries import (
     places_of,
     relation_renamed,
 )
+from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.descriptor import Index, Relation, Sequence, Table, View
+from sql.catalog.descriptor import Check, Column, Index, Relation, Sequence, Table, View
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     DuplicateColumn,
@@ -49,6 +51,7 @@ from sql.errors import (
     InsufficientPrivilege,
     InvalidCatalogName,
     InvalidSchemaName,
+    InvalidTableDefinition,
     ObjectInUse,
     UndefinedColumn,
     UndefinedObject,
@@ -202,10 +205,35 @@ async def _rename_part(env: DdlEnvironment, statement: Rename) -> None:
         )
     require_owner(env, found)
     await env.lock_table(found.id, "access exclusive")
-    if statement.kind == "column":
-        _rename_table_column(env, found, statement)
-    else:
-        _rename_constraint(env, found, statement)
+    family = Family(env, found, "access exclusive", only=statement.only)
+    change = _rename_table_column if statement.kind == "column" else _rename_constraint
+    for table_id in await _holders(family, statement):
+        # Following a name may have changed the next table's rules.
+        table = env.overlay.snapshot.table(table_id)
+        assert table is not None, table_id
+        change(env, table, statement)
+
+
+async def _holders(family: Family, statement: Rename) -> list[int]:
+    """Return the tables in which a column or constraint is renamed, the named one last."""
+    kind, name, root = statement.kind, statement.sub_name, family.root.table
+
+    def part_of(table: Table) -> Column | Check | None:
+        if kind == "column":
+            return table.column_by_name.get(name)
+        return next((c for c in table.checks if c.name == name and not c.no_inherit), None)
+
+    if kind == "column" and name in SYSTEM_COLUMNS:
+        raise FeatureNotSupported(f'cannot rename system column "{name}"')
+    if part_of(root) is None:
+        return [root.id]
+    family.require_whole(f'inherited {kind} "{name}" must be renamed in child tables too')
+    counts = {**await family.descendants(), family.root: 0}
+    for editor, parent_count in counts.items():
+        part = part_of(editor.table)
+        if part is not None and part.inherited > parent_count:
+            raise InvalidTableDefinition(f'cannot rename inherited {kind} "{name}"')
+    return [editor.table.id for editor in counts]
 
 
 def _rename_view_column(env: DdlEnvironment, view: View, statement: Rename) -> None:
@@ -224,6 +252,8 @@ def _rename_view_column(env: DdlEnvironment, view: View, statement: Rename) -> N
 def _check_new_name(relation: Relation, names: list[str], old: str, new: str) -> None:
     if old not in names:
         raise UndefinedColumn(f'column "{old}" does not exist')
+    if new in SYSTEM_COLUMNS and isinstance(relation, Table):
+        raise DuplicateColumn(f'column name "{new}" conflicts with a system column name')
     if new in names:
         raise DuplicateColumn(f'column "{new}" of relation "{relation.name}" already exists')
 
@@ -269,6 +299,12 @@ def _rename_table_column(env: DdlEnvironment, table: Table, statement: Rename) -
         )
         for each in table.statistics_objects
     )
+    partitioning = table.partitioning
+    if partitioning is not None:
+        keys = (
+            msgspec.structs.replace(k, expression=fixed(k.expression)) for k in partitioning.keys
+        )
+        partitioning = msgspec.structs.replace(partitioning, keys=tuple(keys))
     options = tuple(
         (key, _renamed_list(value, old, new) if key == "distribute_by" else value)
         for key, value in table.options
@@ -281,6 +317,7 @@ def _rename_table_column(env: DdlEnvironment, table: Table, statement: Rename) -
             checks=checks,
             options=options,
             statistics_objects=objects,
+            partitioning=partitioning,
         )
     )
     places = places_of(table)

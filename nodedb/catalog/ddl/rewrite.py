@@ -144,6 +144,11 @@ def columns_in(expression: Node) -> list[str]:
     return list(seen)
 
 
+def has_whole_row(expression: Node) -> bool:
+    """Tell whether a stored expression of one table reads the row as a whole."""
+    return any(isinstance(node, Star) for node in walk(expression))
+
+
 def rename_column(node: NodeT, old: str, new: str) -> NodeT:
     """Return a stored expression of one table with a column renamed."""
 

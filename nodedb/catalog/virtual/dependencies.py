@@ -220,6 +220,7 @@ def _default(
 def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     own = Reference(PG_CLASS, table.id)
     yield own, "n", users_objects(PG_TYPE, table.of_type)
+    yield own, "a" if table.is_partition else "n", users_objects(PG_CLASS, *table.parent_ids)
     for column in table.visible_columns:
         yield from _default(snapshot, table, column.position, column.default, "a")
         yield from _default(snapshot, table, column.position, column.generated, "i")

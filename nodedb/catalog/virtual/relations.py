@@ -24,6 +24,7 @@ from sql.catalog.descriptor import (
     ForeignKey,
     Index,
     IndexKey,
+    Sequence,
     Table,
 )
 from sql.catalog.listed_parts import column_comments
@@ -156,6 +157,10 @@ def _class_row(oid: int, name: str, schema_id: int, owner: int, kind: str, width
     }
 
 
+def _persistence(relation: Table | Sequence) -> str:
+    return "t" if relation.temporary_session else "u" if relation.unlogged else "p"
+
+
 def _reloptions(options: tuple[tuple[str, str], ...]) -> ArrayValue | None:
     return ArrayValue(tuple(f"{k}={v}" for k, v in options)) if options else None
 
@@ -185,8 +190,10 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             "relfilenode": table.storage_id,
             "relhasindex": bool(table.primary_name or table.indexes),
             "relchecks": len(table.checks),
+            "relreplident": table.replica_identity,
+            "relhassubclass": bool(table.child_ids),
             "relhastriggers": bool(table.triggers or table.foreign_keys or table.referenced_by),
-            "relpersistence": "t" if table.temporary_session else "p",
+            "relpersistence": _persistence(table),
             "reltuples": float(statistics.rows) if statistics is not None else -1.0,
             "relacl": view.acl(table.acl),
             "reloptions": _reloptions(table.options),
@@ -196,7 +203,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             yield {
                 **_class_row(index.id, index.name, table.schema_id, table.owner, "i", width),
                 "relam": method_oid(view, index.method),
-                "relpersistence": "t" if table.temporary_session else "p",
+                "relpersistence": _persistence(table),
                 "reloptions": _reloptions(index.options),
             }
     for item in view.views:
@@ -213,7 +220,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             "relacl": view.acl(sequence.acl),
             "reltuples": 1.0,
             "relpages": 1,
-            "relpersistence": "t" if sequence.temporary_session else "p",
+            "relpersistence": _persistence(sequence),
         }
     for each in view.defined(Composite):
         yield _class_row(each.id, each.name, each.schema_id, each.owner, "c", len(each.attributes))
@@ -281,6 +288,11 @@ def _column(view: CatalogView, table: Table, column: Column) -> Record:
         "attgenerated": "s" if column.generated is not None else "",
         "attcollation": collation_of(column.type, column.collation),
         "attacl": view.acl(column.acl),
+        "attislocal": column.is_local,
+        "attinhcount": column.inherited,
+        "attstorage": column.storage or storage_of(column.type),
+        "attcompression": column.compression,
+        "attoptions": _reloptions(column.options),
     }
     if column.dropped:
         result.update(atttypid=0, attisdropped=True)
@@ -357,7 +369,27 @@ def _index_attributes(table: Table, index: Index) -> Iterator[Record]:
             **_attribute(index.id, name, sql_type, number),
             "atttypmod": typmod,
             "attoptions": ArrayValue(options) if options else None,
+            "attstattarget": index.keys[number - 1].statistics_target
+            if number <= len(index.keys)
+            else -1,
         }
+
+
+@system_table("pg_inherits")
+def pg_inherits(view: CatalogView) -> Iterator[Record]:
+    """Heirs and partitions with their parents; the indexes of partitions likewise."""
+    for table in view.tables:
+        links = [(table.id, parent, number) for number, parent in enumerate(table.parent_ids, 1)]
+        links.append((table.primary_id, table.primary_parent_oid, 1))
+        links += ((index.id, index.parent_oid, 1) for index in table.indexes)
+        for child, parent, number in links:
+            if child and parent:
+                yield {
+                    "inhrelid": child,
+                    "inhparent": parent,
+                    "inhseqno": number,
+                    "inhdetachpending": False,
+                }
 
 
 @system_table("pg_attrdef")
@@ -409,12 +441,12 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                 "indisprimary": index.primary,
                 "indisexclusion": bool(index.operators),
                 "indimmediate": not index.deferrable,
-                "indisclustered": False,
+                "indisclustered": index.id == table.clustered_index,
                 "indisvalid": index.state in ("public", "invisible"),
                 "indcheckxmin": False,
                 "indisready": index.state != "delete_only",
                 "indislive": True,
-                "indisreplident": False,
+                "indisreplident": index.id == table.replica_index,
                 "indkey": vector(numbers),
                 "indcollation": vector(
                     tuple(collation_of(key_type(table, key)) for key in index.keys)
@@ -449,6 +481,8 @@ def pg_constraint(view: CatalogView) -> Iterator[Record]:
                 **_constraint(table, check.id, check.name, "c"),
                 "convalidated": check.validated,
                 "connoinherit": check.no_inherit,
+                "conislocal": check.is_local,
+                "coninhcount": check.inherited,
                 "conkey": ArrayValue(numbers),
                 "conbin": stored_text(check.expression),
             }
