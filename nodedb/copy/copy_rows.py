@@ -27,12 +27,17 @@ from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
 from sql.binder.view_target import stands_for_view
 from sql.errors import InvalidColumnReference, SqlError, UniqueViolation
 from sql.executor.after_queue import after_queue
+from sql.executor.node import row_bytes
+from sql.executor.routed_insert import RoutedInsertNode
+from sql.executor.scan import EmptyNode
 from sql.executor.triggers import NO_COLUMNS, decide, decide_ahead
 from sql.planner import walk as bound_walk
 from sql.planner.codegen import Compiled, condition_function, row_function, value_function
 from sql.planner.draws import drawn_sequences
 from sql.planner.modify import TargetCodes, verify_rows_function
+from sql.planner.routing import Routers
 from sql.planner.tables import bind_defaults, bind_target
+from sql.planner.written_members import row_faults
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -45,6 +50,7 @@ if TYPE_CHECKING:
 
 BATCH_ROWS_MAX: Final = 1000
 BATCH_BYTES_MAX: Final = 65535
+_ROUTED_BYTES_MAX: Final = 4 << 20
 _NOBODYS_FAULT: Final = ("40", "55", "57")
 """Classes of errors that no row has caused: deadlocks, lock timeouts, cancellations."""
 
@@ -92,17 +98,26 @@ class RowSink:
         """What is computed might look at the table, so each row is stored before the next."""
         target = bind_target(table, catalog)
         target.written.update(given)
-        self._verify = verify_rows_function(target, catalog).call
+        router = None
+        if table.is_partition:
+            router = Routers(catalog).of(table, row_faults(target, catalog))
+        self._verify = verify_rows_function(target, catalog, router).call
         self._codes = TargetCodes(catalog)
         self._target = self._codes.of(target)
         self._deciding = self._target.before("INSERT", NO_COLUMNS)
         if stands_for_view(table) and self._target.triggers is not None:
             self._deciding = self._target.triggers.of("INSTEAD OF", "ROW", "INSERT")
         self._is_triggered = bool(self._deciding) or stands_for_view(table)
+        self._routed = None
+        if table.partitioning is not None:
+            members, nothing = self._codes.members(target), EmptyNode(())
+            self._routed = RoutedInsertNode((), nothing, self._target, None, None, members=members)
+            self._routed.set_operations({"INSERT": NO_COLUMNS})
         self._changes: ChangeNotes | None = None
         self._context: Any = None
         self._batch: list[Row] = []
         self._batch_numbers: list[int] = []
+        self._batch_texts: list[str] = []
         self._batch_bytes = 0
         self.count = 0
 
@@ -121,6 +136,9 @@ class RowSink:
 
     def fire_first(self) -> None:
         """Fire the BEFORE STATEMENT triggers: the data is about to flow."""
+        if self._routed is not None:
+            self._changes = self._routed.begin(self._context)
+            return
         self._changes = self._target.begin({"INSERT": NO_COLUMNS}, self._context)
 
     async def take(
@@ -135,6 +153,8 @@ class RowSink:
         fault = earlier or fault
         rows, lines, earlier = await self._filter_rows(rows, lines)
         fault = earlier or fault
+        if self._routed is not None:
+            return await self._take_routed(self._routed, rows, lines, fault)
         if self._is_triggered:
             return await self._take_triggered(rows, lines) or fault
         if self._stores_at_once:
@@ -142,6 +162,51 @@ class RowSink:
         else:
             await self._add(rows, lines)
         return fault
+
+    async def _take_routed(
+        self, node: RoutedInsertNode, rows: Sequence[Row], lines: Lines, fault: RowFault | None
+    ) -> RowFault | None:
+        """Gather enough rows for each partition to get a batch; returns the first fault."""
+        if self._stores_at_once or node.members.can_tell_order:
+            return await self._route_each(node, rows, lines) or fault
+        self._batch += rows
+        self._batch_numbers += lines.numbers
+        self._batch_texts += lines.texts
+        self._batch_bytes += row_bytes(rows) * len(rows)
+        if fault is None and self._batch_bytes < _ROUTED_BYTES_MAX:
+            return None
+        return await self._route_batch(node) or fault
+
+    async def _route_batch(self, node: RoutedInsertNode) -> RowFault | None:
+        rows, lines = self._batch, Lines(self._batch_numbers, self._batch_texts)
+        self._batch, self._batch_numbers, self._batch_texts, self._batch_bytes = [], [], [], 0
+        transaction = self._session.block.transaction
+        assert transaction is not None
+        mark = transaction.mark()
+        try:
+            await node.apply(rows, self._context, self._changes)
+        except SqlError as error:
+            if error.sqlstate[:2] in _NOBODYS_FAULT:
+                raise
+            self._session.node.transactions.rollback_to(transaction, mark, release_locks=False)
+            return await self._route_each(node, rows, lines)
+        self.count += len(rows)
+        return None
+
+    async def _route_each(
+        self, node: RoutedInsertNode, rows: Sequence[Row], lines: Lines
+    ) -> RowFault | None:
+        for at, row in enumerate(rows):
+            try:
+                self.count += len(await node.apply([row], self._context, self._changes))
+            except UniqueViolation as error:
+                # As from a batch: PostgreSQL has only the line's number then.
+                raise self._located(
+                    self._with_schema(error), Lines(lines.numbers, ()), at
+                ).error from None
+            except SqlError as error:
+                return self._located(error, lines, at)
+        return None
 
     async def _take_triggered(self, rows: Sequence[Row], lines: Lines) -> RowFault | None:
         """Have triggers decide upon rows, and store what they leave; returns the first fault."""
@@ -228,7 +293,8 @@ class RowSink:
             else:
                 chosen = [check(row, context) for row in rows]
             rows, lines = list(compress(rows, chosen)), lines.chosen(chosen)
-        return rows if self._is_triggered else self._verify(rows, context), lines
+        is_verified_later = self._is_triggered or self._routed is not None
+        return rows if is_verified_later else self._verify(rows, context), lines
 
     async def _add(self, rows: Sequence[Row], lines: Lines) -> None:
         """Add rows to the batch, and store it whenever it is full."""
@@ -285,6 +351,8 @@ class RowSink:
 
     async def finish(self) -> None:
         """All rows are in: check deferrable keys, then see to foreign keys and triggers."""
+        if self._routed is not None and (fault := await self._route_batch(self._routed)):
+            raise fault.error
         if self._batch:
             await self._store_batch()
         try:

@@ -10,7 +10,8 @@ Where every process coordinates, the leader of the old key remembers (``nodedb.k
 
 Limits: ``TRANSACTION_MOVES_MAX`` in one transaction, ``MOVES_MAX`` in all. What is beyond them is
 forgotten, and then a moved row counts as deleted, a row inserted again as the old one. Where
-every process coordinates that is 40001 instead (``nodedb.txn.key_changes``).
+every process coordinates that is 40001 instead (``nodedb.txn.key_changes``), and so it is for a
+partition's row that is gone.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
 
 TRANSACTION_MOVES_MAX: Final = 4096
 MOVES_MAX: Final = 65536
+OTHER_PARTITION: Final = b"\xff" * 8
+"""In place of the new key of a row that has left its table: nobody follows it there (40001)."""
 
 
 class RowMove(NamedTuple):
@@ -71,6 +74,8 @@ class Moves:
     def __init__(self) -> None:
         self._by_key: dict[bytes, list[tuple[int, bytes | None]]] = {}
         self._order: deque[tuple[int, bytes]] = deque()
+        self.known_since = 0
+        """At or below this timestamp rows may have left their keys unnoted."""
 
     def record(self, moves: Sequence[RowMove], timestamp: int, oldest: int) -> None:
         """Take note of a transaction committed at ``timestamp``.
@@ -78,6 +83,8 @@ class Moves:
         What was committed up to ``oldest`` is forgotten: all who may ask began later.
         """
         self._forget(oldest)
+        if len(moves) >= TRANSACTION_MOVES_MAX:
+            self.known_since = max(self.known_since, timestamp)
         for key, new_key in net_moves(moves).items():
             self._by_key.setdefault(key, []).append((timestamp, new_key))
             self._order.append((timestamp, key))
@@ -96,7 +103,9 @@ class Moves:
     def _forget(self, oldest: int) -> None:
         order = self._order
         while order and (order[0][0] <= oldest or len(order) > MOVES_MAX):
-            _, key = order.popleft()
+            timestamp, key = order.popleft()
+            if timestamp > oldest:
+                self.known_since = max(self.known_since, timestamp)
             known = self._by_key[key]
             del known[0]
             if not known:

@@ -22,7 +22,7 @@ from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, RO
 from nodedb.lives.calls import started
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
-from nodedb.txn.moves import follow, follow_own
+from nodedb.txn.moves import OTHER_PARTITION, follow, follow_own
 from nodedb.txn.row_batches import BATCH_ROWS_MIN
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.token_entries import value_encoder
@@ -368,7 +368,15 @@ class RowLocks:
         ):
             is_gone = current is None and purpose != "locking"
             raise _not_serializable("delete" if is_gone else "update")
+        if current == OTHER_PARTITION:
+            raise _moved_away()
         return current
+
+    def note_departures(self, table: Table, rows: Sequence[Row]) -> None:
+        """Have those who wait for some rows learn that these go to another partition."""
+        transaction = self._transaction
+        for key in codec_of(table).keys_of(rows):
+            transaction.note_move(len(transaction.undo), key, OTHER_PARTITION)
 
     def has_left(self, key: bytes, purpose: str) -> bool:
         """Tell whether a statement's one row has left its key while ``acquire`` waited for it."""
@@ -391,8 +399,8 @@ class RowLocks:
             current = self._manager.moves.follow(encoded, since, self.timestamp)
         if current is not None:
             current = follow_own(self._transaction.moves, current, undo)
-        if current is None or current == encoded:
-            return None if current is None else key
+        if current is None or current in (encoded, OTHER_PARTITION):
+            return key if current == encoded else None
         payload = self.newest_payload(current)
         if payload is not None:
             return codec.clustering_of(codec.decode_unfetched(payload))
@@ -455,6 +463,9 @@ class RowLocks:
         is_same_view = self._routed is None or self.before_command != COMMAND_MAX
         if timestamp <= self.timestamp and is_same_view:
             return LockedRow(row if payload is not None else None, changed=payload is None)
+        may_have_moved = self._manager.moves.known_since > self.timestamp
+        if payload is None and may_have_moved and codec.table.is_partition:
+            raise _moved_away()
         return LockedRow(None if payload is None else codec.decode(payload), changed=True)
 
     # Keys in use
@@ -553,6 +564,12 @@ def _on_own_fiber(work: Coroutine[Any, None, bytes | None]) -> bytes | None:
         work.close()
         raise TakesLong
     return fiber.wait(work)
+
+
+def _moved_away() -> SerializationFailure:
+    return SerializationFailure(
+        "tuple to be locked was already moved to another partition due to concurrent update"
+    )
 
 
 def _not_serializable(what: str) -> SerializationFailure:

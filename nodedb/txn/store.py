@@ -642,6 +642,11 @@ class StatementStore(RowIds):
             long.go(row)
         await long.write(self._delete(codec, makers, rows))
 
+    async def move_out(self, access: TableAccess, rows: Sequence[Row]) -> None:
+        """Delete locked rows that go to another partition."""
+        self.note_departures(access.table, rows)
+        await self.delete(access, rows)
+
     async def _delete(self, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row]) -> None:
         if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
             async for part in portions(self.let_others_run, len(rows)):

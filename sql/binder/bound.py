@@ -761,6 +761,13 @@ class TargetTable:
     index_predicates: dict[int, BoundExpr] = field(default_factory=dict)
     view_checks: tuple[ViewCheck, ...] = ()
     written: set[int] = field(default_factory=set)
+    origin: OutputColumn | None = None
+    """Where partitions or heirs are written too: ``tableoid`` of the row that is written."""
+
+    @property
+    def columns(self) -> tuple[OutputColumn, ...]:
+        """Those of a written row, with ``origin``."""
+        return self.row_columns if self.origin is None else (*self.row_columns, self.origin)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -815,7 +822,7 @@ class UpdatePlan:
     """
 
     target: TargetTable
-    scan: TableScan
+    scan: Scan
     input: LogicalPlan
     assignments: tuple[tuple[int, BoundExpr], ...]
     condition: BoundExpr | None
@@ -828,7 +835,7 @@ class DeletePlan:
     """DELETE; as UpdatePlan. ``returning`` is over input's columns (the old row)."""
 
     target: TargetTable
-    scan: TableScan
+    scan: Scan
     input: LogicalPlan
     condition: BoundExpr | None
     returning: tuple[BoundExpr, ...]
@@ -855,7 +862,7 @@ class MergePlan:
     """
 
     target: TargetTable
-    scan: TableScan
+    scan: Scan
     input: LogicalPlan
     condition: BoundExpr
     clauses: tuple[MergeClause, ...]

@@ -19,6 +19,7 @@ from sql.binder.scope import Item, Scope
 from sql.binder.table_target import row_columns
 from sql.binder.tree import expression_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
+from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.errors import InvalidColumnReference, SqlSyntaxError, UndefinedObject, WrongObjectType
 from sql.types.catalog import BOOL
 
@@ -48,6 +49,9 @@ def bind_conflict(
         tests: dict[int, BoundExpr] = {}
     elif node.target.constraint:
         arbiters, tests = (_constraint_index(table, node.target),), {}
+        named = next(each for each in all_indexes(table) if each.index_id in arbiters)
+        if not is_complete(state.catalog.snapshot, table, named.id):
+            raise no_arbiter()
     else:
         arbiters, tests = _infer(state, node.target, target, destination, alias)
     if arbiters:
@@ -59,10 +63,12 @@ def bind_conflict(
     excluded = row_columns(state, table)
     scope = Scope(outer.parent, "update")
     scope.ctes = outer.ctes
+    stored = existing if target.origin is None else (*existing, target.origin)
     items: list[Item] = [
-        destination.item(state, existing, alias, user_alias=alias != destination.name),
+        destination.item(state, stored, alias, user_alias=alias != destination.name),
         destination.item(state, excluded, "excluded", user_alias=True),
     ]
+    items[1].origin = None
     scope.items = scope.all_items = items
     assignments = bind_assignments(state, node.assignments, destination, scope)
     assigned = {position for position, _ in assignments}
@@ -74,7 +80,7 @@ def bind_conflict(
         where = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
         if state.recorder is not None:
             state.recorder.bound[id(node.where)] = where
-    shown = destination.view_conditions(state, existing)
+    shown = destination.view_conditions(state, stored)
     return ConflictPlan(
         "update", arbiters, existing, excluded, assignments, where, tuple(tests.items()), shown
     )
@@ -145,6 +151,10 @@ def _infer(
             if tests:
                 conditions[index.index_id] = BoolExpr("and", tests, BOOL)
         found.append(index.index_id)
+    if table.partitioning is not None:
+        snapshot = state.catalog.snapshot
+        whole = {i.index_id for i in all_indexes(table) if is_complete(snapshot, table, i.id)}
+        found = [index_id for index_id in found if index_id in whole]
     if not found:
         if not state.any_target:
             raise no_arbiter()

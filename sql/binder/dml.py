@@ -48,6 +48,7 @@ from sql.binder.bound import (
     OutputColumn,
     ParameterRef,
     ProjectPlan,
+    Scan,
     TableScan,
     UpdatePlan,
     ValuesPlan,
@@ -103,7 +104,7 @@ def bind_insert(
     target.written.update(state.insert_columns[table.id])
     destination.note_columns(state, "a", target.written)
     alias = node.alias or destination.name
-    row = destination.item(state, target.row_columns, alias, user_alias=bool(node.alias))
+    row = destination.item(state, target.columns, alias, user_alias=bool(node.alias))
     scope.all_items = [row]  # Not visible in the source, but errors know of it.
     if event is None:
         source, given = _insert_source(state, node, columns, scope, destination)
@@ -532,7 +533,7 @@ def bind_update(
     # WHERE, RETURNING, then SET, as in PostgreSQL: of two errors the first is reported.
     state.trackers.pop()
     target = destination.target(state, writes_row=True)
-    new_row = destination.item(state, target.row_columns, item.alias, user_alias=alias is not None)
+    new_row = destination.item(state, target.columns, item.alias, user_alias=alias is not None)
     old_items = scope.items, scope.all_items
     returning, outputs = _bind_returning(
         state, node.returning, scope, [new_row, *scope.items[1:]], destination
@@ -560,10 +561,13 @@ def _bind_where(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
 
 def scan_target(
     state: BindState, destination: Destination, node: TableRef
-) -> tuple[LogicalPlan, TableScan, Item]:
+) -> tuple[LogicalPlan, Scan, Item]:
     """Return the rows of what is written, the scan whose columns they have, and their item."""
     table, alias = destination.table, node.alias
     rows: LogicalPlan
+    scan: Scan
+    if not destination.is_view:
+        destination.only = node.only
     if stands_for_view(table) and not state.any_target:
         # Writing a view does not take the privilege to read it.
         owner, state.view_owner = state.view_owner, SUPERUSER_ID
@@ -571,7 +575,7 @@ def scan_target(
         state.view_owner = owner
         scan = TableScan(table, rows.columns, item.alias)
     else:
-        scan, item = scan_table(state, table, alias, privilege="")
+        scan, item = scan_table(state, table, alias, privilege="", whole=not destination.only)
         rows = scan
     if state.recorder is not None:
         state.recorder.relations[id(node)] = destination.relation_id

@@ -9,10 +9,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from sql.ast.query import Values
 from sql.binder.assignments import bind_assignments
 from sql.binder.bound import (
+    Const,
     DeletePlan,
+    FilterPlan,
     InsertPlan,
     JoinPlan,
     LogicalPlan,
@@ -41,10 +45,11 @@ from sql.binder.view_target import find_destination
 from sql.catalog.descriptor import Table, View, is_materialized
 from sql.catalog.triggers import is_active
 from sql.errors import DuplicateAlias, FeatureNotSupported, SqlSyntaxError
+from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
     from sql.ast.query import Insert, Merge, MergeWhen
-    from sql.binder.bound import TableScan, TargetTable
+    from sql.binder.bound import Scan, TargetTable
     from sql.binder.scope import Item
     from sql.binder.view_target import Destination
 
@@ -57,7 +62,7 @@ class _Target:
     __slots__ = ("both", "destination", "scan", "source", "table")
 
     def __init__(
-        self, destination: Destination, scan: TableScan, table: TargetTable, *, source: list[Item]
+        self, destination: Destination, scan: Scan, table: TargetTable, *, source: list[Item]
     ) -> None:
         self.destination = destination
         self.scan = scan
@@ -96,7 +101,12 @@ def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuer
     for action in dict.fromkeys(clause.action for clause in node.clauses):
         if action in _LETTERS:
             destination.require(state, _LETTERS[action])
-    _, scan, item = scan_target(state, destination, node.table)
+    # A partitioned table has no rows of its own, but ONLY does not keep rows from being routed.
+    is_empty = node.table.only and destination.table.partitioning is not None
+    named = replace(node.table, only=False) if is_empty else node.table
+    rows, scan, item = scan_target(state, destination, named)
+    if is_empty:
+        rows = FilterPlan(rows, Const(False, BOOL))  # noqa: FBT003
     scope.all_items.append(item)
     source = bind_from(state, (node.source,), scope)
     sources = scope.items
@@ -111,7 +121,7 @@ def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuer
     if state.recorder is not None:
         state.recorder.bound[id(node.condition)] = condition
     kind = "inner" if all(clause.is_matched for clause in node.clauses) else "left"
-    joined = JoinPlan(kind, source, scan, condition)  # type: ignore[arg-type]
+    joined = JoinPlan(kind, source, rows, condition)  # type: ignore[arg-type]
     table = destination.target(state, writes_row=True)
     target = _Target(destination, scan, table, source=sources)
     target.both = scope.items

@@ -361,7 +361,7 @@ def _check_with(definitions: tuple[CteDefinition, ...], action: DmlStatement) ->
 def _returned_row(plan: WritePlan) -> list[int]:
     """Return the ids under which RETURNING knows the table's columns."""
     columns = plan.scan.columns if isinstance(plan, DeletePlan) else plan.target.row_columns
-    return [column.id for column in columns]
+    return [column.id for column in columns[: len(plan.target.row_columns)]]
 
 
 def _note_columns(state: BindState, plan: WritePlan) -> None:
@@ -371,7 +371,8 @@ def _note_columns(state: BindState, plan: WritePlan) -> None:
     read = {position for position, column in enumerate(_returned_row(plan)) if column in used}
     if isinstance(plan, UpdatePlan):
         used = columns_used(condition, *(value for _, value in plan.assignments))
-        read.update(p for p, column in enumerate(plan.scan.columns) if column.id in used)
+        own = plan.scan.columns[: len(plan.target.row_columns)]
+        read.update(position for position, column in enumerate(own) if column.id in used)
     state.view_columns.setdefault((table_id, "r"), set()).update(read)
     letter = "w" if isinstance(plan, UpdatePlan) else "a"
     state.view_columns.setdefault((table_id, letter), set()).update(plan.target.written)
@@ -383,6 +384,11 @@ def _returning(action: WritePlan, statement: WritePlan) -> WritePlan:
     # Columns that are younger than the rule have no entry.
     values: dict[int, BoundExpr] = {row[c.position]: Const(None, c.type) for c in columns}
     values.update(zip(list(values), action.returning, strict=False))
+    if statement.target.origin is not None:
+        origin = statement.target.origin
+        if isinstance(statement, DeletePlan):
+            origin = statement.scan.columns[len(row)]
+        values[origin.id] = Const(statement.target.table.id, origin.type)
     returning = tuple(with_values(each, values) for each in statement.returning)
     joined = {column.id for column in statement.input.columns}
     if isinstance(action, InsertPlan) and joined & columns_used(*returning):

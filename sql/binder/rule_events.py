@@ -124,12 +124,12 @@ def event_of(plan: WritePlan, *, is_row_named: bool) -> BoundItems:
     """
     if isinstance(plan, InsertPlan):
         return BoundItems(plan.input, [_new_item(plan.target, plan.values)])
-    old = [var_of(column, "old") for column in plan.scan.columns]
+    old = [var_of(column, "old") for column in plan.scan.columns[: len(plan.target.row_columns)]]
     items = [_row_item(plan.target.table, "old", old)]
     if isinstance(plan, UpdatePlan):
         assigned = dict(plan.assignments)
         items.append(_new_item(plan.target, [assigned.get(p, v) for p, v in enumerate(old)]))
-    if is_row_named or not columns_used(plan.condition).isdisjoint(v.id for v in old):
+    if is_row_named or not columns_used(plan.condition).isdisjoint(c.id for c in plan.scan.columns):
         return BoundItems(plan.input, items)
     return BoundItems(_without_target(plan.input), items)
 

@@ -57,6 +57,7 @@ class Item:
         "lateral_only",
         "names",
         "nullable",
+        "origin",
         "relation_id",
         "relation_visible",
         "row",
@@ -89,6 +90,8 @@ class Item:
         self.lateral_ok = True
         self.is_join = False
         self.nullable = False
+        self.origin: BoundExpr | None = None
+        """``tableoid`` of a row that no scan gives."""
         self.whole_row_scalar = False
         self.row_type: SqlType | None = None
         """The composite type that a function returns."""
@@ -346,6 +349,8 @@ def missing_column(scope: Scope, qualifier: str, name: str, span: Span) -> Undef
 
 def system_column(item: Item, name: str, span: Span) -> BoundExpr | None:
     """Return a table's system column: only tableoid is there; the physical ones are 0A000."""
+    if name == "tableoid" and item.origin is not None:
+        return located(item.origin, span)
     if item.scan is None:
         is_system_table = 0 < item.relation_id < FIRST_USER_ID
         return (

@@ -26,7 +26,7 @@ from sql.functions.builtin import REGISTRY
 from sql.functions.system import next_identity
 from sql.span import NO_SPAN
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import INT8, REGCLASS
+from sql.types.catalog import INT8, OID, REGCLASS
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression
@@ -39,15 +39,19 @@ if TYPE_CHECKING:
 def table_item(
     table: Table, alias: str, columns: tuple[OutputColumn, ...], *, user_alias: bool = False
 ) -> Item:
-    """Make a namespace item over columns parallel to ``table.columns``."""
+    """Make a namespace item over columns parallel to ``table.columns``; a next one is tableoid."""
     names: list[str] = []
     expressions: list[BoundExpr] = []
-    for column, output in zip(table.columns, columns, strict=True):
+    for column, output in zip(table.columns, columns, strict=False):
         if not column.hidden and not column.dropped:
             names.append(column.name)
             expressions.append(ColumnVar(output.id, output.type, output.typmod, column.name, alias))
     item = Item(alias, names, expressions, relation_id=table.id, has_user_alias=user_alias)
     item.table_name = table.name
+    if len(columns) > len(table.columns):
+        item.origin = ColumnVar(columns[len(table.columns)].id, OID, name="tableoid")
+    elif table.clustering_key:
+        item.origin = Const(table.id, OID)
     return item
 
 

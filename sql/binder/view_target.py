@@ -41,6 +41,7 @@ from sql.catalog.descriptor import (
     is_materialized,
     is_plain_table,
 )
+from sql.catalog.hierarchy import Hierarchy, has_members
 from sql.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -51,7 +52,7 @@ from sql.errors import (
 )
 from sql.functions.updatable import NOT_SINGLE, has_instead_trigger, view_obstacle
 from sql.span import NO_SPAN
-from sql.types.catalog import BOOL
+from sql.types.catalog import BOOL, OID
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -109,6 +110,15 @@ class Destination:
     layers: tuple[Layer, ...] = ()
     computed: dict[str, tuple[str, str]] = field(default_factory=dict)
     defaults: dict[int, Expression] = field(default_factory=dict)
+    only: bool = False
+    """Whether the rows of the table's partitions or heirs are left alone."""
+
+    @property
+    def is_hierarchy(self) -> bool:
+        """Whether other tables than ``table`` are written."""
+        if self.action == "insert":
+            return self.table.partitioning is not None
+        return not self.only and has_members(self.table)
 
     @property
     def name(self) -> str:
@@ -161,9 +171,14 @@ class Destination:
     def target(self, state: BindState, *, writes_row: bool) -> TargetTable:
         """Bind what goes with writing to the table, the views' check options included."""
         target = target_table(state, self.table, writes_row=writes_row)
+        if self.is_hierarchy:
+            target = replace(target, origin=state.new_column("tableoid", OID))
+        if self.is_hierarchy and self.action == "insert":
+            below = Hierarchy(state.catalog.snapshot, self.table).tables
+            state.relations.update(dict.fromkeys(below))
         if not writes_row or not any(layer.view.check_option for layer in self.layers):
             return target
-        return replace(target, view_checks=self._view_checks(state, target.row_columns))
+        return replace(target, view_checks=self._view_checks(state, target.columns))
 
     def item(
         self,
@@ -188,6 +203,7 @@ class Destination:
         innermost = self.layers[-1]
         base = table_item(self.table, innermost.alias, outputs)
         found = [Item(innermost.alias, list(innermost.names), base.expressions)]
+        found[0].origin = base.origin
         for upper, lower in zip(self.layers[-2::-1], self.layers[:0:-1], strict=True):
             _, expressions = _shown(state, lower, found[-1], upper.alias)
             found.append(Item(upper.alias, list(upper.names), expressions))
@@ -415,7 +431,7 @@ def _view_destination(state: BindState, view: View, action: str, stop_at: int) -
             state.open_views.discard(view.id)
         below = [c.name for c in relation.columns]
     elif is_plain_table(relation):
-        inner = Destination(relation, dict(relation.column_by_name), action)
+        inner = Destination(relation, dict(relation.column_by_name), action, only=source.only)
         below = [c.name for c in relation.visible_columns]
     else:
         raise not_updatable(view.name, action, NOT_SINGLE)
@@ -435,7 +451,8 @@ def _view_destination(state: BindState, view: View, action: str, stop_at: int) -
         elif shown.default is not None:
             defaults[column.position] = shown.default
     layer = Layer(view, query, alias, names)
-    return Destination(inner.table, columns, action, (layer, *inner.layers), computed, defaults)
+    layers = (layer, *inner.layers)
+    return Destination(inner.table, columns, action, layers, computed, defaults, inner.only)
 
 
 def not_updatable(name: str, action: str, detail: str) -> NotWritable:

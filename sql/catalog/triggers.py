@@ -51,6 +51,8 @@ class Trigger(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """What the FROM of a constraint trigger names."""
     comment: str = ""
     constraint_comment: str = ""
+    parent_id: int = 0
+    """Of a partition's: the trigger of its parent that it is a copy of."""
 
     @property
     def type_bits(self) -> int:

@@ -12,13 +12,12 @@ from typing import TYPE_CHECKING
 from sql.errors import CardinalityViolation
 from sql.executor.join import LoopCode, run_code
 from sql.executor.modify import ChangeNode, InsertNode, ModifyNode
-from sql.executor.node import close_generator
 from sql.executor.triggers import refuse_changed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.node import Batches, PlanNode
+    from sql.executor.node import PlanNode
     from sql.executor.target import ChangeNotes, TargetCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -51,20 +50,21 @@ class MergeNode(ModifyNode):
         actions: tuple[MergeAction, ...],
     ) -> None:
         super().__init__((), child, target, None)
-        self._match = match
+        self.match = match
         self._positions = tuple(positions)
         self._key = tuple(self._positions[p] for p in target.table.clustering_key)
-        self._actions = actions
+        self.actions = actions
+        self.presence = self._key[0]
+        """Where a row has NULL only if it has no target."""
 
-    async def run(self, context: ExecutionContext) -> Batches:
-        """Do everything; there is no RETURNING."""
+    def begin(self, context: ExecutionContext) -> ChangeNotes | None:
+        """Begin an execution."""
+        self.forget_rows(context)
+        return super().begin(context)
+
+    def forget_rows(self, context: ExecutionContext) -> None:
+        """Note that no row has come yet."""
         context.cache[self] = set(), set()
-        rows = super().run(context)
-        try:
-            async for batch in rows:
-                yield batch
-        finally:
-            close_generator(rows)
 
     async def apply(
         self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
@@ -84,16 +84,16 @@ class MergeNode(ModifyNode):
         """Decide upon every row, then act, one WHEN after the other."""
         done: list[Row] = []
         while rows:
-            chosen: list[list[Row]] = [[] for _ in self._actions]
+            chosen: list[list[Row]] = [[] for _ in self.actions]
             for row in rows:
                 number = await self._choose(row, context)
                 if number is not None:
                     chosen[number].append(row)
             rows = []
-            for action, taken in zip(self._actions, chosen, strict=True):
+            for action, taken in zip(self.actions, chosen, strict=True):
                 if isinstance(action.node, ChangeNode) and taken:
                     rows += await self._change(action.node, taken, context, changes, done)
-            for action, taken in zip(self._actions, chosen, strict=True):
+            for action, taken in zip(self.actions, chosen, strict=True):
                 if action.values is not None and action.node is not None and taken:
                     news = [await run_code(action.values, row, context) for row in taken]
                     done += await action.node.apply(news, context, changes)
@@ -101,8 +101,8 @@ class MergeNode(ModifyNode):
 
     async def _choose(self, row: Row, context: ExecutionContext) -> int | None:
         """Return the number of the WHEN that takes a row."""
-        is_matched = row[self._key[0]] is not None
-        for number, action in enumerate(self._actions):
+        is_matched = row[self.presence] is not None
+        for number, action in enumerate(self.actions):
             if action.is_matched is not is_matched:
                 continue
             if action.condition is None or await run_code(action.condition, row, context):
@@ -152,6 +152,6 @@ class MergeNode(ModifyNode):
         """Return the joined row of now: without a target if that is gone or matches no more."""
         if current is not None:
             fresh = node.renewed(row, current)
-            if await run_code(self._match, fresh, context):
+            if await run_code(self.match, fresh, context):
                 return fresh
         return node.renewed(row, (None,) * len(self._positions))

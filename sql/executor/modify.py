@@ -15,17 +15,22 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from sql.binder.conflict import no_arbiter
-from sql.errors import CardinalityViolation, ObjectNotInPrerequisiteState, SqlError
+from sql.errors import (
+    CardinalityViolation,
+    FeatureNotSupported,
+    ObjectNotInPrerequisiteState,
+    SqlError,
+)
 from sql.executor.after_queue import AFTER
 from sql.executor.exclusion import first_violation, is_excluded
 from sql.executor.join import LoopCode, run_code
-from sql.executor.node import Batches, PlanNode, RowMeter, RunningNode, chunks, close_generator
+from sql.executor.node import Batches, PlanNode, RowMeter, RunningNode, chunks
 from sql.executor.store import LockedRow, LockStrength
 from sql.executor.target import until_fault
 from sql.executor.triggers import decide, refuse_changed
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from sql.executor.target import ChangeNotes, TargetCode
     from sql.executor.triggers import TriggerCode
@@ -56,7 +61,7 @@ class ModifyNode(PlanNode):
         self.alias = ""
         self.operations: dict[str, frozenset[int]] = {}
         self.view_check: LoopCode | None = None
-        self._returning = returning
+        self.returning = returning
 
     def set_operations(self, operations: dict[str, frozenset[int]]) -> None:
         """Complete the node, at planning time."""
@@ -71,13 +76,20 @@ class ModifyNode(PlanNode):
         alias = "" if self.alias in {"", name} else f" {self.alias}"
         return f"{self.verb} on {name}{alias}"
 
+    def adopt_checks(
+        self, named: ModifyNode, adapt: Callable[[LoopCode | None], LoopCode | None]
+    ) -> None:
+        """Ask of new rows what another node does, whose table may lay them out otherwise."""
+        self.view_check = adapt(named.view_check)
+
+    def begin(self, context: ExecutionContext) -> ChangeNotes | None:
+        """Begin an execution; None if nobody cares what it writes."""
+        return self.target.begin(self.operations, context)
+
     async def run(self, context: ExecutionContext) -> Batches:
         """Do everything, then yield RETURNING's rows."""
         meter = RowMeter(context)
-        target = self.target
-        changes = None
-        if target.foreign_keys is not None or target.triggers is not None:
-            changes = target.begin(self.operations, context)
+        changes = self.begin(context)
         returned: list[Row] = []
         count = 0
         operator = self.children[0].open(context)
@@ -87,8 +99,8 @@ class ModifyNode(PlanNode):
             while rows := await operator.next_batch():
                 done = await self.apply(rows, context, changes)
                 count += len(done)
-                if self._returning is not None and done:
-                    out = await run_code(self._returning, done, context)
+                if self.returning is not None and done:
+                    out = await run_code(self.returning, done, context)
                     meter.add(out)
                     returned += out
                 await context.checkpoint()
@@ -281,6 +293,12 @@ class InsertNode(ModifyNode):
             new = await self._decide_update(existing, new, context)
             if new is None:
                 return None
+        if target.fits is not None and not target.fits(new):
+            raise FeatureNotSupported(
+                "invalid ON UPDATE specification",
+                detail="The result tuple would appear in a different partition than the original "
+                "tuple.",
+            )
         new = await run_code(target.verify, new, context)
         await target.update([existing], [new], context)
         if self.view_check is not None:
@@ -318,20 +336,19 @@ class ChangeNode(ModifyNode):
     ) -> None:
         super().__init__(layout, child, target, returning)
         self._positions = tuple(positions)
-        self._condition = condition
+        self.condition = condition
         self._strength = strength
-        self._joined = len(child.layout) > len(self._positions)
+        self.is_joined = len(child.layout) > len(self._positions)
         self._whole = self._positions == tuple(range(len(child.layout)))
 
-    async def run(self, context: ExecutionContext) -> Batches:
-        """Do everything, then yield RETURNING's rows."""
+    def begin(self, context: ExecutionContext) -> ChangeNotes | None:
+        """Begin an execution."""
+        self.forget_rows(context)
+        return self.target.begin(self.operations, context)
+
+    def forget_rows(self, context: ExecutionContext) -> None:
+        """Note that no row has come yet."""
         context.cache[self] = set()
-        rows = super().run(context)
-        try:
-            async for batch in rows:
-                yield batch
-        finally:
-            close_generator(rows)
 
     async def locked(
         self, rows: list[Row], context: ExecutionContext
@@ -347,9 +364,7 @@ class ChangeNode(ModifyNode):
                 continue
             if changed:
                 row = self.renewed(row, current)  # noqa: PLW2901
-                if self._condition is not None and not await run_code(
-                    self._condition, row, context
-                ):
+                if self.condition is not None and not await run_code(self.condition, row, context):
                     continue
             newest.append(current)
             final.append(row)
@@ -363,7 +378,7 @@ class ChangeNode(ModifyNode):
         olds, joined = [], []
         for row in rows:
             old = tuple([row[p] for p in positions])
-            if self._joined:
+            if self.is_joined:
                 identity = tuple([old[p] for p in key])
                 if identity in touched or None in identity:
                     continue
@@ -432,8 +447,8 @@ class UpdateNode(ChangeNode):
 
     def set_assignments(self, assign: LoopCode, changed: frozenset[int]) -> None:
         """Complete the node, at planning time."""
-        self._assign = assign
-        self._changed = changed
+        self.assign = assign
+        self.changed = changed
 
     async def lock(
         self, olds: list[Row], joined: list[Row], context: ExecutionContext
@@ -475,7 +490,7 @@ class UpdateNode(ChangeNode):
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Compute, verify, write."""
-        assigned, fault = await until_fault(self._assign, joined, context)
+        assigned, fault = await until_fault(self.assign, joined, context)
         if fault is not None:
             olds, joined = olds[: len(assigned)], joined[: len(assigned)]
         if self.before or self.runs_programs:
@@ -483,15 +498,15 @@ class UpdateNode(ChangeNode):
             for places, news in self.target.decided(self.before, olds, assigned, context):
                 kept, rows = [olds[at] for at in places], [joined[at] for at in places]
                 await self.target.lock_moved(kept, news, context)
-                done += await self._update(kept, news, rows, context, changes)
+                done += await self.store_rows(kept, news, rows, context, changes)
                 await context.checkpoint()
         else:
-            done = await self._update(olds, assigned, joined, context, changes)
+            done = await self.store_rows(olds, assigned, joined, context, changes)
         if fault is not None:
             raise fault
         return done
 
-    async def _update(
+    async def store_rows(
         self,
         olds: list[Row],
         assigned: list[Row],
@@ -499,6 +514,7 @@ class UpdateNode(ChangeNode):
         context: ExecutionContext,
         changes: ChangeNotes | None,
     ) -> list[Row]:
+        """Verify and write rows as assignments and triggers have left them."""
         news, fault = await self.accepted(assigned, context)
         if fault is not None:
             olds = olds[: len(news)]
@@ -506,8 +522,8 @@ class UpdateNode(ChangeNode):
         if fault is not None:
             raise fault
         if changes is not None:
-            changes.updated(olds, news, self._changed)
-        if self._returning is None:
+            changes.updated(olds, news, self.changed)
+        if self.returning is None:
             return news  # Only counted.
         return [new + row for new, row in zip(news, joined, strict=True)]
 

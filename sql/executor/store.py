@@ -319,6 +319,9 @@ class Store(Protocol):
     async def delete(self, access: TableAccess, rows: Sequence[Row]) -> None:
         """Delete rows already locked."""
 
+    async def move_out(self, access: TableAccess, rows: Sequence[Row]) -> None:
+        """Delete locked rows that go to another partition: who has read them cannot lock them."""
+
     def parents(self) -> Store:
         """Return a view for finding the parents of this statement's rows.
 

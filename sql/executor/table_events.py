@@ -40,10 +40,20 @@ _EVENT_BYTES: Final = 80
 class TableEvents:
     """Implements ``sql.executor.modify.ChangeNotes``.
 
-    ``operations`` are what the statement may do, each with the columns that it assigns.
+    ``operations`` are what the statement may do, each with the columns that it assigns. Without
+    ``captures`` somebody else fills the transition tables.
     """
 
-    __slots__ = ("_context", "_keys", "_operations", "_queue", "_table", "_triggers", "_work")
+    __slots__ = (
+        "_context",
+        "_keys",
+        "_operations",
+        "_queue",
+        "_table",
+        "_triggers",
+        "_work",
+        "captures",
+    )
 
     def __init__(
         self,
@@ -53,6 +63,7 @@ class TableEvents:
         operations: Mapping[str, frozenset[int]],
         context: ExecutionContext,
     ) -> None:
+        self.captures = True
         self._table = table
         self._triggers = triggers
         self._work = work
@@ -84,6 +95,12 @@ class TableEvents:
         """Note deleted rows."""
         self._note("DELETE", rows, ())
 
+    def moved(self, olds: Sequence[Row], news: Sequence[Row], root: Table) -> None:
+        """Note rows that have left for another partition: to triggers they are deleted."""
+        if self._keys is not None:
+            self._keys.moved(olds, news, root)
+        self._note("DELETE", olds, (), has_keys=False)
+
     async def end(self, context: ExecutionContext) -> None:
         """Queue what follows the last row."""
         entries = self._queue.entries
@@ -97,7 +114,8 @@ class TableEvents:
                 codes = [code for code in codes if code.holds(None, None, context)]
                 entries.append(partial(_fire_statement, codes, transition, transition.end_count))
 
-    def _note(self, operation: str, olds: Sequence[Row], news: Sequence[Row]) -> None:
+    def capture(self, operation: str, olds: Sequence[Row], news: Sequence[Row]) -> None:
+        """Add rows to the transition tables that some trigger reads."""
         queue, assigned = self._queue, self._operations[operation]
         transition = queue.transition(self._table.id, operation)
         codes = self._triggers.of("AFTER", "ROW", operation, assigned)
@@ -108,12 +126,22 @@ class TableEvents:
         if any(code.call.new_table for code in readers):
             queue.meter.add(news)
             transition.new_rows += self._triggers.shape.narrow_all(news)
+
+    def _note(
+        self, operation: str, olds: Sequence[Row], news: Sequence[Row], *, has_keys: bool = True
+    ) -> None:
+        if self.captures:
+            self.capture(operation, olds, news)
+        queue = self._queue
+        codes = self._triggers.of("AFTER", "ROW", operation, self._operations[operation])
         if codes:
+            transition = queue.transition(self._table.id, operation)
             events = self._row_events(codes, olds, news)
             event_bytes = _EVENT_BYTES + row_bytes(olds) + row_bytes(news)
             queue.meter.add_bytes(len(events) * event_bytes)
-            queue.entries.append(partial(self._fire_rows, events, transition, event_bytes))
-        elif self._keys is not None:
+            work = self._work if has_keys else None
+            queue.entries.append(partial(self._fire_rows, events, transition, event_bytes, work))
+        elif self._keys is not None and has_keys:
             _note_keys(self._keys, olds, news)
 
     def _row_events(
@@ -134,11 +162,12 @@ class TableEvents:
         events: list[_RowEvent],
         transition: Transition,
         event_bytes: int,
+        keys: ForeignKeyWork | None,
         context: ExecutionContext,
     ) -> None:
         deferred: DeferredChecks = context.cache[DEFERRED]
         for old, new, codes in events:
-            work = self._work
+            work = keys
             for code in codes:
                 if work is not None and code.trigger.name > _FOREIGN_KEYS_NAME:
                     await _finish_keys(work, old, new, context)

@@ -6,8 +6,9 @@ however it is changed.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from itertools import compress
 from operator import itemgetter
 from typing import TYPE_CHECKING, Protocol, cast
 
@@ -21,15 +22,15 @@ from sql.executor.node import chunks
 from sql.executor.store import TableAccess
 from sql.executor.table_events import TableEvents
 from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_changed
+from sql.functions.context import ExecutionContext
 from sql.functions.domains import check_value
+from sql.types.base import Row
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.executor.triggers import TriggerCode
-    from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
 
 
 class ChangeNotes(Protocol):
@@ -43,6 +44,9 @@ class ChangeNotes(Protocol):
 
     def deleted(self, rows: Sequence[Row]) -> None:
         """Note deleted rows."""
+
+    def moved(self, olds: Sequence[Row], news: Sequence[Row], root: Table, /) -> None:
+        """Note rows that an UPDATE of ``root`` has taken to another partition."""
 
     async def end(self, context: ExecutionContext) -> None:
         """Do what follows the last row, or leave it to the statement's queue."""
@@ -66,6 +70,10 @@ class TargetCode:
     participle: str = ""
     """What errors say is to be done to a row, where the operation does not tell."""
     exclusions: tuple[Exclusion, ...] = ()
+    fits: Callable[[Row], bool] | None = None
+    """Of a partition: whether a row is within its bounds."""
+    move: Callable[[list[Row], list[Row], ExecutionContext], Awaitable[None]] | None = None
+    """Takes rows to other partitions for a referential action, where that may do so."""
 
     @property
     def table(self) -> Table:
@@ -147,11 +155,11 @@ class TargetCode:
             if olds is None:
                 row = decide(codes, None, news[at], context)
             else:
-                row = self._decide_upon(codes, olds[at], news[at], context)
+                row = self.decide_upon(codes, olds[at], news[at], context)
             if row is not None:
                 yield (at,), [row]
 
-    def _decide_upon(
+    def decide_upon(
         self, codes: Sequence[TriggerCode], old: Row, new: Row | None, context: ExecutionContext
     ) -> Row | None:
         """Fire BEFORE triggers for a stored row, which neither they nor earlier ones may change."""
@@ -181,7 +189,7 @@ class TargetCode:
         """Delete the locked rows that BEFORE triggers agree to; returns their places."""
         places = []
         for at, row in enumerate(rows):
-            if self._decide_upon(codes, row, None, context) is not None:
+            if self.decide_upon(codes, row, None, context) is not None:
                 await context.store.delete(self.access, (row,))
                 places.append(at)
             await context.checkpoint()
@@ -249,6 +257,12 @@ class TargetCode:
         context: ExecutionContext,
         changes: ChangeNotes | None,
     ) -> None:
+        if self.move is not None and self.fits is not None:
+            stays = list(map(self.fits, news))
+            leaves = [not each for each in stays]
+            if any(leaves):
+                await self.move([*compress(olds, leaves)], [*compress(news, leaves)], context)
+                olds, news = [*compress(olds, stays)], [*compress(news, stays)]
         news, fault = await self.verified(news, context)
         if fault is not None:
             raise fault

@@ -9,22 +9,23 @@ Source: PostgreSQL docs, "Overview of Trigger Behavior".
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from operator import add, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.triggers import Trigger
-from sql.errors import SqlError, TriggeredDataChangeViolation
+from sql.errors import FeatureNotSupported, SqlError, TriggeredDataChangeViolation
 from sql.executor.join import LoopCode
 from sql.functions.programs import TriggerCall
 from sql.functions.trigger_functions import BUILT_IN_TRIGGERS
+from sql.types.base import Row
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
 
 NO_COLUMNS: Final[frozenset[int]] = frozenset()
 TRIGGER_TIMES: Final = "executor.trigger_times"
@@ -43,8 +44,8 @@ class RowShape:
         # What a trigger puts into a generated column is lost, even to the next trigger.
         places = {p: n for n, p in enumerate(visible) if table.columns[p].generated is None}
         self.is_whole = len(places) == width
-        self.narrow = _picker(visible)
-        self._merge = _picker([places.get(p, len(visible) + p) for p in range(width)])
+        self.narrow = picker(visible)
+        self._merge = picker([places.get(p, len(visible) + p) for p in range(width)])
 
     def widen(self, visible: Row, row: Row) -> Row:
         """Return a table's row with other values in its visible columns."""
@@ -59,7 +60,8 @@ class RowShape:
         return visible if self.is_whole else list(map(self._merge, map(add, visible, rows)))
 
 
-def _picker(positions: list[int]) -> Callable[[Row], Row]:
+def picker(positions: list[int]) -> Callable[[Row], Row]:
+    """Return what makes a row of some columns of another."""
     start = positions[0] if positions else 0
     end = start + len(positions)
     if positions == list(range(start, end)):
@@ -79,6 +81,8 @@ class TriggerCode:
     """Whether WHEN may be evaluated ahead of its time, and again."""
     source_columns: frozenset[int] = NO_COLUMNS
     """Like those of UPDATE OF, but its built-in function's own."""
+    fits: Callable[[Row], bool] | None = None
+    """Of a partitioned table's BEFORE INSERT trigger: what a row that it changes must satisfy."""
 
     def holds(self, old: Row | None, new: Row | None, context: ExecutionContext) -> bool:
         """Evaluate WHEN."""
@@ -144,6 +148,11 @@ class TableTriggers:
         """Whether any fires for each row."""
         return any(level == "ROW" for _, level, _ in self.codes)
 
+    def for_each_row(self) -> TableTriggers | None:
+        """Return those that fire for each row; None if there is none."""
+        codes = {kind: each for kind, each in self.codes.items() if kind[1] == "ROW"}
+        return TableTriggers(self.shape, codes) if codes else None
+
 
 def decide(
     codes: Sequence[TriggerCode], old: Row | None, new: Row | None, context: ExecutionContext
@@ -155,8 +164,18 @@ def decide(
             if result is None:
                 return None
             if new is not None:
-                new = code.shape.widen(result, new)
+                given, new = new, code.shape.widen(result, new)
+                if code.fits is not None and new != given and not code.fits(new):
+                    raise _moved_by(code.call)
     return old if new is None else new
+
+
+def _moved_by(call: TriggerCall) -> FeatureNotSupported:
+    return FeatureNotSupported(
+        "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported",
+        detail=f'Before executing trigger "{call.name}", the row was to be in partition '
+        f'"{call.schema_name}.{call.relation.name}".',
+    )
 
 
 def decide_ahead(
@@ -178,6 +197,9 @@ def decide_ahead(
             rows = _fire_ahead(code, olds and olds[: len(rows)], rows, context)
         else:
             rows = _fire_some_ahead(code, olds, list(rows), context)
+        if code.fits is not None:
+            outside = (at for at, row in enumerate(rows) if row and not code.fits(row))
+            rows = rows[: next(outside, len(rows))]
     return rows
 
 

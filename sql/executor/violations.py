@@ -14,15 +14,17 @@ from sql.errors import (
     WithCheckOptionViolation,
 )
 from sql.functions.column_rights import may_read_key, readable_columns
+from sql.functions.partition_bounds import bounds_of
+from sql.functions.partition_texts import key_name
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Callable, Collection, Iterable
 
     from sql.catalog.catalog import Catalog
-    from sql.catalog.descriptor import Check, Column, Table
+    from sql.catalog.descriptor import Column, Table
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row, SqlType
 
 FIELD_BYTES_MAX: Final = 64
 
@@ -46,17 +48,16 @@ def failing_row(
 
 
 def _texts(columns: Iterable[Column], row: Row, context: ExecutionContext | None) -> str:
+    return _listed([(column.type, row[column.position]) for column in columns], context)
+
+
+def _listed(values: Iterable[tuple[SqlType, Datum]], context: ExecutionContext | None) -> str:
     parts = []
-    for column in columns:
-        value = row[column.position]
+    for sql_type, value in values:
         if value is None:
             parts.append("null")
             continue
-        write = (
-            text_output(column.type)
-            if context is None
-            else text_output(column.type, context.format)
-        )
+        write = text_output(sql_type) if context is None else text_output(sql_type, context.format)
         text = write(value)
         raw = text.encode()
         if len(raw) > FIELD_BYTES_MAX:
@@ -77,6 +78,21 @@ def describe_key(
         for c, v in zip(columns, key, strict=True)
     ]
     return f"Key ({', '.join(c.name for c in columns)})=({', '.join(values)})"
+
+
+def no_partition(table: Table, key: Row, context: ExecutionContext) -> CheckViolation:
+    """Return the error for a key that no partition takes, shown only to who may read it."""
+    keys, detail = bounds_of(context.catalog, table).keys, ""
+    if may_read_key(context.catalog, table, [each.position for each in keys]):
+        names = ", ".join(key_name(context.catalog, each) for each in keys)
+        values = _listed(zip([each.type for each in keys], key, strict=True), context)
+        detail = f"Partition key of the failing row contains ({names}) = ({values})."
+    return CheckViolation(
+        f'no partition of relation "{table.name}" found for row',
+        detail=detail,
+        schema=context.catalog.schema_name(table.schema_id),
+        table=table.name,
+    )
 
 
 class ViewFaults:
@@ -100,15 +116,35 @@ class ViewFaults:
 class RowFaults:
     """What a table's verification function calls when a row is refused."""
 
-    __slots__ = ("_checks", "_schema", "_table", "_written")
+    __slots__ = ("_schema", "_shown", "_table", "_written")
 
     def __init__(
-        self, table: Table, schema: str, checks: dict[int, Check], written: Collection[int]
+        self,
+        table: Table,
+        schema: str,
+        written: Collection[int],
+        shown: tuple[Table, Callable[[Row], Row]] | None = None,
     ) -> None:
+        """``shown`` is the ancestor that a statement names, and what makes its rows of these."""
         self._written = written
         self._table = table
         self._schema = schema
-        self._checks = checks
+        self._shown = shown
+
+    def _detail(self, row: Row, context: Any) -> str:
+        if self._shown is None:
+            return failing_row(self._table, row, context, self._written)
+        named, convert = self._shown
+        return failing_row(named, convert(row), context, self._written)
+
+    def outside_bounds(self, row: Row, context: Any) -> NoReturn:
+        """Raise CheckViolation (23514) for a row that is not of this partition."""
+        raise CheckViolation(
+            f'new row for relation "{self._table.name}" violates partition constraint',
+            detail=self._detail(row, context),
+            schema=self._schema,
+            table=self._table.name,
+        )
 
     def not_null(self, row: Row, position: int, context: Any) -> NoReturn:
         """Raise NotNullViolation (23502)."""
@@ -116,7 +152,7 @@ class RowFaults:
         raise NotNullViolation(
             f'null value in column "{name}" of relation "{self._table.name}" '
             "violates not-null constraint",
-            detail=failing_row(self._table, row, context, self._written),
+            detail=self._detail(row, context),
             schema=self._schema,
             table=self._table.name,
             column=name,
@@ -124,10 +160,10 @@ class RowFaults:
 
     def check(self, row: Row, check_id: int, context: Any) -> NoReturn:
         """Raise CheckViolation (23514)."""
-        name = self._checks[check_id].name
+        name = next(check.name for check in self._table.checks if check.id == check_id)
         raise CheckViolation(
             f'new row for relation "{self._table.name}" violates check constraint "{name}"',
-            detail=failing_row(self._table, row, context, self._written),
+            detail=self._detail(row, context),
             schema=self._schema,
             table=self._table.name,
             constraint=name,

@@ -8,15 +8,17 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.executor.merge import MergeAction, MergeNode
 from sql.executor.modify import InsertNode, ModifyNode
+from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.triggers import NO_COLUMNS
 from sql.planner.codegen import condition_function, positions, row_function
-from sql.planner.modify import TargetCodes, change_node, runs_programs
+from sql.planner.modify import TargetCodes, change_node, hierarchy_node, runs_programs, scanned_ids
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.walk import used_columns
 
 if TYPE_CHECKING:
     from sql.executor.join import LoopCode
     from sql.executor.node import PlanNode
+    from sql.planner.written_members import MemberCodes
 
 
 def plan_merge(
@@ -24,15 +26,16 @@ def plan_merge(
 ) -> PlanNode:
     """Plan MERGE."""
     del needed, want
-    scan_ids = [c.id for c in plan.scan.columns]
-    used = {*scan_ids, *used_columns(plan.condition)}
+    scan_ids = [c.id for c in plan.scan.columns[: len(plan.target.row_columns)]]
+    used = scanned_ids(plan.scan) | used_columns(plan.condition)
     for clause in plan.clauses:
         used |= used_columns(clause.condition) | _used_by(clause.change)
     produced = {c.id for c in plan.input.columns}
     child = planner.sealed(planner.plan(plan.input, [], used & produced, NOTHING))
     codes = TargetCodes(planner.catalog)
     at = {column: number for number, column in enumerate(child.layout)}
-    actions = tuple(_action(planner, clause, codes, child) for clause in plan.clauses)
+    members = None if plan.target.origin is None else codes.members(plan.target)
+    actions = tuple(_action(planner, clause, codes, child, members) for clause in plan.clauses)
     node = MergeNode(
         child,
         codes.of(plan.target),
@@ -47,6 +50,11 @@ def plan_merge(
     planner.nodes += (node, child)
     node.total_cost, node.startup_cost = child.total_cost, child.startup_cost
     node.width = child.width
+    if members is not None and isinstance(plan.scan, b.HierarchyScan):
+        node.presence = at[plan.scan.origin.id]
+        whole = hierarchy_node(planner, node, plan.scan, members)
+        whole.runs_programs = node.runs_programs
+        return planner.finish(whole, conditions)
     return planner.finish(node, conditions)
 
 
@@ -77,7 +85,11 @@ def _test(planner: Planner, condition: Any, child: PlanNode) -> LoopCode:
 
 
 def _action(
-    planner: Planner, clause: b.MergeClause, codes: TargetCodes, child: PlanNode
+    planner: Planner,
+    clause: b.MergeClause,
+    codes: TargetCodes,
+    child: PlanNode,
+    members: MemberCodes | None,
 ) -> MergeAction:
     condition = None if clause.condition is None else _test(planner, clause.condition, child)
     change = clause.change
@@ -89,9 +101,13 @@ def _action(
     null = b.Const(None, change.target.row_columns[0].type)
     values = [null if v is None else v for v in change.values]
     columns = positions(child.layout, "row")
+    target = codes.of(change.target)
+    insert = InsertNode((), child, target, None, None)
+    if members is not None:
+        insert = RoutedInsertNode((), child, target, None, None, members=members)
     return MergeAction(
         clause.is_matched,
         condition,
-        InsertNode((), child, codes.of(change.target), None, None),
+        insert,
         code(row_function(values, columns, planner.plan_subquery)),
     )

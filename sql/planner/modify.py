@@ -18,6 +18,7 @@ from sql.catalog.keys import key_positions
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Domain
 from sql.executor.foreign_keys import ForeignKeyWork
+from sql.executor.hierarchy_changes import HierarchyNode, RowOrigin, move_for_cascade
 from sql.executor.instead import InsteadNode
 from sql.executor.modify import (
     ChangeNode,
@@ -27,7 +28,8 @@ from sql.executor.modify import (
     ModifyNode,
     UpdateNode,
 )
-from sql.executor.scan import TableScanNode
+from sql.executor.routed_insert import RoutedInsertNode
+from sql.executor.scan import EmptyNode, TableScanNode
 from sql.executor.target import TargetCode
 from sql.executor.triggers import NO_COLUMNS
 from sql.executor.violations import RowFaults, ViewFaults
@@ -44,57 +46,93 @@ from sql.planner.codegen import (
 from sql.planner.column_use import note_handed_on
 from sql.planner.exclusion import plan_exclusions
 from sql.planner.plan import NOTHING, Planner, Want, code
+from sql.planner.routing import Routers
 from sql.planner.tables import bind_defaults, bind_target, target_access
 from sql.planner.triggers import plan_triggers
 from sql.planner.walk import used_columns
+from sql.planner.written_members import MemberCodes, changed_columns, row_faults
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
-
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
     from sql.executor.join import LoopCode
+    from sql.executor.merge import MergeNode
     from sql.executor.node import PlanNode
+    from sql.executor.routing import Router
     from sql.executor.store import LockStrength
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
 
 
 class TargetCodes:
     """Compiled targets by table id, for one plan."""
 
-    def __init__(self, catalog: Catalog) -> None:
+    def __init__(self, catalog: Catalog, *, is_update: bool = False) -> None:
         self._catalog = catalog
+        self._is_update = is_update
+        self._routers = Routers(catalog)
         self._known: dict[int, TargetCode] = {}
-        self._cascaded: dict[int, TargetCode] = {}
+        self._cascaded: dict[tuple[int, int], TargetCode] = {}
 
     def of(self, target: b.TargetTable) -> TargetCode:
         """Return the code of a bound target."""
         known = self._known.get(target.table.id)
         if known is None:
-            known = self._known[target.table.id] = self._compiled(target)
+            faults = row_faults(target, self._catalog)
+            known = self._compiled(target, faults, is_update=self._is_update)
+            self._known[target.table.id] = known
         return known
 
-    def of_table(self, table: Table) -> TargetCode:
-        """Return the code of a table that a cascade writes."""
-        known = self._cascaded.get(table.id)
+    def members(self, named: b.TargetTable) -> MemberCodes:
+        """Return the code of the tables that have the rows of a hierarchy."""
+        compile_member = partial(self._compiled, is_routed=True)
+        return MemberCodes(named, self._catalog, self._routers, compile_member)
+
+    def of_table(self, table: Table, root: Table | None = None) -> TargetCode:
+        """Return the code of a table that a cascade writes; rows may move within ``root``."""
+        root, catalog = root or table, self._catalog
+        known = self._cascaded.get((table.id, root.id))
         if known is None:
             # Not the statement's own: that of a DELETE verifies nothing.
-            target = bind_target(table, self._catalog, table.owner)
-            known = self._cascaded[table.id] = replace(
-                self._compiled(target),
-                has_routines=_has_routines(table, self._catalog),
+            target = bind_target(table, catalog, table.owner)
+            known = self._cascaded[table.id, root.id] = replace(
+                self._compiled(target, row_faults(target, catalog), is_update=True),
+                has_routines=_has_routines(table, catalog),
                 with_generated=partial(changed_columns, target),
+                move=None if root.id == table.id else partial(self._move, table, root),
             )
         return known
 
-    def _compiled(self, target: b.TargetTable) -> TargetCode:
+    async def _move(
+        self, table: Table, root: Table, olds: list[Row], news: list[Row], context: ExecutionContext
+    ) -> None:
+        named = bind_target(root, self._catalog)
+        target = replace(self._compiled(named, row_faults(named, self._catalog)), triggers=None)
+        goal = RoutedInsertNode((), EmptyNode(()), target, None, None, members=self.members(named))
+        await move_for_cascade(goal, table.id, olds, news, context)
+
+    def _compiled(
+        self,
+        target: b.TargetTable,
+        faults: RowFaults,
+        *,
+        is_update: bool = False,
+        is_routed: bool = False,
+    ) -> TargetCode:
         table, catalog = target.table, self._catalog
         access = target_access(target)
+        router = self._routers.of(table, faults) if table.is_partition else None
+        fits = None if router is None else router.fits
+        triggers = plan_triggers(table, catalog, fits) if table.triggers else None
+        if is_routed and (triggers is None or not triggers.of("BEFORE", "ROW", "INSERT")):
+            router = None  # Nothing changes a row once it has found its place.
         return TargetCode(
             access,
-            code(verify_function(target, catalog)),
+            code(verify_function(target, faults, router, is_update=is_update)),
             ForeignKeyWork.of(table, catalog, self),
-            plan_triggers(table, catalog) if table.triggers else None,
+            triggers,
             exclusions=plan_exclusions(access, catalog),
+            fits=fits,
         )
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
@@ -109,40 +147,59 @@ def _has_routines(table: Table, catalog: Catalog) -> bool:
     return any(isinstance(each, Routine | UserOperator | Domain) for each in needed)
 
 
-def verify_function(target: b.TargetTable, catalog: Catalog) -> Compiled:
-    """Compile ``verify(r, context) -> row`` of a table."""
+def verify_function(
+    target: b.TargetTable, faults: RowFaults, router: Router | None, *, is_update: bool
+) -> Compiled:
+    """Compile ``verify(r, context) -> row`` of a table; ``router`` knows a partition's bounds.
+
+    As in PostgreSQL, an UPDATE tests them before the constraints, an INSERT after.
+    """
     writer = Writer(None, columns=positions([c.id for c in target.row_columns]))
-    _write_verify(writer, target, catalog)
+    _write_generated(writer, target)
+    _write_bounds(writer, router if is_update else None)
+    _write_constraints(writer, target, faults)
+    _write_bounds(writer, None if is_update else router)
     writer.line("return r")
     return seal(writer, "verify(r, context)")
 
 
-def verify_rows_function(target: b.TargetTable, catalog: Catalog) -> Compiled:
+def verify_rows_function(
+    target: b.TargetTable, catalog: Catalog, router: Router | None = None
+) -> Compiled:
     """Compile ``verify(rows, context) -> rows``, the same for many."""
     writer = Writer(None, columns=positions([c.id for c in target.row_columns]))
     writer.line("out = rows")
     if target.generated:
         writer.line("out = []")
     with writer.block("for r in rows:"):
-        _write_verify(writer, target, catalog)
+        _write_generated(writer, target)
+        _write_constraints(writer, target, row_faults(target, catalog))
+        _write_bounds(writer, router)
         if target.generated:
             writer.line("out.append(r)")
     writer.line("return out")
     return seal(writer, "verify(rows, context)")
 
 
-def _write_verify(writer: Writer, target: b.TargetTable, catalog: Catalog) -> None:
-    """Write what completes and checks the row ``r``."""
+def _write_generated(writer: Writer, target: b.TargetTable) -> None:
+    """Write what completes the row ``r``."""
     table = target.table
-    checks = {check.id: check for check in table.checks}
-    faults = RowFaults(table, catalog.schema_name(table.schema_id), checks, target.written)
     if target.generated:
         made = {position: writer.emit(expression).code for position, expression in target.generated}
         items = [made.get(p, f"r[{p:d}]") for p in range(len(table.columns))]
         writer.line(f"r = ({', '.join(items)},)")
         writer.forget_columns()
+
+
+def _write_bounds(writer: Writer, router: Router | None) -> None:
+    if router is not None:
+        fits, refuse = writer.constant(router.fits), writer.constant(router.refuse)
+        writer.line(f"if not {fits}(r): {refuse}(r, context)")
+
+
+def _write_constraints(writer: Writer, target: b.TargetTable, faults: RowFaults) -> None:
     not_null = writer.constant(faults.not_null)
-    for column in table.columns:
+    for column in target.table.columns:
         if column.not_null and not column.dropped and not column.hidden:
             p = column.position
             writer.line(f"if r[{p:d}] is None: {not_null}(r, {p:d}, context)")
@@ -158,7 +215,7 @@ def view_check_function(planner: Planner, target: b.TargetTable) -> LoopCode | N
         return None
     views = tuple(check.view for check in target.view_checks)
     faults = ViewFaults(target.table, views, target.written)
-    layout = [c.id for c in target.row_columns]
+    layout = [c.id for c in target.columns]
     writer = Writer(planner.plan_subquery, columns=positions(layout))
     fault = writer.constant(faults.outside)
     for number, check in enumerate(target.view_checks):
@@ -173,7 +230,7 @@ def plan_modify(
 ) -> PlanNode:
     """Plan a data-modifying statement."""
     del needed, want
-    codes = TargetCodes(planner.catalog)
+    codes = TargetCodes(planner.catalog, is_update=isinstance(plan, b.UpdatePlan))
     make = _insert if isinstance(plan, b.InsertPlan) else _change
     node = make(planner, plan, codes)
     node.kept = codes
@@ -198,12 +255,16 @@ def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> ModifyN
     target = codes.of(plan.target)
     returning = None
     if plan.columns:
-        returning = code(batch_function([], plan.returning, row_ids, planner.plan_subquery))
+        written = [c.id for c in plan.target.columns]
+        returning = code(batch_function([], plan.returning, written, planner.plan_subquery))
     conflict = None if plan.conflict is None else _conflict(planner, plan, plan.conflict)
     layout = [c.id for c in plan.columns]
     node: ModifyNode
     if stands_for_view(target.table):
         node = InsteadNode(layout, child, target, returning)
+    elif plan.target.origin is not None:
+        members = codes.members(plan.target)
+        node = RoutedInsertNode(layout, child, target, returning, conflict, members=members)
     else:
         node = InsertNode(layout, child, target, returning, conflict)
     operations = {"INSERT": NO_COLUMNS}
@@ -225,7 +286,7 @@ def _conflict(planner: Planner, plan: b.InsertPlan, conflict: b.ConflictPlan) ->
     if conflict.action == "nothing":
         return ConflictCode(conflict.arbiters, None, None, frozenset(), None, tests)
     layout = [c.id for c in (*conflict.existing_columns, *conflict.excluded_columns)]
-    columns = positions(layout, "row")
+    columns = positions([*layout, *_origin_ids(plan.target)], "row")
     assigned = dict(conflict.assignments)
     items = new_row(plan.target, conflict.existing_columns, assigned)
     where = None
@@ -244,19 +305,44 @@ def _conflict(planner: Planner, plan: b.InsertPlan, conflict: b.ConflictPlan) ->
 
 def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
     is_update = isinstance(plan, b.UpdatePlan)
-    scan_ids = [c.id for c in plan.scan.columns]
     assignments = dict(plan.assignments) if is_update else {}
     row_ids = {c.id for c in plan.target.row_columns}
     needed = (
-        set(scan_ids) | used_columns(tuple(assignments.values())) | used_columns(plan.condition)
+        scanned_ids(plan.scan)
+        | used_columns(tuple(assignments.values()))
+        | used_columns(plan.condition)
     )
     needed |= used_columns(plan.returning) - row_ids if is_update else used_columns(plan.returning)
     produced = {c.id for c in plan.input.columns}
     child = planner.sealed(planner.plan(plan.input, [], needed & produced, NOTHING))
     if stands_for_view(plan.target.table):
         return _instead_node(planner, plan, codes, child)
+    if isinstance(plan.scan, b.HierarchyScan):
+        named = change_node(planner, plan, codes, child)
+        return hierarchy_node(planner, named, plan.scan, codes.members(plan.target))
     note_handed_on(plan, child)
     return change_node(planner, plan, codes, child)
+
+
+def scanned_ids(scan: b.Scan) -> set[int]:
+    """Return the columns of a written table's scan that any change of its rows needs."""
+    ids = {column.id for column in scan.columns}
+    return ids - {scan.key.id} if isinstance(scan, b.HierarchyScan) else ids
+
+
+def hierarchy_node(
+    planner: Planner, named: ChangeNode | MergeNode, scan: b.HierarchyScan, members: MemberCodes
+) -> HierarchyNode:
+    """Make the node that does to all members of a hierarchy what one does to its root."""
+    child = named.children[0]
+    origin = RowOrigin(child.layout.index(scan.origin.id), child.layout.index(scan.stored.id))
+    node = HierarchyNode(named, members, origin)
+    _costs(planner, node, child)
+    return node
+
+
+def _origin_ids(target: b.TargetTable) -> list[int]:
+    return [] if target.origin is None else [target.origin.id]
 
 
 def _instead_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode) -> ModifyNode:
@@ -285,6 +371,7 @@ def _returning(planner: Planner, plan: Any, child: PlanNode) -> LoopCode | None:
     seen = set(layout)
     # Ids of the new row win over the same ids of the old one, should the binder share them.
     full = [*layout, *(c if c not in seen else -1 - n for n, c in enumerate(child.layout))]
+    full += _origin_ids(plan.target)
     return code(batch_function([], plan.returning, full, planner.plan_subquery))
 
 
@@ -292,25 +379,15 @@ def new_row(
     target: b.TargetTable, old: tuple[b.OutputColumn, ...], assignments: dict[int, Any]
 ) -> list[Any]:
     """Return the values of an updated row; generated columns are NULL until it is verified."""
+    old = old[: len(target.row_columns)]
     values = {p: b.Const(None, old[p].type) for p, _ in target.generated} | assignments
     return [values.get(p, b.ColumnVar(c.id, c.type, c.typmod)) for p, c in enumerate(old)]
-
-
-def changed_columns(target: b.TargetTable, assignments: Collection[int]) -> frozenset[int]:
-    """Return the assigned columns and those generated from them, or from what a trigger sets."""
-    assigned = {target.row_columns[position].id for position in assignments}
-    has_trigger = any(
-        each.timing == "before" and each.for_each_row and "update" in each.events
-        for each in target.table.triggers
-    )
-    generated = (p for p, e in target.generated if has_trigger or used_columns(e) & assigned)
-    return frozenset((*assignments, *generated))
 
 
 def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode) -> ChangeNode:
     """Make the node of an UPDATE or DELETE over the rows of ``child``."""
     is_update = isinstance(plan, b.UpdatePlan)
-    scan_ids = [c.id for c in plan.scan.columns]
+    scan_ids = [c.id for c in plan.scan.columns[: len(plan.target.row_columns)]]
     assignments = dict(plan.assignments) if is_update else {}
     target = codes.of(plan.target)
     columns = positions(child.layout, "row")
@@ -336,6 +413,8 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
         strength=strength,
     )
     node.alias = plan.scan.alias
+    if isinstance(plan.scan, b.HierarchyScan):
+        node.is_joined = _has_join(plan.input)
     node.set_operations({node.verb.upper(): changed})
     if isinstance(node, UpdateNode):
         items = new_row(plan.target, plan.scan.columns, assignments)
@@ -344,6 +423,12 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
         node.view_check = view_check_function(planner, plan.target)
     _costs(planner, node, child)
     return node
+
+
+def _has_join(plan: Any) -> bool:
+    while isinstance(plan, b.FilterPlan):
+        plan = plan.input
+    return not isinstance(plan, b.HierarchyScan)
 
 
 def assigned_keys(

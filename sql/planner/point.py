@@ -19,8 +19,9 @@ from sql.executor.triggers import NO_COLUMNS, decide
 from sql.functions.long_calls import TakesLong
 from sql.planner.access import Sargable, sargables
 from sql.planner.codegen import Compiled, Writer, condition_function, positions, row_function, seal
-from sql.planner.modify import assigned_keys, changed_columns, new_row, verify_function
+from sql.planner.modify import assigned_keys, new_row, verify_function
 from sql.planner.physical import PointPlan
+from sql.planner.routing import Routers
 from sql.planner.spans import INT_BOUNDS
 from sql.planner.tables import table_access, target_access
 from sql.planner.triggers import plan_triggers
@@ -33,6 +34,7 @@ from sql.planner.walk import (
     used_columns,
     walk,
 )
+from sql.planner.written_members import changed_columns, row_faults
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -57,6 +59,8 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
     if has_subquery(plan) or returns_set(plan) or any(map(_is_late_constant, walk(plan))):
         return None
     if isinstance(plan, b.InsertPlan | b.UpdatePlan) and plan.target.view_checks:
+        return None
+    if isinstance(plan, b.InsertPlan) and plan.target.origin is not None:
         return None
     if not isinstance(plan, b.ProjectPlan) and _needs_operators(plan, catalog):
         return None
@@ -230,15 +234,18 @@ def _row_maker(
     changed: frozenset[int],
 ) -> Compiled:
     """Compile assignment, triggers and verification; an INSERT has no ``layout`` of an old row."""
-    verify = verify_function(target, catalog)
+    faults = row_faults(target, catalog)
+    router = Routers(catalog).of(target.table, faults) if target.table.is_partition else None
+    verify = verify_function(target, faults, router, is_update=bool(layout))
     writer = Writer(None, columns=positions(layout, "row"))
     display = writer.emit_tuple(expressions)
-    triggers = plan_triggers(target.table, catalog)
+    triggers = plan_triggers(target.table, catalog, None if router is None else router.fits)
     operation = "UPDATE" if layout else "INSERT"
     if triggers is not None and (codes := triggers.of("BEFORE", "ROW", operation, changed)):
         display = f"{writer.constant(_firing(target.table, codes))}(row, {display}, context)"
     trivial = (
-        not target.generated
+        router is None
+        and not target.generated
         and not target.checks
         and not any(c.not_null and not c.dropped and not c.hidden for c in target.table.columns)
     )

@@ -23,13 +23,21 @@ from sql.planner.plan import code
 from sql.planner.walk import called_functions
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sql.catalog.catalog import Catalog
     from sql.catalog.triggers import Trigger
     from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
 
 
-def plan_triggers(table: Table, catalog: Catalog) -> TableTriggers | None:
-    """Return the triggers of a table, or of the view that it stands for; None if none fires."""
+def plan_triggers(
+    table: Table, catalog: Catalog, fits: Callable[[Row], bool] | None = None
+) -> TableTriggers | None:
+    """Return the triggers of a table, or of the view that it stands for; None if none fires.
+
+    ``fits`` tells whether a row is within a partition's bounds.
+    """
     active = [each for each in table.triggers if is_active(each, is_replica=catalog.is_replica)]
     if not active:
         return None
@@ -54,8 +62,11 @@ def plan_triggers(table: Table, catalog: Catalog) -> TableTriggers | None:
                 old_table=trigger.old_table,
                 new_table=trigger.new_table,
             )
+            bounds = fits if trigger.parent_id and event == "insert" else None
             planned.codes.setdefault((call.timing, call.level, call.operation), []).append(
-                TriggerCode(trigger, call, planned.shape, condition, is_pure, source_columns(call))
+                TriggerCode(
+                    trigger, call, planned.shape, condition, is_pure, source_columns(call), bounds
+                )
             )
     return planned
 

@@ -1,0 +1,310 @@
+"""UPDATE, DELETE and MERGE of a table with partitions or heirs, and rows that change partitions.
+
+The input tells of each row which member it is in, and has it as that member stores it. Each member
+gets a node like that of a plain table, over the input's rows followed by its own columns.
+
+Source: PostgreSQL docs, "UPDATE" (Notes), "Overview of Trigger Behavior".
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from sql.catalog.keys import key_positions
+from sql.executor.after_queue import after_queue
+from sql.executor.join import LoopCode
+from sql.executor.members import HierarchyNotes, MemberCode, MemberNotes, Members
+from sql.executor.merge import MergeNode
+from sql.executor.modify import ChangeNode, DeleteNode, ModifyNode, UpdateNode
+from sql.executor.routed_insert import RoutedInsertNode
+from sql.executor.triggers import NO_COLUMNS
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sql.executor.node import PlanNode
+    from sql.executor.target import ChangeNotes
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+
+class RowOrigin(NamedTuple):
+    """Where the input has a row's ``tableoid``, and the row as it is stored."""
+
+    table_id: int
+    stored: int
+
+
+class HierarchyNode(ModifyNode):
+    """Hands each row to its member's node, which is made of ``named``, that of the named table.
+
+    RETURNING sees what ``named`` gives it, followed by ``tableoid``.
+    """
+
+    def __init__(self, named: ChangeNode | MergeNode, members: Members, origin: RowOrigin) -> None:
+        super().__init__(named.layout, named.children[0], named.target, named.returning)
+        self.verb, self.alias, self.operations = named.verb, named.alias, named.operations
+        self._named = named
+        self._members = members
+        self._origin = origin
+        self.details = named.details
+        self._nodes: dict[int, ChangeNode | MergeNode] = {}
+
+    def begin(self, context: ExecutionContext) -> HierarchyNotes:
+        """Begin an execution."""
+        context.cache[self] = set()
+        return HierarchyNotes(self.target, self.operations, context)
+
+    async def apply(
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
+    ) -> list[Row]:
+        """Change a batch, member by member."""
+        if self.verb != "Merge" or not self._members.can_tell_order:
+            return await self._apply(rows, context, changes)
+        done = []
+        for row in rows:
+            done += await self._apply([row], context, changes)
+        return done
+
+    async def _apply(
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
+    ) -> list[Row]:
+        origin, stored = self._origin
+        groups: dict[Any, list[Row]] = {}
+        for row in rows:
+            groups.setdefault(row[origin], []).append(row)
+        unmatched = groups.pop(None, None)
+        done = []
+        for table_id, group in groups.items():
+            node = self._node(table_id, context)
+            done += await node.apply([row + row[stored] for row in group], context, changes)
+            await context.checkpoint()
+        if unmatched and isinstance(self._named, MergeNode):
+            done += await self._named.apply(unmatched, context, changes)
+        return done
+
+    def _node(self, table_id: int, context: ExecutionContext) -> ChangeNode | MergeNode:
+        node = self._nodes.get(table_id)
+        if node is None:
+            node = self._nodes[table_id] = self._made(self._members.of(table_id))
+        if table_id not in context.cache[self]:
+            context.cache[self].add(table_id)
+            node.forget_rows(context)
+        return node
+
+    def _made(self, member: MemberCode) -> ChangeNode | MergeNode:
+        named = self._named
+        if isinstance(named, ChangeNode):
+            return self._change(named, member)
+        member = replace(member, target=replace(member.target, participle=named.target.participle))
+        actions = tuple(
+            replace(each, node=self._change(each.node, member))
+            if isinstance(each.node, ChangeNode)
+            else each
+            for each in named.actions
+        )
+        places = _own_places(self.children[0], member)
+        return MergeNode(self.children[0], member.target, named.match, places, actions)
+
+    def _change(self, named: ChangeNode, member: MemberCode) -> ChangeNode:
+        node: ChangeNode
+        if isinstance(named, UpdateNode):
+            node = MemberUpdate(named, member, self._members)
+        else:
+            node = MemberDelete(named, member)
+        node.set_operations(member.operations(self.operations))
+        node.runs_programs = self.runs_programs
+        node.adopt_checks(named, member.on_named)
+        return node
+
+
+def _own_places(child: PlanNode, member: MemberCode) -> range:
+    return range(len(child.layout), len(child.layout) + len(member.target.table.columns))
+
+
+class MemberChange(ChangeNode):
+    """What a member's UPDATE and DELETE share."""
+
+    def __init__(self, named: ChangeNode, member: MemberCode) -> None:
+        child = named.children[0]
+        super().__init__(
+            (),
+            child,
+            member.target,
+            named.returning,
+            positions=_own_places(child, member),
+            condition=named.condition,
+            strength="update",
+        )
+        self._named = named
+        self._member = member
+        self._width = len(child.layout)
+        self.is_joined, self._whole = named.is_joined, False
+
+    def old_row(self, joined: Row) -> Row:
+        """Return the member's part of a joined row."""
+        return joined[self._width :]
+
+    def renewed(self, joined: Row, current: Row) -> Row:
+        """Put another version of the member's row into a joined row."""
+        return self._named.renewed(joined[: self._width], self._member.to_named(current)) + current
+
+    def _notes(self, changes: ChangeNotes | None) -> MemberNotes:
+        assert isinstance(changes, HierarchyNotes)
+        return changes.of(self._member)
+
+
+class MemberDelete(MemberChange, DeleteNode):
+    """DELETE from one member."""
+
+    async def write(
+        self,
+        olds: list[Row],
+        joined: list[Row],
+        context: ExecutionContext,
+        changes: ChangeNotes | None,
+    ) -> list[Row]:
+        """Delete."""
+        done = await super().write(olds, joined, context, self._notes(changes))
+        if self.returning is None:
+            return done
+        return [(*row[: self._width], self.target.table.id) for row in done]
+
+
+class MemberUpdate(MemberChange, UpdateNode):
+    """UPDATE of one member, whose rows may leave it."""
+
+    def __init__(self, named: UpdateNode, member: MemberCode, members: Members) -> None:
+        super().__init__(named, member)
+        table, changed = member.target.table, member.changed(named.changed)
+        self.set_assignments(_own_assignment(named.assign, member, self._width), changed)
+        keys = changed & key_positions(table)
+        if not keys:
+            self._strength = "no key update"
+        elif named.keys is not None:
+            names = [named.target.table.columns[position].name for position in named.keys[0]]
+            places = tuple(table.column_by_name[name].position for name in names)
+            if keys.issubset(places):
+                self.keys = places, named.keys[1]
+        self._arrivals = None
+        if named.target.table.partitioning is not None:
+            self._arrivals = arrivals(named, members)
+
+    async def store_rows(
+        self,
+        olds: list[Row],
+        assigned: list[Row],
+        joined: list[Row],
+        context: ExecutionContext,
+        changes: ChangeNotes | None,
+    ) -> list[Row]:
+        """Verify and write; a row that is outside of its partition now goes to another one."""
+        fits = self.target.fits
+        if self._arrivals is None or fits is None or all(map(fits, assigned)):
+            return await self._keep(olds, assigned, joined, context, changes)
+        stays = list(map(fits, assigned))
+        runs = [[at] for at in range(len(olds))]
+        if not self._arrivals.members.can_tell_order:
+            runs = [[at for at, each in enumerate(stays) if each is kind] for kind in (False, True)]
+        done: dict[int, Row] = {}
+        for run in filter(None, runs):
+            write = self._keep if stays[run[0]] else self._move
+            parts = ([rows[at] for at in run] for rows in (olds, assigned, joined))
+            done.update(zip(run, await write(*parts, context, changes), strict=False))
+        return [done[at] for at in sorted(done)]
+
+    async def _keep(
+        self,
+        olds: list[Row],
+        assigned: list[Row],
+        joined: list[Row],
+        context: ExecutionContext,
+        changes: ChangeNotes | None,
+    ) -> list[Row]:
+        done = await super().store_rows(olds, assigned, joined, context, self._notes(changes))
+        if self.returning is None:
+            return done
+        table, to_named = self.target.table, self._member.to_named
+        own = len(table.columns)
+        return [(*to_named(row[:own]), *row[own : own + self._width], table.id) for row in done]
+
+    async def _move(
+        self,
+        olds: list[Row],
+        assigned: list[Row],
+        joined: list[Row],
+        context: ExecutionContext,
+        changes: ChangeNotes | None,
+    ) -> list[Row]:
+        assert self._arrivals is not None
+        done = await move_rows(self._arrivals, self._notes(changes), olds, assigned, context)
+        return [
+            (*new[:-1], *row[: self._width], new[-1])
+            for new, row in zip(done, joined, strict=False)
+        ]
+
+
+def _own_assignment(assign: LoopCode, member: MemberCode, width: int) -> LoopCode:
+    call, replaced = assign.call, member.replaced
+
+    async def awaiting(row: Row, context: ExecutionContext) -> Row:
+        return replaced(await call(row, context), row[width:])
+
+    if assign.is_async:
+        return LoopCode(awaiting, is_async=True)
+    return LoopCode(lambda row, context: replaced(call(row, context), row[width:]), is_async=False)
+
+
+def arrivals(named: ModifyNode, members: Members) -> RoutedInsertNode:
+    """Make what inserts the rows that an UPDATE moves."""
+    node = RoutedInsertNode((), named.children[0], named.target, None, None, members=members)
+    node.adopt_checks(named, lambda code: code)
+    return node
+
+
+async def move_rows(
+    goal: RoutedInsertNode,
+    source: MemberNotes,
+    olds: Sequence[Row],
+    news: Sequence[Row],
+    context: ExecutionContext,
+) -> list[Row]:
+    """Delete locked rows and insert what has become of them, as ``RoutedInsertNode.apply``.
+
+    Row triggers see a DELETE and an INSERT, and may prevent either; then there is one row at most.
+    """
+    member, whole, router = source.member, source.whole, goal.members.router
+    named = list(map(member.to_named, news))
+    for row in named:
+        if not router.fits(row):
+            router.refuse(row, context)
+    target = member.target
+    codes = target.before("DELETE", NO_COLUMNS)
+    if codes and target.decide_upon(codes, olds[0], None, context) is None:
+        return []
+    await context.store.move_out(target.access, olds)
+    source.moved(olds, news, goal.target.table)
+    whole.is_moving = True
+    done = await goal.apply(named, context, whole)
+    whole.is_moving = False
+    if whole.captures:
+        whole.moved([*map(member.to_named, olds)], [row[:-1] for row in done], goal.target.table)
+    return done
+
+
+async def move_for_cascade(
+    goal: RoutedInsertNode,
+    source_id: int,
+    olds: Sequence[Row],
+    news: Sequence[Row],
+    context: ExecutionContext,
+) -> None:
+    """Move the rows of one partition that a referential action has changed."""
+    notes = goal.begin(context)
+    source = notes.of(goal.members.of(source_id))
+    step = 1 if goal.members.can_tell_order else len(olds)
+    for at in range(0, len(olds), step):
+        await move_rows(goal, source, olds[at : at + step], news[at : at + step], context)
+    after_queue(context)
+    await notes.end(context)

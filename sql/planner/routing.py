@@ -1,0 +1,56 @@
+"""Routers planned: the keys of partitioned tables, computed from the rows of their relatives."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, cast
+
+from msgspec.structs import replace
+
+from sql.catalog.descriptor import Index, IndexKey
+from sql.executor.routing import Conversion, Division, Router, conversion
+from sql.executor.triggers import picker
+from sql.functions.partition_bounds import bounds_of
+from sql.planner.tables import table_access
+
+if TYPE_CHECKING:
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import Table
+    from sql.executor.violations import RowFaults
+
+
+class Routers:
+    """Makes the routers of one plan; they share what is compiled."""
+
+    def __init__(self, catalog: Catalog) -> None:
+        self._catalog = catalog
+        self._computed: dict[int, Conversion] = {}
+
+    def of(self, table: Table, faults: RowFaults) -> Router:
+        """Return the router for the rows of a partition, or of a partitioned table."""
+        return Router(table, self._catalog, partial(self._division, table), faults)
+
+    def _division(self, layout: Table, table_id: int) -> Division | None:
+        table = self._catalog.snapshot.table(table_id)
+        assert table is not None, table_id
+        if table.partitioning is None:
+            return None
+        keys, find = table.partitioning.keys, bounds_of(self._catalog, table).find
+        if all(key.expression is None for key in keys):
+            names = [table.columns[key.position].name for key in keys]
+            return Division(table, picker([layout.column_by_name[n].position for n in names]), find)
+        if table_id not in self._computed:
+            self._computed[table_id] = _key_function(self._catalog, table, keys)
+        compute = self._computed[table_id]
+        if table_id == layout.id:
+            return Division(table, compute, find)
+        convert = conversion(layout, table)
+        return Division(table, lambda row: compute(convert(row)), find)
+
+
+def _key_function(catalog: Catalog, table: Table, keys: tuple[IndexKey, ...]) -> Conversion:
+    """Compile keys with expressions, as those of an index are."""
+    plain = tuple(replace(key, collation="", operator_class="", chosen_class=None) for key in keys)
+    index = Index(id=0, name=table.name, index_id=0, keys=plain)
+    (maker,) = table_access(catalog, replace(table, indexes=(index,), checks=())).makers
+    return cast("Conversion", maker.make)
