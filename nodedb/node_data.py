@@ -115,6 +115,7 @@ class NodeData:
             outcome_of=None if started is None else self.metadata.refusal,
         )
         self.transactions.may_write_chunks = self._has_long_values
+        self.transactions.scatter_ids()
         self.line_clock = LineClock(clock)
         self.transactions.timestamps.follow(self.line_clock)
         ttl_seconds = config.gc_ttl_seconds

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.kv import request as r
 from nodedb.kv.copy_reads import read_changes, read_versions
 from nodedb.kv.pushdown import PushdownCache, PushdownFailed
+from nodedb.kv.row_xmins import answer_read
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, ServedGroup, wake
 from nodedb.waiter import Waiter
 
@@ -41,8 +42,7 @@ class ServedReads(ServedGroup):
         deadline = self._now() + WAIT_SECONDS_MAX
         while (writer := self.pending.writer_of(request.keys, timestamp)) is not None:
             await self._wait_for(writer, deadline)
-        read = self.group.read
-        return r.Payloads([read(key, timestamp) for key in request.keys])
+        return answer_read(self.group, request)
 
     async def _look(self, request: r.Look) -> r.Locked:
         await self._enter()

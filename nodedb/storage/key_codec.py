@@ -17,6 +17,7 @@ name and no value of a user is part of that source.
 
 import struct
 from collections.abc import Callable, Sequence
+from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -127,6 +128,7 @@ _VARYING: Final[dict[SqlType, Callable[[Any], bytes]]] = {
     catalog.BIT: text_key,
     catalog.VARBIT: text_key,
     catalog.BYTEA: bytea_key,
+    catalog.TID: lambda tid: numeric_key(Decimal(tid[0] << 16 | tid[1])),
     catalog.NUMERIC: numeric_key,
     catalog.INTERVAL: interval_key,
     catalog.JSONB: jsonb_key,

@@ -18,7 +18,8 @@ A row of a newer version is longer; what this version does not know is left out.
 without a stored form of their own go through one msgspec call.
 
 A long value may lie outside its row (``nodedb.storage.long_values``). Decoders raise
-``HasLongValues`` where such a one is wanted, so that nobody takes its reference for it.
+``HasLongValues`` where such a one is wanted, so that nobody takes its reference for it. Behind
+the values a row may have a stamp (``nodedb.storage.stamps``), which no decoder hands out.
 """
 
 import struct
@@ -31,6 +32,7 @@ import msgspec
 from msgspec.msgpack import Ext
 
 from nodedb.storage.long_values import MARK, HasLongValues
+from nodedb.storage.stamps import STAMP_CODE, STAMP_HEAD, is_stamp, unstamped
 from sql.errors import DatatypeMismatch
 from sql.types import catalog
 from sql.types.array import ArrayValue
@@ -40,17 +42,25 @@ from sql.types.record import RecordValue
 from sql.types.stored import StoredRowType
 
 
-def _refuse_reference(_code: int, _data: memoryview) -> NoReturn:
-    raise HasLongValues
+class _HasStamp(Exception):
+    """A row has to be decoded without its last element."""
+
+
+def _refuse_reference(code: int, _data: memoryview) -> NoReturn:
+    raise _HasStamp if code == STAMP_CODE else HasLongValues
 
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 # An untyped tuple keeps exactly what MessagePack says: int is int, float is float.
 _decode: Final = msgspec.msgpack.Decoder(tuple, ext_hook=_refuse_reference).decode
 _decode_many: Final = msgspec.msgpack.Decoder(list[tuple[Any, ...]]).decode
-decode_stored: Final[Callable[[bytes], Row]] = msgspec.msgpack.Decoder(tuple).decode
-"""A row as it was written: values in their stored forms, references as ``Ext``."""
+_decode_stored: Final[Callable[[bytes], Row]] = msgspec.msgpack.Decoder(tuple).decode
 encode_stored: Final[Callable[[Row], bytes]] = _encode
+
+
+def decode_stored(data: bytes) -> Row:
+    """Return a row as it was written: values in their stored forms, references as ``Ext``."""
+    return _decode_stored(unstamped(data))
 
 
 class _Conversion(NamedTuple):
@@ -60,11 +70,22 @@ class _Conversion(NamedTuple):
     from_stored: Callable[[Any], Any]
 
 
+def _stored_tid(tid: tuple[int, int]) -> tuple[int | str, int]:
+    """Write a block that is too great for a number of MessagePack as a text."""
+    return tid if tid[0] < 1 << 63 else (hex(tid[0]), tid[1])
+
+
+def _tid_of(stored: Sequence[Any]) -> tuple[int, int]:
+    block, offset = stored
+    return int(block, 16) if isinstance(block, str) else block, offset
+
+
 _CONVERSIONS: Final[dict[SqlType, _Conversion]] = {
     catalog.NUMERIC: _Conversion(str, Decimal),
     catalog.TIMETZ: _Conversion(tuple, tuple),
     catalog.INTERVAL: _Conversion(tuple, tuple),
     catalog.RECORD: _Conversion(tuple, tuple),
+    catalog.TID: _Conversion(_stored_tid, _tid_of),
     **dict.fromkeys(catalog.GEOMETRIC_TYPES, _Conversion(tuple, tuple)),
 }
 
@@ -190,12 +211,12 @@ def _batch_decoder(
         rows: Any
         try:
             rows = fast(data)
-        except (msgspec.ValidationError, HasLongValues):
-            # Rows of another version of the table, a datum in a form of its own, or a reference.
-            rows = [
-                row + filler[len(row) :] if len(row) < count else row[:count]
-                for row in _decode_many(data)
-            ]
+        except (msgspec.ValidationError, HasLongValues, _HasStamp):
+            # Rows of another version of the table, a datum in a form of its own, or an extension.
+            rows = _decode_many(data)
+            if STAMP_HEAD in data:
+                rows = [row[:-1] if is_stamp(row[-1]) else row for row in rows]
+            rows = [row + filler[len(row) :] if len(row) < count else row[:count] for row in rows]
             return _without_references(convert(rows), columns) if MARK in data else convert(rows)
         return rows if convert_rest is None else convert_rest(rows)
 
@@ -222,7 +243,10 @@ def _stored_decoder(stored_defaults: Sequence[Any]) -> Callable[[bytes], Row]:
     decode_row: Callable[[bytes], Row] = _decode
 
     def decode(data: bytes) -> Row:
-        row = decode_row(data)
+        try:
+            row = decode_row(data)
+        except _HasStamp:
+            row = decode_row(unstamped(data))
         length = len(row)
         if length == count:
             return row

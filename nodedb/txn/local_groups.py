@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.kv import request as r
+from nodedb.kv.row_xmins import answer_read
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -76,7 +77,7 @@ class LocalGroups:
             case r.Read(keys, timestamp):
                 group = self.showing(group_id, keys, timestamp)
                 if group is not None:
-                    return r.Payloads([group.read(key, timestamp) for key in keys])
+                    return answer_read(group, request)
             case r.Scan(start, end, timestamp, limit, reverse):
                 if self._is_closed(group_id, timestamp) or self._may_scan(leader, request):
                     scan = leader.group.scan

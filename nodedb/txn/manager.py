@@ -22,6 +22,7 @@ from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.prepared_rows import drop_left_over
 from nodedb.txn.routed_keys import RoutedKeys
+from nodedb.txn.row_versions import stamp_rows
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.store import StatementStore
 from nodedb.txn.timestamps import leader_has_changed
@@ -285,6 +286,9 @@ class TransactionManager(RunningTransactions):
 
         Raises OutOfMemory (53200) where there is no room for what its commit makes.
         """
+        if transaction.stamped:
+            for _ in stamp_rows(transaction):
+                await self.give_way()
         if self.router is None:
             await log_commit.encode_long_writes(self, transaction)
         else:
@@ -330,6 +334,8 @@ class TransactionManager(RunningTransactions):
         """
         transaction.is_active = False
         try:
+            if transaction.stamped:
+                list(stamp_rows(transaction))
             if transaction.writes or (transaction.part is not None and transaction.part.modes):
                 self._begin_commit(transaction)
                 if self.router is None:

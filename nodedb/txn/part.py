@@ -214,11 +214,18 @@ class Part(DistributedTransaction):
         return call
 
     async def read_at(
-        self, places: Sequence[Place], timestamp: int, interrupts: Interrupts
+        self,
+        places: Sequence[Place],
+        timestamp: int,
+        interrupts: Interrupts,
+        *,
+        wants_xmins: bool = False,
     ) -> list[bytes | None]:
         """Return payloads as of a timestamp, asking each group once."""
         by_group = keys_by_group(places)
-        requests = [(g, r.Read(tuple(keys), timestamp)) for g, keys in by_group.items()]
+        requests = [
+            (g, r.Read(tuple(keys), timestamp, wants_xmins)) for g, keys in by_group.items()
+        ]
         answers = await interruptible(self._all(requests), interrupts)
         found: dict[bytes, bytes | None] = {}
         for (group_id, request), answer in zip(requests, answers, strict=True):

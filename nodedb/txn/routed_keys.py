@@ -293,10 +293,12 @@ class RoutedKeys:
             else:
                 missing.append(place)
         if missing:
-            found.update(await self._read_at_leaders(missing))
+            found.update(await self.read_at_leaders(missing))
         return [found[key] for key, _ in places]
 
-    async def _read_at_leaders(self, places: Sequence[ShardedKey]) -> dict[bytes, bytes | None]:
+    async def read_at_leaders(
+        self, places: Sequence[ShardedKey], *, wants_xmins: bool = False
+    ) -> dict[bytes, bytes | None]:
         """Ask the groups that had the keys at this statement's timestamp."""
         routing, timestamp = self.router.routing, self.timestamp
         while True:
@@ -305,6 +307,7 @@ class RoutedKeys:
                 [(routing.group_of(key, vshard, timestamp), key) for key, vshard in places],
                 timestamp,
                 self.transaction.interrupts,
+                wants_xmins=wants_xmins,
             )
             if version == routing.version:
                 return dict(zip([key for key, _ in places], payloads, strict=True))

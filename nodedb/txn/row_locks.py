@@ -68,7 +68,9 @@ class RowLocks:
         "_versions",
         "before_command",
         "contended",
+        "renewed",
         "timestamp",
+        "xmins",
     )
 
     def __init__(
@@ -92,6 +94,9 @@ class RowLocks:
         self._transaction = transaction
         self.contended = b"", 0
         """The key whose lock has stopped a write, and the mode that is wanted."""
+        self.renewed: dict[bytes, tuple[int, bytes | None]] | None = None
+        """The newer versions that ``lock`` has handed out in place of those that were read."""
+        self.xmins: dict[bytes, int | None] | None = None
         self._reads = reads
         self.timestamp = timestamp
         self.before_command = before_command
@@ -429,7 +434,13 @@ class RowLocks:
         payload = self.newest_payload(current)
         if payload is None:
             return gone
+        self._note_renewed(current)
         return LockedRow(await self._whole(codec_of(table), payload), changed=True)
+
+    def _note_renewed(self, key: bytes) -> None:
+        if self.renewed is None:
+            self.renewed = {}
+        self.renewed[key] = self._versions.newest_version(key)
 
     def _relook(
         self, codec: TableCodec, key: bytes, row: Row, mode: int, purpose: str
@@ -463,6 +474,7 @@ class RowLocks:
         is_same_view = self._routed is None or self.before_command != COMMAND_MAX
         if timestamp <= self.timestamp and is_same_view:
             return LockedRow(row if payload is not None else None, changed=payload is None)
+        self._note_renewed(key)
         may_have_moved = self._manager.moves.known_since > self.timestamp
         if payload is None and may_have_moved and codec.table.is_partition:
             raise _moved_away()

@@ -70,6 +70,9 @@ DECISIONS_MAX: Final = 64
 
 ID_STEP: Final = 256
 """Processes whose ids differ by less number their transactions differently."""
+_FIRST_ID: Final = 3
+_FIRST_IDS: Final = 1 << 29
+_SCATTER: Final = 2_654_435_761
 _VOID_LIFE: Final = -1
 """Of transactions that may commit in no life."""
 SOLE_LEADER_TERM: Final = 1
@@ -176,6 +179,10 @@ class RunningTransactions:
     def running(self) -> list[Transaction]:
         """Return the transactions that have not ended."""
         return list(self._active.values())
+
+    def scatter_ids(self) -> None:
+        """Begin to count anywhere: an id may be kept as a row's ``xmin``, and outlive a restart."""
+        self._next_id = _FIRST_ID + self._clock.wall_us() * _SCATTER % _FIRST_IDS
 
     def begin_life(self, life: int) -> None:
         """Begin to coordinate transactions."""

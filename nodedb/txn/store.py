@@ -24,8 +24,8 @@ from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.long_writes import ChunkWrites, has_long_values, has_references
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_batches import BATCH_ROWS_MIN, TOKEN_ROWS_MAX, BatchWriter, RowChange, portions
-from nodedb.txn.row_ids import RowIds
 from nodedb.txn.row_locks import STRENGTHS
+from nodedb.txn.row_versions import RowVersions
 from nodedb.txn.table_codec import (
     IndexCodec,
     TableCodec,
@@ -57,7 +57,7 @@ if TYPE_CHECKING:
 _NO_MAKERS: Final[dict[int, Any]] = {}
 
 
-class StatementStore(RowIds):
+class StatementStore(RowVersions):
     """Rows as one statement sees them.
 
     Committed at or below ``timestamp``, or written by earlier commands.

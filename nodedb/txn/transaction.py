@@ -54,6 +54,7 @@ LARGE_KEYS: Final = 8192
 """A buffer of so many becomes a ``LargeBuffer``."""
 SORTED_AT_ONCE: Final = 4096
 """Of the undo log, for a scan that lets others run."""
+_NO_PREFIXES: Final[frozenset[bytes]] = frozenset()
 
 
 class UniqueCheck(NamedTuple):
@@ -147,6 +148,7 @@ class Transaction:
         "process_id",
         "reads",
         "snapshot",
+        "stamped",
         "started",
         "unchecked",
         "undo",
@@ -205,6 +207,8 @@ class Transaction:
         self.has_lost_locks = False
         self.has_chunks = False
         """It has written long values outside their rows."""
+        self.stamped = _NO_PREFIXES
+        """Of the tables whose rows it commits with its xid (``nodedb.txn.row_versions``)."""
         self.reads: ReadSet | None = None
         self.snapshot = 0
         self.began = began

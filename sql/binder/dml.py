@@ -63,6 +63,7 @@ from sql.binder.outputs import output_expression
 from sql.binder.scope import Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, Recorder, Tracker, var_of
 from sql.binder.subscript_target import Slot, slot_of
+from sql.binder.system_columns import by_keys, with_row_id
 from sql.binder.targets import bind_targets, note_targets
 from sql.binder.tree import location, walk
 from sql.binder.view_target import Destination, NotWritable, find_destination, stands_for_view
@@ -121,7 +122,9 @@ def bind_insert(
     hidden = [] if event is None else list(event.items)
     if conflict is not None and conflict.excluded_columns:
         hidden.append(item_over("excluded", [], ()))
+    row.is_inserted, row.may_conflict = True, conflict is not None
     returning, outputs = _bind_returning(state, node.returning, scope, [row], destination, hidden)
+    values = with_row_id(target, values, returning)
     plan: LogicalPlan = InsertPlan(target, source, values, conflict, returning, outputs)
     if definitions:
         plan = WithPlan(definitions, plan)
@@ -556,7 +559,7 @@ def _bind_where(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
     bound = coerce_to_boolean(state, bind(state, node, scope), "WHERE")
     if state.recorder is not None:
         state.recorder.bound[id(node)] = bound
-    return bound
+    return by_keys(state, bound)
 
 
 def scan_target(

@@ -73,9 +73,17 @@ from sql.binder.item_references import qualified_item, row_item, whole_row
 from sql.binder.literal import bit_const
 from sql.binder.operators import EQUALS, make_operator
 from sql.binder.row_shapes import field_named, note_field
-from sql.binder.scope import find_column, find_item, located, missing_column, system_column
+from sql.binder.scope import (
+    find_column,
+    find_item,
+    is_hidden,
+    located,
+    missing_column,
+    system_column,
+)
 from sql.binder.sorting import require_ordering
 from sql.binder.state import note_column, note_qualifier
+from sql.binder.system_columns import has_version_column, version_column
 from sql.binder.targets import expand_row_items
 from sql.binder.tree import location
 from sql.binder.variables import bind_numbered, bind_variable
@@ -208,6 +216,19 @@ def _unqualified_other(state: BindState, node: ColumnRef, scope: Scope) -> Bound
     (name,), span = node.parts, node.span
     level: Scope | None = scope
     while level is not None:
+        having = [
+            item
+            for item in level.items
+            if item.columns_visible
+            and (level.lateral_active or not item.lateral_only)
+            and has_version_column(level, item, name)
+        ]
+        if len(having) > 1:
+            raise AmbiguousColumn(f'column reference "{name}" is ambiguous', span=span)
+        if having:
+            if state.recorder is not None and not is_hidden(having[0], level, scope):
+                state.recorder.qualifiers[id(node)] = having[0].alias
+            return version_column(state, level, having[0], name, span)
         for item in level.items:
             if item.columns_visible and not item.lateral_only:
                 system = system_column(item, name, span)
@@ -227,6 +248,8 @@ def _qualified(state: BindState, parts: tuple[str, ...], span: Span, scope: Scop
     level, item = qualified_item(state, parts[:-1], span, scope, name)
     position = item.index.get(name)
     if position is None:
+        if has_version_column(level, item, name):
+            return version_column(state, level, item, name, span)
         system = system_column(item, name, span)
         if system is not None:
             return system

@@ -66,6 +66,7 @@ from sql.binder.scope import Scope, item_over
 from sql.binder.select_context import SelectContext, WindowSpec
 from sql.binder.sorting import require_equality
 from sql.binder.state import BindState, BoundQuery, note_bound, var_of
+from sql.binder.system_columns import by_keys, order_by_keys
 from sql.binder.targets import (
     SortEntry,
     TargetEntry,
@@ -141,7 +142,7 @@ def bind_select(
         condition = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
         if state.recorder is not None:
             state.recorder.bound[id(node.where)] = condition
-        plan = FilterPlan(plan, condition)
+        plan = FilterPlan(plan, by_keys(state, condition))
     having: BoundExpr | None = None
     if node.having is not None:
         scope.clause = "having"
@@ -177,6 +178,8 @@ def bind_select(
     grouped = bool(node.group_by or select.aggregates or having is not None or select.groupings)
     if node.locking:
         check_locking(node, select, grouped=grouped)
+    if order and not grouped and node.distinct_on is None:
+        order_by_keys(state, order, entries)
     if state.recorder is not None and not grouped and node.distinct_on is None:
         note_targets(state.recorder, node.targets, entries)
     if grouped:

@@ -20,7 +20,6 @@ from sql.errors import (
     AmbiguousAlias,
     AmbiguousColumn,
     DuplicateAlias,
-    FeatureNotSupported,
     InvalidColumnReference,
     SqlError,
     UndefinedColumn,
@@ -33,6 +32,7 @@ if TYPE_CHECKING:
     from sql.ast.query import Alias, LockingClause
     from sql.binder.bound import BoundExpr
     from sql.binder.select_context import SelectContext
+    from sql.catalog.descriptor import Table
     from sql.types.base import SqlType
 
 AMBIGUOUS = -1
@@ -52,9 +52,12 @@ class Item:
         "has_user_alias",
         "ids",
         "index",
+        "is_event",
+        "is_inserted",
         "is_join",
         "lateral_ok",
         "lateral_only",
+        "may_conflict",
         "names",
         "nullable",
         "origin",
@@ -65,6 +68,7 @@ class Item:
         "scan",
         "table_name",
         "whole_row_scalar",
+        "written",
     )
 
     def __init__(
@@ -93,6 +97,11 @@ class Item:
         self.origin: BoundExpr | None = None
         """``tableoid`` of a row that no scan gives."""
         self.whole_row_scalar = False
+        self.written: tuple[Table, tuple[OutputColumn, ...]] | None = None
+        """The table and all columns of a row that is written, and has no scan."""
+        self.is_inserted = self.may_conflict = False
+        self.is_event = False
+        """OLD or NEW of a rule."""
         self.row_type: SqlType | None = None
         """The composite type that a function returns."""
         self.row: tuple[list[str], list[BoundExpr]] | None = None
@@ -348,7 +357,7 @@ def missing_column(scope: Scope, qualifier: str, name: str, span: Span) -> Undef
 
 
 def system_column(item: Item, name: str, span: Span) -> BoundExpr | None:
-    """Return a table's system column: only tableoid is there; the physical ones are 0A000."""
+    """Return a table's tableoid; the other system columns: ``sql.binder.system_columns``."""
     if name == "tableoid" and item.origin is not None:
         return located(item.origin, span)
     if item.scan is None:
@@ -362,12 +371,10 @@ def system_column(item: Item, name: str, span: Span) -> BoundExpr | None:
         return ColumnVar(item.scan.origin.id, OID, name=name, qualifier=item.alias, span=span)
     if name == "tableoid":
         return Const(item.scan.table.id, OID, span=span)
-    if name in SYSTEM_COLUMNS:
-        raise FeatureNotSupported(f'system column "{name}" is not supported', span=span)
     return None
 
 
-def _is_hidden(item: Item, level: Scope, scope: Scope) -> bool:
+def is_hidden(item: Item, level: Scope, scope: Scope) -> bool:
     """Tell whether qualifying with the item's name would find another, or nothing."""
     if not item.alias or not item.relation_visible:
         return True
@@ -392,7 +399,7 @@ def qualifier_of(level: Scope, item: Item, position: int, scope: Scope) -> str:
         if len(found) != 1:
             return ""
         item = found[0]
-    return "" if _is_hidden(item, level, scope) else item.alias
+    return "" if is_hidden(item, level, scope) else item.alias
 
 
 def located(expression: BoundExpr, span: Span) -> BoundExpr:

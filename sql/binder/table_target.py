@@ -48,6 +48,7 @@ def table_item(
             expressions.append(ColumnVar(output.id, output.type, output.typmod, column.name, alias))
     item = Item(alias, names, expressions, relation_id=table.id, has_user_alias=user_alias)
     item.table_name = table.name
+    item.written = table, columns
     if len(columns) > len(table.columns):
         item.origin = ColumnVar(columns[len(table.columns)].id, OID, name="tableoid")
     elif table.clustering_key:

@@ -42,6 +42,7 @@ _NATIVE_ORDER: Final = (
     "timestamptz",
     "text",
     "xid8",
+    "tid",
     "anyenum",
     "pg_lsn",
     "inet",

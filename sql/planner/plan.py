@@ -51,6 +51,7 @@ from sql.planner.walk import (
     is_volatile,
     used_columns,
 )
+from sql.planner.xmins import reading_xmins
 from sql.types.catalog import ANY as _ANY_TYPE
 from sql.types.compare import hash_key, sort_key
 
@@ -202,9 +203,11 @@ class Planner:
                 self.plan_subquery,
                 self.non_null.get(id(stage.node), frozenset()),
             )
-            stage.node.set_stage(
-                compiled.call, is_async=compiled.is_async, filters=bool(stage.conditions)
-            )
+            call = compiled.call
+            if compiled.is_async:
+                computed = (*stage.conditions, *(stage.expressions or ()))
+                call = reading_xmins(call, computed, stage.layout)
+            stage.node.set_stage(call, is_async=compiled.is_async, filters=bool(stage.conditions))
             stage.node.sub_plans += compiled.sub_plans
             node = stage.node
             if stage.conditions and type(node) is TableScanNode and node.pushdown is None:

@@ -250,6 +250,10 @@ def tid_recv(data: bytes) -> tuple[int, int]:
 
 def tid_send(value: tuple[int, int]) -> bytes:
     """Write (block, offset)."""
+    if value[0] >> 32:
+        raise NumericValueOutOfRange(
+            "tid is out of range for the binary format", hint="Cast it to text."
+        )
     return _TID.pack(*value)
 
 

@@ -437,16 +437,17 @@ def uuid_out(value: bytes) -> str:
 
 
 def tid_in(text: str) -> tuple[int, int]:
-    """Read ``(block,offset)``."""
-    match = re.fullmatch(r"\([ \t\n]*(-?\d{1,10}),[ \t\n]*(\d{1,5})\)[ \t\n]*", text)
-    if match is None or int(match[1]) >= 1 << 32 or int(match[2]) >= 1 << 16:
+    """Read ``(block,offset)``; the block of a ``ctid`` may be far beyond 32 bits (ADR 0076)."""
+    match = re.fullmatch(r"\([ \t\n]*(-?\d{1,10}|\d{15,20000}),[ \t\n]*(\d{1,5})\)[ \t\n]*", text)
+    block = 0 if match is None else int(Decimal(match[1]))
+    if match is None or 1 << 32 <= block < 1 << 46 or int(match[2]) >= 1 << 16:
         raise invalid_syntax("tid", text)
-    return int(match[1]) % (1 << 32), int(match[2])
+    return block if block >= 0 else block % (1 << 32), int(match[2])
 
 
 def tid_out(value: tuple[int, int]) -> str:
     """Write ``(block,offset)``."""
-    return f"({value[0]},{value[1]})"
+    return f"({Decimal(value[0])},{value[1]})"
 
 
 def pg_lsn_in(text: str) -> int:

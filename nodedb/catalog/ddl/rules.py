@@ -116,6 +116,7 @@ def _event(env: DdlEnvironment, table: Table) -> tuple[BindState, BoundItems]:
     state = new_state(env.catalog, REGISTRY, ())
     old, old_item = scan_table(state, table, Alias("old"), privilege="")
     new, new_item = scan_table(state, table, Alias("new"), privilege="")
+    old_item.is_event = new_item.is_event = True
     return state, BoundItems(JoinPlan("inner", old, new, None), [old_item, new_item])
 
 

@@ -10,6 +10,8 @@ import msgspec
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from nodedb.storage.stamps import STAMP_HEAD, unstamped
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
@@ -55,7 +57,11 @@ class ArrayMaker:
         """Return an array for each of ``held``."""
         if not self._columns:
             return []
-        rows = self._decode(b"".join((_ARRAY32(_ARRAY32_TAG, count), *payloads)))
+        head, stored = _ARRAY32(_ARRAY32_TAG, count), list(payloads)
+        data = b"".join((head, *stored))
+        if STAMP_HEAD in data:
+            data = b"".join((head, *[unstamped(bytes(each)) for each in stored]))
+        rows = self._decode(data)
         return [array for column in self._columns for array in self._arrays(column, rows)]
 
     def _arrays(self, column: CopiedColumn, rows: list[Any]) -> list[Any]:

@@ -53,7 +53,6 @@ select from st;
 -- @simple (its binary form has an oid)
 select tableoid::regclass, id from st where id = 1;
 table st limit 1;
--- @differs: rows have no transaction id and no place of their own: xmin, xmax, cmin, ctid are refused
 select xmin is not null, xmax is not null, ctid is not null, cmin is not null from st where id = 1;
 select id into st2 from st where id < 3;
 select * from st2 order by id;

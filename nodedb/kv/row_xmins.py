@@ -1,0 +1,36 @@
+"""What a group answers to a request for keys: their payloads, or the ``xmin`` of their rows."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.kv import request as r
+from nodedb.kv.keys import HEADER, HEADER_BYTES
+from nodedb.kv.old_versions import replaced_version
+from nodedb.storage.stamps import xmin_of
+
+if TYPE_CHECKING:
+    from nodedb.kv.group import DataGroup
+
+
+def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
+    """Return it for the row that a key had at a timestamp, if any. SnapshotTooOld (72000)."""
+    value = group.rows.get(key)
+    if value is None:
+        group.read(key, timestamp)  # It raises where the row may have been collected.
+    elif HEADER.unpack_from(value)[0] > timestamp:
+        group.check_readable(timestamp)
+        value = replaced_version(group.history, key, timestamp)
+    if value is None or len(value) == HEADER_BYTES:
+        return None
+    return xmin_of(HEADER.unpack_from(value)[0], value[HEADER_BYTES:])
+
+
+def answer_read(group: DataGroup, request: r.Read) -> r.Payloads:
+    """Read keys that nobody can commit to at or below the timestamp any more."""
+    timestamp = request.timestamp
+    if not request.wants_xmins:
+        read = group.read
+        return r.Payloads([read(key, timestamp) for key in request.keys])
+    xmins = (xmin_at(group, key, timestamp) for key in request.keys)
+    return r.Payloads([None if xmin is None else xmin.to_bytes(4, "big") for xmin in xmins])

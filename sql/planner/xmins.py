@@ -1,0 +1,52 @@
+"""Stages that show ``xmin`` ask for those of a whole batch first: rows may be on other nodes."""
+
+from __future__ import annotations
+
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any
+
+from sql.binder import bound as b
+from sql.functions.system_columns import XMIN, of_member, read_xmins
+from sql.planner.walk import walk
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sql.executor.scan import Stage
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+
+def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int]) -> Stage:
+    """Return a stage that is awaited, with that step before it if its expressions need it."""
+    at = {column: place for place, column in enumerate(layout)}
+    getters = [
+        getter
+        for node in walk(tuple(expressions))
+        if type(node) is b.CallExpr and (getter := _arguments(node, at)) is not None
+    ]
+    if not getters:
+        return stage
+
+    async def process(rows: list[Row], context: ExecutionContext) -> Any:
+        if context.store.is_routed:
+            await read_xmins(context, (getter(row) for getter in getters for row in rows))
+        return await stage(rows, context)
+
+    return process
+
+
+def _arguments(call: b.CallExpr, at: dict[int, int]) -> Callable[[Row], Row] | None:
+    """Return what takes the table's id and the key from a row, if that has them."""
+    is_plain = call.function is XMIN
+    if not is_plain and call.function is not of_member(XMIN):
+        return None
+    places = [at.get(arg.id, -1) if type(arg) is b.ColumnVar else -1 for arg in call.args]
+    if -1 in places[is_plain:]:
+        return None
+    if not is_plain:
+        pair = itemgetter(*places)
+        return lambda row: (pair(row)[0], *(pair(row)[1] or ()))
+    table = call.args[0]
+    assert type(table) is b.Const
+    return lambda row: (table.value, *[row[place] for place in places[1:]])
