@@ -15,7 +15,7 @@ from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.ddl.relabel import UTC_ZONES
 from nodedb.context.assignment import check_stored
 from nodedb.context.roles import acting_as
-from nodedb.ddl import materialized, schema_rows
+from nodedb.ddl import materialized, referenced_rows, schema_rows
 from nodedb.ddl.lock_modes import LOCK_MODES
 from nodedb.ddl.truncate_triggers import fire_truncate
 from nodedb.execution import admission, constraints, planned, preparing
@@ -322,6 +322,11 @@ class SessionDdlEnvironment:
         """Check every row against a foreign key."""
         with self._reading_newest():
             await schema_rows.validate_foreign_key(self._session, table, foreign_key)
+
+    async def validate_unreferenced(self, table: Table, foreign_key: ForeignKey) -> None:
+        """Check that no row refers to the partition that a key is for."""
+        with self._reading_newest():
+            await referenced_rows.validate_unreferenced(self._session, table, foreign_key)
 
     async def clear_storage(self, storage_id: int) -> None:
         """Drop a storage's rows when the transaction commits."""

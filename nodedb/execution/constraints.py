@@ -14,7 +14,9 @@ from typing import TYPE_CHECKING, Final
 from nodedb.context.api import Result
 from nodedb.execution import admission
 from nodedb.txn.deferred import defer_keys, keys_to_check, waiting_check
+from sql.catalog.derived_keys import all_derived
 from sql.catalog.descriptor import Table
+from sql.catalog.partitioned_indexes import all_indexes, all_parts
 from sql.errors import InvalidSchemaName, UndefinedObject, UniqueViolation, WrongObjectType
 from sql.executor.foreign_keys import run_deferred
 
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
     from sql.ast import utility as u
     from sql.ast.query import QualifiedName
+    from sql.catalog.snapshot import CatalogSnapshot
 
 
 _KEYS_PER_SLICE: Final = 512
@@ -74,23 +77,23 @@ def _constraints_named(session: SessionContext, name: QualifiedName) -> list[tup
             entry
             for table in tables
             if table.schema_id == schema_id
-            for entry in _constraints(table, name.name)
+            for entry in _constraints(catalog.snapshot, table, name.name)
         ]
         if found:
             return found
     raise UndefinedObject(f'constraint "{name.name}" does not exist')
 
 
-def _constraints(table: Table, name: str) -> Iterator[tuple[int, bool]]:
-    """Yield (OID, is deferrable) of a table's constraints of one name."""
-    if table.primary_name and table.primary_name == name:
-        yield table.primary_id + 1, False
-    for index in table.indexes:
+def _constraints(snapshot: CatalogSnapshot, table: Table, name: str) -> Iterator[tuple[int, bool]]:
+    """Yield (OID, is deferrable) of a table's constraints of one name, and of their parts."""
+    for index in all_indexes(table):
         if index.constraint and index.name == name:
-            yield index.constraint_id, index.deferrable
+            for each in (index, *all_parts(snapshot, table, index)):
+                yield each.constraint_id, each.deferrable
     for key in table.foreign_keys:
         if key.name == name:
             yield key.id, key.deferrable
+            yield from ((each.id, each.deferrable) for _, each in all_derived(snapshot, table, key))
     for check in table.checks:
         if check.name == name:
             yield check.id, False

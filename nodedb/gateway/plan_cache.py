@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.catalog.ddl.options import WRITER_NODE
 from nodedb.gateway.asked_catalog import Answers, AskedCatalog
+from nodedb.gateway.key_relations import cascaded_relations, checked_relations
 from nodedb.gateway.placement import (
     Placement,
     checks_call_routines,
@@ -76,8 +77,6 @@ CACHED_TEXT_BYTES_MAX: Final = 512 * 1024
 PlanKey = tuple[object, ...]
 T = TypeVar("T")
 _WRITE_LETTERS: Final = frozenset("awd")
-_CHECKS_ONLY: Final = {"no action", "restrict"}
-"""Actions of a foreign key that write nothing."""
 DML_CLASSES: Final = (Select, Values, SetOperation, Insert, Update, Delete, Merge)
 
 
@@ -137,11 +136,10 @@ class PreparedPlan:
         )
         self.is_writing = bound.kind != "select" or modifying
         """Whether it writes rows, and not only locks them."""
-        relations = list(bound.relations)
-        if self.is_writing:
-            relations += _cascaded(bound, catalog)
+        cascaded = cascaded_relations(bound, catalog.snapshot) if self.is_writing else []
+        relations = [*bound.relations, *cascaded]
         self.lock_relations = tuple(dict.fromkeys(relations))
-        checked = _checked(bound, catalog, relations) if self.is_writing else set()
+        checked = checked_relations(bound, catalog.snapshot, cascaded) if self.is_writing else set()
         self.checked_relations = tuple(sorted(checked - set(relations)))
         """Tables in which foreign keys look rows up."""
 
@@ -296,43 +294,6 @@ def _writes_alone(point: PointPlan) -> bool:
     if point.kind == "update":
         return not (point.key_columns or point.changes_key)
     return bool(table.primary_name) and not any(index.unique for index in table.indexes)
-
-
-def _cascaded(bound: BoundStatement, catalog: SessionCatalog) -> list[int]:
-    """Return the tables that foreign keys' actions may write, those actions' own included."""
-    privileges = [*bound.privileges, *[entry[1:] for entry in bound.view_privileges]]
-    pending = [relation_id for relation_id, letters in privileges if set(letters) & {"w", "d"}]
-    found: dict[int, None] = {}
-    while pending:
-        table = catalog.snapshot.table(pending.pop())
-        if table is None:
-            continue
-        for child_id in table.referenced_by:
-            child = catalog.snapshot.table(child_id)
-            if child is None or child_id in found:
-                continue
-            if any(
-                key.referenced_table_id == table.id
-                and not {key.on_delete, key.on_update} <= _CHECKS_ONLY
-                for key in child.foreign_keys
-            ):
-                found[child_id] = None
-                pending.append(child_id)
-    return list(found)
-
-
-def _checked(bound: BoundStatement, catalog: SessionCatalog, relation_ids: list[int]) -> set[int]:
-    """Return the tables that the rows written refer to, or are referred to from."""
-    privileges = [*bound.privileges, *[entry[1:] for entry in bound.view_privileges]]
-    written = {relation_id for relation_id, letters in privileges if set(letters) & {"a", "w", "d"}}
-    cascaded = set(relation_ids) - set(bound.relations)
-    found: set[int] = set()
-    for relation_id in written | cascaded:
-        table = catalog.snapshot.table(relation_id)
-        if table is not None:
-            found.update(key.referenced_table_id for key in table.foreign_keys)
-            found.update(table.referenced_by)
-    return found
 
 
 def writes_or_locks(bound: BoundStatement) -> bool:

@@ -445,6 +445,7 @@ class CreateIndex(Node, frozen=True):
     where: Expression | None = None
     tablespace: str = ""
     span: Span = NO_SPAN
+    only: bool = False
 
 
 class CreateStatistics(Node, frozen=True):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Union
 
-from sql.ast.node import Node
-from sql.ast.query import Expression, OperatorName  # noqa: TC001 (decoded)
+from sql.ast.node import Node, ObjectDdl
+from sql.ast.query import Expression, OperatorName, QualifiedName  # noqa: TC001 (decoded)
 from sql.span import NO_SPAN, Span
 
 OptionValue = Union[str, int, float, bool, None]
@@ -47,3 +47,17 @@ class ExclusionConstraint(Node, frozen=True):
     deferrable: bool = False
     initially_deferred: bool = False
     span: Span = NO_SPAN
+
+
+class AttachIndex(ObjectDdl, frozen=True):
+    """``ALTER INDEX [IF EXISTS] name ATTACH PARTITION part``."""
+
+    name: QualifiedName
+    part: QualifiedName
+    if_exists: bool = False
+    span: Span = NO_SPAN
+
+    @property
+    def command(self) -> str:
+        """The command tag."""
+        return "ALTER INDEX"

@@ -36,10 +36,11 @@ def key_triggers(snapshot: CatalogSnapshot, table: Table) -> Iterator[tuple[Fore
     """Yield the triggers of the keys that refer to a table, then of its own."""
     for other in filter(None, map(snapshot.table, table.referenced_by)):
         for key in other.foreign_keys:
-            if key.referenced_table_id == table.id:
+            if key.referenced_table_id == table.id and key.acts:
                 yield from ((key, _trigger(table, other.id, key, place)) for place in (0, 1))
     for key in table.foreign_keys:
-        yield from ((key, _trigger(table, key.referenced_table_id, key, place)) for place in (2, 3))
+        places = () if key.only_acts else (2, 3)
+        yield from ((key, _trigger(table, key.referenced_table_id, key, place)) for place in places)
 
 
 def find_trigger(snapshot: CatalogSnapshot, oid: int) -> tuple[Table | View, Trigger] | None:

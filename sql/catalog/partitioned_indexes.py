@@ -50,9 +50,24 @@ def partitions_of(snapshot: CatalogSnapshot, table: Table) -> list[Table]:
     return list(filter(None, map(snapshot.table, table.child_ids))) if table.partitioning else []
 
 
+def family_of(snapshot: CatalogSnapshot, table: Table) -> Iterator[Table]:
+    """Yield a table and its partitions at any depth."""
+    yield table
+    for partition in partitions_of(snapshot, table):
+        yield from family_of(snapshot, partition)
+
+
 def attached_index(partition: Table, parent_oid: int) -> Index | None:
     """Return a partition's part of an index of its parent."""
     return next((each for each in all_indexes(partition) if each.parent_oid == parent_oid), None)
+
+
+def all_parts(snapshot: CatalogSnapshot, table: Table, index: Index) -> Iterator[Index]:
+    """Yield the parts of an index at any depth."""
+    for partition in partitions_of(snapshot, table):
+        if (part := attached_index(partition, index.id)) is not None:
+            yield part
+            yield from all_parts(snapshot, partition, part)
 
 
 def is_complete(snapshot: CatalogSnapshot, table: Table, oid: int) -> bool:

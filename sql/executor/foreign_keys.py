@@ -18,32 +18,37 @@ from __future__ import annotations
 
 import weakref
 from dataclasses import dataclass, field, replace
-from decimal import Decimal
 from functools import partial
 from itertools import chain, groupby, islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
-from sql.catalog.keys import key_positions
-from sql.errors import FeatureNotSupported, ForeignKeyViolation
+from sql.catalog.derived_keys import same_columns
+from sql.errors import ForeignKeyViolation
 from sql.executor.after_queue import AFTER
+from sql.executor.key_lookups import (
+    Constraint,
+    constraint_of,
+    in_batches,
+    parent_rows,
+    pick,
+    referencing_rows,
+)
+from sql.executor.key_partitions import Key
 from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
-from sql.executor.store import KeySpan, TableAccess
 from sql.executor.violations import describe_key
 from sql.functions.trigger_functions import are_identical
-from sql.types.compare import hash_key
-from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 
     from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import ForeignKey, Table
     from sql.executor.join import LoopCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
 DEFERRED: Final = "deferred"
-Key = tuple[Any, ...]
+_CHECKS_ONLY: Final = ("no action", "restrict")
 
 
 class CascadeTarget(Protocol):
@@ -61,51 +66,11 @@ class CascadeTarget(Protocol):
 class TargetSource(Protocol):
     """Where cascades find the compiled code of the tables they write."""
 
-    def of_table(self, table: Table) -> CascadeTarget:
-        """Return the code of a table."""
+    def of_table(self, table: Table, root: Table | None = None) -> CascadeTarget:
+        """Return the code of a table, whose rows may move within a partitioned ``root``."""
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
         """Return ``f(context) -> tuple`` of the columns' defaults."""
-
-
-@dataclass(frozen=True, slots=True)
-class Constraint:
-    """One foreign key with both of its tables."""
-
-    key: ForeignKey
-    child: Table
-    parent: Table
-    child_schema: str
-    above: tuple[Constraint, ...] = ()
-    """For a referenced partition: the key as it refers to each table that this is a part of."""
-
-    def level_of(self, root: Table) -> int:
-        """Return the place in ``above`` of the table within which rows move; 0A000 for none."""
-        for level, each in enumerate(self.above):
-            if each.parent.id == root.id:
-                return level
-        raise FeatureNotSupported(
-            "cannot move tuple across partitions when a non-root ancestor of the source partition"
-            " is directly referenced in a foreign key",
-            detail=f'A foreign key points to ancestor "{self.above[-1].parent.name}" but not the'
-            f' root ancestor "{root.name}".',
-            hint=f'Consider defining the foreign key on table "{root.name}".',
-        )
-
-    def finder(self, keys: Collection[Key]) -> Callable[[Row], Key | None]:
-        """Return what finds the one of ``keys`` that a child row has, as the parent compares."""
-        columns = self.key.columns
-        parts = [hash_key(self.parent.columns[at].type) for at in self.key.referenced_columns]
-        if not any(parts):
-            given = keys if isinstance(keys, dict) else set(keys)
-            return lambda row: key if (key := _pick(row, columns)) in given else None
-
-        def compared(key: Key) -> Key:
-            pairs = zip(parts, key, strict=True)
-            return tuple([v if part is None or v is None else part(v) for part, v in pairs])
-
-        known = {compared(key): key for key in keys}
-        return lambda row: known.get(compared(_pick(row, columns)))
 
 
 class Deferrable(Protocol):
@@ -269,8 +234,8 @@ class StatementChanges:
     new_keys: dict[int, dict[Key, None]] = field(default_factory=dict)
     old_keys: dict[int, dict[Key, Key | None]] = field(default_factory=dict)
     """By number of the incoming constraint: old key -> new key (None: deleted)."""
-    moved_keys: dict[tuple[int, int], dict[Key, Key | None]] = field(default_factory=dict)
-    """The same of rows that left for another partition, by that and the place in its ``above``."""
+    moved_keys: dict[int, tuple[Constraint, set[Key]]] = field(default_factory=dict)
+    """Those of them whose rows left for another partition, with the key that answers for that."""
 
     def inserted(self, rows: Sequence[Row]) -> None:
         """Note inserted rows."""
@@ -285,7 +250,7 @@ class StatementChanges:
                 rows = [
                     new
                     for old, new in zip(olds, news, strict=True)
-                    if _pick(old, columns) != _pick(new, columns)
+                    if pick(old, columns) != pick(new, columns)
                 ]
                 self._note_new(number, constraint.key, rows)
         for number, constraint in enumerate(self.work.incoming):
@@ -293,7 +258,7 @@ class StatementChanges:
             if changed.intersection(columns):
                 gone = self.old_keys.setdefault(number, {})
                 for old, new in zip(olds, news, strict=True):
-                    before, after = _pick(old, columns), _pick(new, columns)
+                    before, after = pick(old, columns), pick(new, columns)
                     if None not in before and not are_identical(before, after):
                         gone[before] = after
 
@@ -302,7 +267,7 @@ class StatementChanges:
         for number, constraint in enumerate(self.work.incoming):
             gone = self.old_keys.setdefault(number, {})
             for row in rows:
-                key = _pick(row, constraint.key.referenced_columns)
+                key = pick(row, constraint.key.referenced_columns)
                 if None not in key:
                     gone[key] = None
 
@@ -313,15 +278,16 @@ class StatementChanges:
         """
         for number, constraint in enumerate(self.work.incoming):
             columns = constraint.key.referenced_columns
+            gone = self.old_keys.setdefault(number, {})
             if not constraint.above:
-                gone = self.old_keys.setdefault(number, {})
-                gone.update((key, None) for row in olds if None not in (key := _pick(row, columns)))
+                gone.update((key, None) for row in olds if None not in (key := pick(row, columns)))
                 continue
-            gone = self.moved_keys.setdefault((number, constraint.level_of(root)), {})
+            _, left = self.moved_keys.setdefault(number, (constraint.within(root), set()))
             for old, new in zip(olds, news, strict=True):
-                before, after = _pick(old, columns), _pick(new, columns)
+                before, after = pick(old, columns), pick(new, columns)
                 if None not in before and not are_identical(before, after):
                     gone[before] = after
+                    left.add(before)
 
     async def end(self, context: ExecutionContext) -> None:
         """Run actions and checks, in their turn if the statement has a queue."""
@@ -334,13 +300,9 @@ class StatementChanges:
         wanted = self.new_keys.setdefault(number, {})
         columns = key.columns
         for row in rows:
-            value = _pick(row, columns)
+            value = pick(row, columns)
             if None not in value or (key.match_full and any(v is not None for v in value)):
                 wanted[value] = None
-
-
-def _pick(row: Row, columns: tuple[int, ...]) -> Key:
-    return tuple([row[c] for c in columns])
 
 
 class ForeignKeyWork:
@@ -370,23 +332,19 @@ class ForeignKeyWork:
         """Return a table's work, None when it takes part in no foreign key that is enforced."""
         if catalog.is_replica:
             return None
-        outgoing = []
-        for key in table.foreign_keys:
-            parent = catalog.snapshot.table(key.referenced_table_id)
-            if parent is not None and key.id not in table.disabled_keys:
-                outgoing.append(
-                    Constraint(key, table, parent, catalog.schema_name(table.schema_id))
-                )
-        incoming = []
-        for child_id in table.referenced_by:
-            child = catalog.snapshot.table(child_id)
-            if child is None:
-                continue
-            for key in child.foreign_keys:
-                if key.referenced_table_id == table.id and key.id not in table.disabled_keys:
-                    incoming.append(  # noqa: PERF401
-                        Constraint(key, child, table, catalog.schema_name(child.schema_id))
-                    )
+        outgoing = [
+            found
+            for key in table.foreign_keys
+            if not key.only_acts and key.id not in table.disabled_keys
+            if (found := constraint_of(catalog, table, key)) is not None
+        ]
+        incoming = [
+            found
+            for child in filter(None, map(catalog.snapshot.table, table.referenced_by))
+            for key in child.foreign_keys
+            if key.referenced_table_id == table.id and key.acts
+            if key.id not in table.disabled_keys and (found := constraint_of(catalog, child, key))
+        ]
         if not outgoing and not incoming:
             return None
         return cls(outgoing, incoming, source)
@@ -416,13 +374,17 @@ class ForeignKeyWork:
                     await context.checkpoint()
             if deleted:
                 await self._act_on(constraint, constraint.key.on_delete, deleted, context)
+            if number in changes.moved_keys and constraint.key.on_update in _CHECKS_ONLY:
+                whole, left = changes.moved_keys[number]
+                if far := {key: moved.pop(key) for key in left if key in moved}:
+                    await self._act_on(whole, whole.key.on_update, far, context)
             if moved:
                 await self._act_on(constraint, constraint.key.on_update, moved, context)
 
     async def _act_on(
         self, constraint: Constraint, action: str, keys: dict[Key, Any], context: ExecutionContext
     ) -> None:
-        if action in {"no action", "restrict"}:
+        if action in _CHECKS_ONLY:
             queue = context.cache.get(DEFERRED)
             if action == "no action" and queue is not None and queue.defers(constraint.key):
                 queue.add(_DeferredKeys(constraint, of_children=False, keys=(*keys,)), 0, context)
@@ -432,13 +394,17 @@ class ForeignKeyWork:
         columns = constraint.key.columns
         if next(iter(keys.values())) is None:
             columns = () if action == "cascade" else constraint.key.on_delete_columns or columns
-        find = partial(self._children, constraint, action, keys, columns, context)
-        await self._targets.of_table(constraint.child).cascade(find, frozenset(columns), context)
+        child = constraint.child
+        if child.partitioning is None:
+            find = partial(self._changed_rows, constraint, action, keys, columns, context)
+            await self._targets.of_table(child).cascade(find, frozenset(columns), context)
+        else:
+            await self._act_on_partitions(constraint, action, keys, columns, context)
         if action == "set default":
             # A default equal to the vanished key changed nothing above, and is missing its parent.
             await check_children(constraint, keys, context)
 
-    async def _children(
+    async def _changed_rows(
         self,
         constraint: Constraint,
         action: str,
@@ -447,27 +413,48 @@ class ForeignKeyWork:
         context: ExecutionContext,
     ) -> tuple[list[Row], list[Row]]:
         """Lock the children of keys; returns them, and what an action makes of ``columns``."""
-        rows: list[Row] = []
-        key_of = constraint.finder(keys)
-        for batch in chunks(await referencing_rows(constraint, keys, context)):
-            locked = await _lock(context, constraint.child, batch, "update")
-            rows += [row for row in locked if key_of(row)]
-            await context.checkpoint()
+        await context.store.catch_up()
+        rows = await _lock_children(constraint, keys, context)
         if not rows or not columns:
             return rows, []
+        values = await self._values(constraint.child, action, columns, context)
+        return rows, await _with_values(constraint, rows, columns, values or keys, context)
+
+    async def _act_on_partitions(
+        self,
+        constraint: Constraint,
+        action: str,
+        keys: dict[Key, Any],
+        columns: tuple[int, ...],
+        context: ExecutionContext,
+    ) -> None:
+        """Find the children in all partitions first: one that moves must not be met again."""
+        root = constraint.child
+        await context.store.catch_up()
+        found = [
+            (part, rows)
+            for part, share in constraint.by_child(context.catalog, keys)
+            if (rows := await _lock_children(part, share, context))
+        ]
+        values = await self._values(root, action, columns, context) if found and columns else ()
+        for part, rows in found:
+            own = same_columns(root, columns, part.child)
+            news = await _with_values(part, rows, own, values or keys, context) if own else []
+            target = self._targets.of_table(part.child, root)
+            await target.cascade(partial(_given, rows, news), frozenset(own), context)
+
+    async def _values(
+        self, child: Table, action: str, columns: tuple[int, ...], context: ExecutionContext
+    ) -> Key:
+        """Return what an action puts in all rows; nothing if that is each row's new key."""
+        if action == "cascade":
+            return ()
         values: Key = (None,) * len(columns)
         if action == "set default":
-            defaults = self._targets.defaults(constraint.child, columns)
+            defaults = self._targets.defaults(child, columns)
             found = defaults.call(context)
             values = await found if defaults.is_async else found
-        news: list[Row] = []
-        for batch in chunks(rows):
-            news += [
-                _replaced(row, columns, keys[key_of(row) or ()] if action == "cascade" else values)
-                for row in batch
-            ]
-            await context.checkpoint()
-        return rows, news
+        return values
 
     async def _check(self, changes: StatementChanges, context: ExecutionContext) -> None:
         queue: DeferredChecks | None = context.cache.get(DEFERRED)
@@ -482,6 +469,41 @@ class ForeignKeyWork:
                 await check_parents(constraint, keys, context, only_present=AFTER in context.cache)
 
 
+async def _lock_children(
+    constraint: Constraint, keys: Collection[Key], context: ExecutionContext
+) -> list[Row]:
+    rows: list[Row] = []
+    key_of = constraint.finder(keys)
+    for batch in chunks(await referencing_rows(constraint, keys, context)):
+        locked = await _lock(context, constraint.child, batch, "update")
+        rows += [row for row in locked if key_of(row)]
+        await context.checkpoint()
+    return rows
+
+
+async def _with_values(
+    constraint: Constraint,
+    rows: list[Row],
+    columns: tuple[int, ...],
+    values: Key | dict[Key, Any],
+    context: ExecutionContext,
+) -> list[Row]:
+    """Return child rows with other values in ``columns``: the same for all, or by their keys."""
+    news: list[Row] = []
+    key_of = constraint.finder(values if isinstance(values, dict) else ())
+    for batch in chunks(rows):
+        if isinstance(values, dict):
+            news += [_replaced(row, columns, values[key_of(row) or ()]) for row in batch]
+        else:
+            news += [_replaced(row, columns, values) for row in batch]
+        await context.checkpoint()
+    return news
+
+
+async def _given(olds: list[Row], news: list[Row]) -> tuple[list[Row], list[Row]]:
+    return olds, news
+
+
 def _replaced(row: Row, columns: tuple[int, ...], values: Key) -> Row:
     fresh = list(row)
     for column, value in zip(columns, values, strict=True):
@@ -494,13 +516,6 @@ async def _lock(
 ) -> list[Row]:
     locked = await context.store.current().lock(table, rows, strength, "wait")
     return [newest for newest, _ in locked if newest is not None]
-
-
-def _in_batches(keys: Iterable[Key]) -> Iterator[list[Key]]:
-    """Cut keys into batches, each sorted for determinism: the same locks, the same error."""
-    source = iter(keys)
-    while batch := sorted(islice(source, BATCH_ROWS), key=repr):
-        yield batch
 
 
 async def check_parents(
@@ -524,7 +539,7 @@ async def check_parents(
             "MATCH FULL does not allow mixing of null and nonnull key values.",
         )
     missing: list[Key] = []
-    for batch in _in_batches(keys):
+    for batch in in_batches(keys):
         missing += await _lock_parents(constraint, batch, context)
         if missing and not only_present:
             break
@@ -544,8 +559,9 @@ async def check_parents(
 
 async def _present(constraint: Constraint, keys: list[Key], context: ExecutionContext) -> list[Key]:
     """Return the keys that a child row still has."""
+    await context.store.catch_up()
     rows = await referencing_rows(constraint, keys, context)
-    present = {_pick(row, constraint.key.columns) for row in rows}
+    present = {pick(row, constraint.key.columns) for row in rows}
     return [key for key in keys if key in present]
 
 
@@ -553,6 +569,11 @@ async def _lock_parents(
     constraint: Constraint, keys: list[Key], context: ExecutionContext
 ) -> list[Key]:
     """Lock the parents of keys so that they stay; returns the keys that have none."""
+    if constraint.parent.partitioning is not None:
+        with_parent: set[Key] = set()
+        for part, share in constraint.by_parent(context.catalog, keys):
+            with_parent |= set(share).difference(await _lock_parents(part, list(share), context))
+        return [key for key in keys if key not in with_parent]
     missing: list[Key] = []
     while keys:
         found = await parent_rows(constraint, keys, context, for_child=True)
@@ -572,7 +593,7 @@ async def _lock_parents(
 
 def _has_other_key(constraint: Constraint, row: Row, newest: Row) -> bool:
     columns = constraint.key.referenced_columns
-    return _pick(row, columns) != _pick(newest, columns)
+    return pick(row, columns) != pick(newest, columns)
 
 
 async def check_children(
@@ -587,15 +608,11 @@ async def check_children(
     Unless ``restrict``, a key that the parent has again is no violation.
     """
     wanted: dict[Key, None] = {}
-    for batch in _in_batches(keys):
-        back = {} if restrict else await parent_rows(constraint, batch, context)
+    for batch in in_batches(keys):
+        back = {} if restrict else await _parents_anywhere(constraint, batch, context)
         wanted.update((key, None) for key in batch if key not in back)
         await context.checkpoint()
-    if not wanted:
-        return
-    rows = await referencing_rows(constraint, wanted, context)
-    if rows:
-        key = constraint.finder(wanted)(rows[0]) or _pick(rows[0], constraint.key.columns)
+    if wanted and (key := await referenced_key(constraint, wanted, context)) is not None:
         described = describe_key(constraint.parent, constraint.key.referenced_columns, key, context)
         raise _violation(
             constraint,
@@ -604,6 +621,26 @@ async def check_children(
             f'"{constraint.key.name}" on table "{constraint.child.name}"',
             f'{described} is still referenced from table "{constraint.child.name}".',
         )
+
+
+async def _parents_anywhere(
+    constraint: Constraint, keys: Collection[Key], context: ExecutionContext
+) -> dict[Key, Row]:
+    found: dict[Key, Row] = {}
+    for part, share in constraint.by_parent(context.catalog, keys):
+        found |= await parent_rows(part, share, context)
+    return found
+
+
+async def referenced_key(
+    constraint: Constraint, keys: Collection[Key], context: ExecutionContext
+) -> Key | None:
+    """Return one of the keys that a child row has."""
+    await context.store.catch_up()
+    for part, share in constraint.by_child(context.catalog, keys):
+        if rows := await referencing_rows(part, share, context):
+            return part.finder(share)(rows[0]) or pick(rows[0], part.key.columns)
+    return None
 
 
 def _violation(
@@ -616,104 +653,3 @@ def _violation(
         table=table.name,
         constraint=constraint.key.name,
     )
-
-
-def _index_columns(table: Table, index_id: int) -> tuple[int, ...]:
-    if index_id == PRIMARY_INDEX_ID:
-        return table.clustering_key
-    index = next(i for i in table.indexes if i.index_id == index_id)
-    return tuple(k.position for k in index.keys)
-
-
-def _converted(table: Table, column: int, value: Any) -> Any:
-    """Give a key the type of the other side's column where the datums differ."""
-    name = table.columns[column].type.base.name
-    if name == "numeric" and isinstance(value, int):
-        return Decimal(value)
-    if name in {"float4", "float8"} and isinstance(value, (int, Decimal)):
-        return float(value)
-    return value
-
-
-async def parent_rows(
-    constraint: Constraint,
-    keys: Sequence[Key],
-    context: ExecutionContext,
-    *,
-    for_child: bool = False,
-) -> dict[Key, Row]:
-    """Return the parent row of each key that has one, as it is now; only its keys count.
-
-    ``for_child``: as new child rows see it, which REPEATABLE READ keeps at the snapshot.
-    """
-    parent = constraint.parent
-    index_id = constraint.key.referenced_index_id
-    referenced = constraint.key.referenced_columns
-    order = [referenced.index(c) for c in _index_columns(parent, index_id)]
-    whole = [key for key in keys if None not in key]
-    looked_up = [
-        tuple([_converted(parent, referenced[at], key[at]) for at in order]) for key in whole
-    ]
-    await context.store.catch_up()
-    store = context.store.parents() if for_child else context.store.current()
-    if index_id == PRIMARY_INDEX_ID:
-        rows = await store.get_many(parent, looked_up, frozenset(key_positions(parent)))
-        return {key: row for key, row in zip(whole, rows, strict=True) if row is not None}
-    groups = await store.get_by_index(TableAccess(parent), index_id, looked_up)
-    return {key: group[0] for key, group in zip(whole, groups, strict=True) if group}
-
-
-async def referencing_rows(
-    constraint: Constraint, keys: Iterable[Key], context: ExecutionContext
-) -> list[Row]:
-    """Return the child rows with one of these keys, as they are now.
-
-    By an index if one begins with the columns.
-    """
-    child = constraint.child
-    columns = constraint.key.columns
-    wanted = keys if isinstance(keys, dict) else dict.fromkeys(keys)
-    await context.store.catch_up()
-    store = context.store.current()
-    rows: list[Row] = []
-    found, key_of = _child_index(child, columns), constraint.finder(wanted)
-    if found is None:
-        cursor = store.scan(child)
-        while batch := await cursor.next_batch():
-            rows += [row for row in batch if key_of(row)]
-            await context.checkpoint()
-        return rows
-    index_id, order = found
-    for some in _in_batches(wanted):
-        prefixes = [
-            tuple([_converted(child, columns[at], key[at]) for at in order]) for key in some
-        ]
-        if index_id == PRIMARY_INDEX_ID:
-            for prefix in prefixes:
-                cursor = store.scan(child, [KeySpan(prefix, prefix)])
-                while batch := await cursor.next_batch():
-                    rows += batch
-                    await context.checkpoint()
-        else:
-            rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
-        await context.checkpoint()
-    # An index of citext finds more than a parent of text asks for.
-    is_wider = any(is_text_like(child.columns[at].type.base) for at in columns)
-    return list(filter(key_of, rows)) if is_wider else rows
-
-
-def _child_index(child: Table, columns: tuple[int, ...]) -> tuple[int, list[int]] | None:
-    candidates = [(PRIMARY_INDEX_ID, child.clustering_key)]
-    for index in child.indexes:
-        if (
-            index.state == "public"
-            and index.is_ordered
-            and index.predicate is None
-            and not any(k.expression for k in index.keys)
-        ):
-            candidates.append((index.index_id, tuple(k.position for k in index.keys)))  # noqa: PERF401
-    for index_id, positions in candidates:
-        head = positions[: len(columns)]
-        if set(head) == set(columns) and len(head) == len(columns):
-            return index_id, [columns.index(p) for p in head]
-    return None

@@ -186,12 +186,13 @@ def _index_definition(
     if pretty and table.schema_id in context.catalog.search_path_ids():
         schema = ""
     unique = "UNIQUE " if index.unique else ""
+    only = "" if table.partitioning is None else "ONLY "
     columns = ", ".join(
         key_text(table, key, ordered=True, pretty=pretty, catalog=context.catalog)
         for key in index.keys
     )
     text = (
-        f"CREATE {unique}INDEX {quote_identifier(index.name)} ON {schema}"
+        f"CREATE {unique}INDEX {quote_identifier(index.name)} ON {only}{schema}"
         f"{quote_identifier(table.name)} USING {quote_identifier(index.method)} ({columns})"
     )
     if index.include:

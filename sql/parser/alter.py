@@ -32,6 +32,7 @@ from sql.ast.ddl import (
     SetSchema,
     ValidateConstraint,
 )
+from sql.ast.indexes import AttachIndex
 from sql.ast.query import QualifiedName
 from sql.ast.sequences import SequenceOptions
 from sql.ast.table_settings import (
@@ -100,7 +101,9 @@ class AlterParser(TableParser):
         if word == "depends" or (word == "no" and self.kinds[self.pos + 1] == "depends"):
             return self.skip_statement(f"ALTER {kind.upper()} DEPENDS ON EXTENSION", start)
         if word == "attach" and kind == "index":
-            return self.skip_statement("ALTER INDEX ATTACH PARTITION", start)
+            self.pos += 1
+            self.expect("partition")
+            return AttachIndex(name, self.parse_qualified_name(), if_exists, self.span(start))
         if kind == "sequence" and not (
             word in ("owner",)
             or (word == "set" and self.kinds[self.pos + 1] in ("logged", "unlogged"))

@@ -605,7 +605,7 @@ class TableParser(SessionParser):
         if if_not_exists or self.kinds[self.pos] != "on":
             name = self.parse_name()
         self.expect("on")
-        table = self.parse_relation().name
+        table = self.parse_relation()
         method = self.parse_name() if self.accept("using") else "btree"
         self.expect("(")
         elements = self.parse_list(self._index_element)
@@ -621,7 +621,7 @@ class TableParser(SessionParser):
         where = self.parse_expression() if self.accept("where") else None
         return CreateIndex(
             name,
-            table,
+            table.name,
             elements,
             unique,
             concurrently,
@@ -633,6 +633,7 @@ class TableParser(SessionParser):
             where,
             tablespace,
             self.span(start),
+            table.only,
         )
 
     def _index_element(self) -> IndexElement:

@@ -27,6 +27,7 @@ from nodedb.catalog.ddl.inheritance import inherited_check, whole_row_error
 from nodedb.catalog.ddl.objects import find_any, kind_of, require_owner, require_table
 from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options
 from nodedb.catalog.ddl.parents import set_parent
+from nodedb.catalog.ddl.partition_keys import refuse_altering_derived, spread_keys
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row
 from nodedb.catalog.ddl.triggers import set_firing
@@ -64,6 +65,7 @@ from sql.ast.table_settings import (
     TableSetting,
 )
 from sql.ast.triggers import SetFiring
+from sql.catalog.derived_keys import declared_key
 from sql.catalog.descriptor import (
     Check,
     Sequence,
@@ -223,6 +225,8 @@ class _Alteration:
         self.env = family.env
         self.family = family
         self._waiting: list[AlterTableAction] = []
+        self._handed_on = family.root.table
+        """The named table when its partitions last followed its keys."""
 
     @property
     def editor(self) -> TableEditor:
@@ -251,7 +255,13 @@ class _Alteration:
             await self._edit(waiting.pop(0))
             waiting = sorted((*self._waiting, *waiting), key=order)
             self._waiting.clear()
+        await self._hand_on()
+
+    async def _hand_on(self) -> None:
+        old = self._handed_on
         await self.family.store()
+        await spread_keys(self.env, old.id, old, only=self.family.only)
+        self._handed_on = self.editor.table
 
     async def _edit(self, action: AlterTableAction) -> None:
         family = self.family
@@ -335,6 +345,8 @@ class _Alteration:
             case ExclusionConstraint():
                 add_exclusion(self.editor, constraint)
             case ForeignKeyConstraint():
+                if self.editor.table.partitioning is not None:
+                    await self._hand_on()  # It may refer to a key that this statement adds.
                 add_foreign_key(self.editor, constraint)
 
     async def _add_check(self, constraint: CheckConstraint) -> None:
@@ -367,6 +379,7 @@ class _Alteration:
         table = self.editor.table
         for key in table.foreign_keys:
             if key.name == action.name:
+                refuse_altering_derived(self.env.overlay.snapshot, table, key)
                 changed = msgspec.structs.replace(
                     key,
                     deferrable=action.deferrable or action.initially_deferred,
@@ -391,7 +404,8 @@ class _Alteration:
             if key.name == action.name:
                 if not key.validated:
                     await self.env.lock_table(key.referenced_table_id, "row share")
-                    await self.env.validate_foreign_key(table, key)
+                    _, declared = declared_key(self.env.overlay.snapshot, table, key)
+                    await self.env.validate_foreign_key(table, declared)
                     valid = msgspec.structs.replace(key, validated=True)
                     keys = tuple(valid if k is key else k for k in table.foreign_keys)
                     self.editor.change(foreign_keys=keys)

@@ -14,6 +14,7 @@ from nodedb.catalog.ddl.constraints import constraint_id
 from nodedb.catalog.ddl.dependency import drop_objects
 from nodedb.catalog.ddl.objects import skip_missing
 from nodedb.catalog.ddl.parents import recount
+from nodedb.catalog.ddl.partition_keys import require_droppable
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.errors import (
     FeatureNotSupported,
@@ -80,10 +81,7 @@ def _constraint_address(family: Family, action: DropConstraint) -> ObjectAddress
             raise UndefinedObject(f"{what} does not exist")
         skip_missing(env, what)
         return None
-    for key in table.foreign_keys:
-        referenced = env.overlay.snapshot.table(key.referenced_table_id)
-        if key.id == found and referenced is not None:
-            env.require_unused(referenced, "ALTER TABLE")
+    require_droppable(env, table, action.name)
     return ObjectAddress("constraint", table.id, found)
 
 

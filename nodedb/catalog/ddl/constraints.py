@@ -20,6 +20,7 @@ from nodedb.catalog.ddl.objects import (
 from nodedb.catalog.ddl.options import check_options
 from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.types import check_indexable
+from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import (
     PRIMARY_INDEX_ID,
@@ -31,6 +32,7 @@ from sql.catalog.descriptor import (
     Table,
     is_plain_table,
 )
+from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.errors import (
     DatatypeMismatch,
     DuplicateColumn,
@@ -51,6 +53,7 @@ from sql.types.methods import is_text_like
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
     from sql.ast.ddl import CheckConstraint, ForeignKeyConstraint, UniqueConstraint
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import SqlType
 
 _KEY_FAMILIES: Final = (
@@ -268,6 +271,10 @@ def _recluster(editor: TableEditor, old: Table) -> None:
 def _adopt_index(editor: TableEditor, constraint: UniqueConstraint) -> None:
     """ADD CONSTRAINT ... USING INDEX: the index becomes the constraint's."""
     table = editor.table
+    if table.partitioning is not None:
+        raise FeatureNotSupported(
+            "ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables"
+        )
     name = constraint.using_index
     found = next((index for index in table.indexes if index.name == name), None)
     if found is None:
@@ -362,6 +369,8 @@ def _foreign_columns(table: Table, names: tuple[str, ...]) -> tuple[Column, ...]
     result: list[Column] = []
     for name in names:
         column = table.column_by_name.get(name)
+        if column is None and name in SYSTEM_COLUMNS:
+            raise FeatureNotSupported("system columns cannot be used in foreign keys")
         if column is None:
             raise UndefinedColumn(
                 f'column "{name}" referenced in foreign key constraint does not exist'
@@ -381,13 +390,16 @@ def primary_positions(table: Table) -> tuple[int, tuple[int, ...], bool] | None:
 
 
 def _referenced_key(
-    table: Table, columns: tuple[Column, ...] | None
+    snapshot: CatalogSnapshot, table: Table, columns: tuple[Column, ...] | None
 ) -> tuple[int, tuple[int, ...], dict[int, int]]:
     """Return (index id, key positions in its order.
 
     Position by position) of the key a foreign key relies on.
     """
+    whole = {i.index_id for i in all_indexes(table) if is_complete(snapshot, table, i.id)}
     primary = primary_positions(table)
+    if primary is not None and primary[0] not in whole:
+        primary = None
     if columns is None:
         if primary is None:
             raise UndefinedObject(f'there is no primary key for referenced table "{table.name}"')
@@ -398,6 +410,7 @@ def _referenced_key(
             (index.index_id, tuple(key.position for key in index.keys), index.deferrable)
             for index in table.indexes
             if index.unique
+            and index.index_id in whole
             and index.state == "public"
             and index.predicate is None
             and all(key.expression is None for key in index.keys)
@@ -446,15 +459,15 @@ def add_foreign_key(editor: TableEditor, constraint: ForeignKeyConstraint) -> No
     """Add a FOREIGN KEY constraint."""
     if constraint.match == "partial":
         raise FeatureNotSupported("MATCH PARTIAL not yet implemented", span=constraint.span)
-    own = editor.table
+    own, snapshot = editor.table, editor.env.overlay.snapshot
     referenced = _referenced_table(editor, constraint)
     columns = _foreign_columns(own, constraint.columns)
     action_columns = _action_columns(own, columns, constraint)
     if constraint.referenced_columns:
         targets = _foreign_columns(referenced, constraint.referenced_columns)
-        index_id, _, _ = _referenced_key(referenced, targets)
+        index_id, _, _ = _referenced_key(snapshot, referenced, targets)
     else:
-        index_id, positions, _ = _referenced_key(referenced, None)
+        index_id, positions, _ = _referenced_key(snapshot, referenced, None)
         targets = tuple(referenced.columns[position] for position in positions)
     if len(columns) != len(targets):
         raise InvalidForeignKey(

@@ -25,6 +25,7 @@ from nodedb.catalog.ddl.stored_statements import follow_column_drop
 from nodedb.catalog.ddl.view_queries import columns_dropped, follow_in_views, places_of
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.base import Descriptor, Need, SchemaObject, TypeDescriptor
+from sql.catalog.derived_keys import declared_key, derived_from
 from sql.catalog.descriptor import (
     PRIMARY_INDEX_ID,
     PRIMARY_KEY_PLACE,
@@ -40,6 +41,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.extensions import Extension
+from sql.catalog.partitioned_indexes import all_indexes, attached_index, partitions_of
 from sql.catalog.routines import UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.errors import DependentObjectsStillExist
@@ -81,7 +83,7 @@ def dependents(snapshot: CatalogSnapshot, address: ObjectAddress) -> list[Depend
         case "column":
             return list(_of_column(snapshot, address))
         case "constraint" | "index":
-            return list(_of_key(snapshot, address))
+            return [*_of_key(snapshot, address), *_parts_in_partitions(snapshot, address)]
         case "default" | "trigger" | "rule" | "statistics":
             return []
 
@@ -139,10 +141,37 @@ def _keys_to(snapshot: CatalogSnapshot, table: Table) -> Iterator[Dependent]:
         if other is None or other_id == table.id:
             continue
         for key in other.foreign_keys:
-            if key.referenced_table_id == table.id:
-                yield Dependent(
-                    ObjectAddress("constraint", other_id, key.id), automatic=False, order=key.id
-                )
+            if key.referenced_table_id == table.id and key.acts:
+                yield _declared(snapshot, other, key)
+
+
+def _declared(snapshot: CatalogSnapshot, table: Table, key: ForeignKey) -> Dependent:
+    """Return a foreign key as a dependent: one that is derived goes only with the whole."""
+    table, key = declared_key(snapshot, table, key)
+    return Dependent(ObjectAddress("constraint", table.id, key.id), automatic=False, order=key.id)
+
+
+def _parts_in_partitions(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Dependent]:
+    """Yield what stands for an index or a key in partitions, as older than all that needs it."""
+    table = snapshot.table(address.id)
+    if table is None:
+        return
+    for key in table.foreign_keys:
+        if address.kind == "constraint" and key.id == address.part:
+            for holder, derived in derived_from(snapshot, table, key):
+                part = ObjectAddress("constraint", holder.id, derived.id)
+                yield Dependent(part, automatic=True, order=0)
+    for index in all_indexes(table):
+        if _index_address(table, index) == address:
+            for partition in partitions_of(snapshot, table):
+                if (own := attached_index(partition, index.id)) is not None:
+                    yield Dependent(_index_address(partition, own), automatic=True, order=0)
+
+
+def _index_address(table: Table, index: Index) -> ObjectAddress:
+    if index.constraint:
+        return ObjectAddress("constraint", table.id, index.constraint_id)
+    return ObjectAddress("index", table.id, index.index_id)
 
 
 def _of_column(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Dependent]:
@@ -175,12 +204,7 @@ def _of_column(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[De
         )
     for index in table.indexes:
         if index_uses(table, index, position):
-            part = (
-                ObjectAddress("constraint", table.id, index.constraint_id)
-                if index.constraint
-                else ObjectAddress("index", table.id, index.index_id)
-            )
-            yield Dependent(part, automatic=True, order=index.id)
+            yield Dependent(_index_address(table, index), automatic=True, order=index.id)
 
 
 def index_uses(table: Table, index: Index, position: int) -> bool:
@@ -218,9 +242,7 @@ def _of_key(snapshot: CatalogSnapshot, address: ObjectAddress) -> Iterator[Depen
             continue
         for key in other.foreign_keys:
             if key.referenced_table_id == table.id and key.referenced_index_id == index_id:
-                yield Dependent(
-                    ObjectAddress("constraint", other_id, key.id), automatic=False, order=key.id
-                )
+                yield _declared(snapshot, other, key)
 
 
 def constraint_name(table: Table, constraint_id: int) -> str:
@@ -515,9 +537,13 @@ async def _unlink(env: DdlEnvironment, old: Table, new: Table) -> None:
     Who is changing them may be about to look into ``old``, so they are locked as PostgreSQL does.
     """
     kept = {key.referenced_table_id for key in new.foreign_keys}
+    acted_for = {key.referenced_table_id for key in old.foreign_keys if key.acts}
     for target_id in sorted({key.referenced_table_id for key in old.foreign_keys} - kept):
         if target_id != old.id and env.overlay.snapshot.table(target_id) is not None:
-            await env.lock_table(target_id, "access exclusive")
+            if target_id in acted_for:
+                await env.lock_table(target_id, "access exclusive")
+            else:
+                await env.lock_object(target_id)
         target = env.overlay.snapshot.table(target_id)
         if target is not None and old.id in target.referenced_by:
             ids = tuple(i for i in target.referenced_by if i != old.id)
@@ -537,6 +563,7 @@ def _unclustered(env: DdlEnvironment, table: Table) -> Table:
         storage_id=env.overlay.allocate_id(),
         primary_name="",
         primary_id=0,
+        primary_parent_oid=0,
         primary_include=(),
         primary_comment="",
         primary_constraint_comment="",

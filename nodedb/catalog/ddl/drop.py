@@ -18,8 +18,10 @@ from nodedb.catalog.ddl.objects import (
     is_composite,
     kind_of,
     not_a,
+    qualified,
     refuse_system,
     require_owner,
+    required_by,
     shown_name,
     skip_missing,
     system_catalog,
@@ -30,6 +32,7 @@ from nodedb.catalog.ddl.statistics import drop_statistics
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table, View, is_plain_table
+from sql.catalog.partitioned_indexes import find_index
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, IndexPlace
 from sql.errors import (
     ActiveSqlTransaction,
@@ -130,6 +133,11 @@ def _find_relations(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]
             raise not_a(kind, found, name.name, to_drop=True)
         if isinstance(found, IndexPlace):
             _add(roots, _index_address(env, found, name.name))
+            table = found.table
+            if statement.concurrently and table.partitioning and not table.temporary_session:
+                raise FeatureNotSupported(
+                    f'cannot drop partitioned index "{name.name}" concurrently'
+                )
         else:
             assert not isinstance(found, VirtualTable)
             schema = env.overlay.snapshot.get(found.schema_id)
@@ -157,6 +165,10 @@ def _index_address(env: DdlEnvironment, place: IndexPlace, name: str) -> ObjectA
     require_owner(
         env, table if index is None else msgspec.structs.replace(index, owner=table.owner), "index"
     )
+    parent_oid = table.primary_parent_oid if index is None else index.parent_oid
+    if (whole := find_index(env.overlay.snapshot, parent_oid)) is not None:
+        what = f"index {qualified(env, whole[0].schema_id, whole[1].name)}"
+        raise required_by(f"index {qualified(env, table.schema_id, name)}", what)
     if index is None or index.constraint:
         constraint_id = table.primary_id + 1 if index is None else index.constraint_id
         shown = quote_identifier(constraint_name(table, constraint_id))

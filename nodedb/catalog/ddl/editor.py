@@ -14,6 +14,7 @@ import msgspec
 from nodedb.catalog.ddl.names import choose_name
 from nodedb.catalog.ddl.objects import is_relation_name_taken
 from sql.binder.scope import SYSTEM_COLUMNS
+from sql.catalog.partitioned_indexes import family_of
 from sql.catalog.snapshot import constraint_names
 from sql.errors import DuplicateObject, FeatureNotSupported, UndefinedColumn
 
@@ -129,7 +130,7 @@ class TableEditor:
         self.change(foreign_keys=(*self.table.foreign_keys, key))
         if key.referenced_table_id == self.table.id:
             self.change(referenced_by=add_id(self.table.referenced_by, self.table.id))
-        if key.validated:
+        if key.validated and not key.only_acts and self.table.partitioning is None:
             self._foreign_keys.append(key.id)
 
     def set_not_null(self, position: int) -> None:
@@ -177,8 +178,11 @@ class TableEditor:
         """Lock the tables that new foreign keys refer to: their writers must know of the keys."""
         known = set() if self.old is None else {key.id for key in self.old.foreign_keys}
         for key in self.table.foreign_keys:
-            if key.id not in known and key.referenced_table_id != self.table.id:
-                await self.env.lock_table(key.referenced_table_id, "share row exclusive")
+            snapshot = self.env.overlay.snapshot
+            referenced = None if key.id in known else snapshot.table(key.referenced_table_id)
+            for each in () if referenced is None else family_of(snapshot, referenced):
+                if each.id != self.table.id:
+                    await self.env.lock_table(each.id, "share row exclusive")
 
     def _link_referenced(self) -> None:
         for key in self.table.foreign_keys:

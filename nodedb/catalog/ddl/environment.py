@@ -179,6 +179,9 @@ class DdlEnvironment(Protocol):
     async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
         """ForeignKeyViolation (23503) as INSERT would raise it."""
 
+    async def validate_unreferenced(self, table: Table, foreign_key: ForeignKey) -> None:
+        """ForeignKeyViolation (23503) if a row refers to the partition that a key is for."""
+
     async def clear_storage(self, storage_id: int) -> None:
         """Drop a storage's rows and index entries when the transaction commits."""
 

@@ -27,6 +27,10 @@ if TYPE_CHECKING:
 def add_exclusion(editor: TableEditor, constraint: ExclusionConstraint) -> None:
     """Add the constraint, which is an index that knows its operators."""
     env, table, elements = editor.env, editor.table, constraint.elements
+    if table.partitioning is not None:
+        raise FeatureNotSupported(
+            "exclusion constraints are not supported on partitioned tables", span=constraint.span
+        )
     method = access_method(env, constraint.method)
     check_abilities(method, elements, is_unique=False, includes=bool(constraint.include))
     if not method.can_exclude:

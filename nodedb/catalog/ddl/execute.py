@@ -17,6 +17,7 @@ from nodedb.catalog.ddl import (
     event_triggers,
     extensions,
     operators,
+    partition_indexes,
     ranges,
     routines,
     rules,
@@ -112,6 +113,7 @@ _HANDLERS: Final[Handlers] = {
     **event_triggers.HANDLERS,
     **schedules.HANDLERS,
     **collections.HANDLERS,
+    **partition_indexes.HANDLERS,
     **text_search.HANDLERS,
 }
 

@@ -29,10 +29,12 @@ from nodedb.catalog.ddl.objects import (
     require_owner,
     undefined,
 )
+from nodedb.catalog.ddl.partition_keys import spread_keys
 from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.types import check_collation, check_column_type
 from sql.ast.query import ColumnRef, Expression
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
+from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     ActiveSqlTransaction,
@@ -59,6 +61,11 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
             "CREATE INDEX CONCURRENTLY cannot run inside a transaction block"
         )
     table = _table_to_index(env, statement)
+    is_partitioned = table.partitioning is not None
+    if is_partitioned and statement.concurrently:
+        raise FeatureNotSupported(
+            f'cannot create index on partitioned table "{table.name}" concurrently'
+        )
     method = access_method(env, statement.method)
     includes = bool(statement.include)
     check_abilities(method, statement.elements, is_unique=statement.unique, includes=includes)
@@ -67,7 +74,9 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
     if not env.catalog.is_superuser:
         require_create(env, table.schema_id, statement.name)
     # Outside a block the index is built online: writers go on. A temporary table has no others.
-    is_online = (env.may_commit or statement.concurrently) and not table.temporary_session
+    is_online = (env.may_commit or statement.concurrently) and not (
+        table.temporary_session or is_partitioned
+    )
     await env.lock_table(table.id, "share update exclusive" if is_online else "share")
     env.require_unused(table, "CREATE INDEX")
     if len(statement.elements) + len(statement.include) > _KEYS_MAX:
@@ -107,6 +116,7 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
     check_by_method(env, table, index)
     editor.add_index(index, fill=not is_online)
     await editor.store()
+    await spread_keys(env, table.id, table, only=statement.only)
     if is_online:
         concurrently = statement.concurrently
         command = "CREATE INDEX CONCURRENTLY" if concurrently else "CREATE INDEX"
@@ -220,7 +230,8 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     if kind == "index":
         if not isinstance(found, IndexPlace):
             raise WrongObjectType(f'"{name.name}" is not an index')
-        table, chosen = found.table, [found.definition] if found.definition is not None else []
+        table = found.table
+        chosen = [found.definition or next(all_indexes(table))]
     else:
         if not isinstance(found, Table):
             raise WrongObjectType(f'"{name.name}" is not a table or materialized view')
@@ -228,9 +239,26 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     if kind == "index":
         require_owner(env, table, "index", name.name)
     require_owner(env, table)
-    await env.lock_table(table.id, "share")
-    for index in chosen:
-        assert index is not None
+    if table.partitioning is not None and env.in_transaction_block:
+        raise ActiveSqlTransaction(f"REINDEX {kind.upper()} cannot run inside a transaction block")
+    command = "REINDEX CONCURRENTLY" if statement.concurrently else "REINDEX"
+    await _rebuild(env, table.id, {index.id for index in chosen}, command, is_all=kind == "table")
+    return "REINDEX"
+
+
+async def _rebuild(
+    env: DdlEnvironment, table_id: int, oids: set[int], command: str, *, is_all: bool
+) -> None:
+    """Make some indexes of a table anew, or their parts in its partitions."""
+    await env.lock_table(table_id, "share")
+    table = env.overlay.snapshot.table(table_id)
+    assert table is not None, table_id
+    if table.partitioning is not None:
+        for each in partitions_of(env.overlay.snapshot, table):
+            parts = {i.id for i in all_indexes(each) if is_all or i.parent_oid in oids}
+            await _rebuild(env, each.id, parts, command, is_all=is_all)
+        return
+    for index in [index for index in table.indexes if index.id in oids]:
         fresh = msgspec.structs.replace(index, index_id=table.next_index_id, state="public")
         new = msgspec.structs.replace(
             table,
@@ -242,10 +270,8 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
         current = env.overlay.snapshot.table(table.id)
         assert current is not None
         await env.drop_index_entries(table, index)
-        command = "REINDEX CONCURRENTLY" if statement.concurrently else "REINDEX"
         await env.backfill_index(current, fresh, command)
         table = current
-    return "REINDEX"
 
 
 def _point_references(env: DdlEnvironment, table: Table, old_id: int, new_id: int) -> None:

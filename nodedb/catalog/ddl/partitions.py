@@ -13,6 +13,7 @@ from nodedb.catalog.ddl.columns import analyze_definition, bind_default
 from nodedb.catalog.ddl.inheritance import Heritage
 from nodedb.catalog.ddl.objects import find_any, require_owner, undefined
 from nodedb.catalog.ddl.partition_entries import NewBound
+from nodedb.catalog.ddl.partition_keys import partition_attached
 from sql.ast.ddl import ColumnDefinition
 from sql.catalog.descriptor import is_plain_table
 from sql.errors import (
@@ -121,6 +122,7 @@ class NewPartition:
         """Enter the stored table in its parent."""
         assert self._entry is not None
         await join_parent(self._env, self._editor.table.parent_ids[0], self._entry)
+        await partition_attached(self._env, self._entry.table_id, is_new=True)
 
 
 async def join_parent(env: DdlEnvironment, parent_id: int, entry: PartitionEntry) -> None:

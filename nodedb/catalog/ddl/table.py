@@ -35,7 +35,8 @@ from nodedb.catalog.ddl.objects import (
 )
 from nodedb.catalog.ddl.options import check_options, distribution
 from nodedb.catalog.ddl.partition_by import partitioning_of
-from nodedb.catalog.ddl.partitions import NewPartition
+from nodedb.catalog.ddl.partition_keys import inherit_indexes, spread_keys
+from nodedb.catalog.ddl.partitions import NewPartition, current
 from nodedb.catalog.ddl.routine_names import require_type_usage
 from nodedb.catalog.ddl.statistics import copy_statistics
 from nodedb.catalog.ddl.typed_tables import table_type, typed_columns
@@ -211,6 +212,8 @@ class _Builder:
             partitioning = partitioning_of(self.env, self.editor.table, statement.partition_by)
             self.editor.change(partitioning=partitioning)
         self._add_checks()
+        if partition is not None:
+            inherit_indexes(self.editor, current(self.env, self.editor.table.parent_ids[0]))
         self._add_keys()
         for source, parts in self.likes:
             if "statistics" in parts:
@@ -221,6 +224,7 @@ class _Builder:
         for parent in parents:
             link_heir(self.env, parent.id, self.editor.table.id)
         await finish_new(self.editor)
+        await spread_keys(self.env, self.editor.table.id, None)
         if partition is not None:
             await partition.finish()
 
@@ -411,6 +415,7 @@ class _Builder:
                 msgspec.structs.replace(
                     index,
                     state="public",
+                    parent_oid=0,
                     id=self.env.overlay.allocate_id(),
                     owner=self.editor.table.owner,
                     name=self.editor.choose_relation_name(

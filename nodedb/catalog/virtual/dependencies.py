@@ -17,12 +17,13 @@ from nodedb.catalog.virtual.references import (
     users_objects,
 )
 from nodedb.catalog.virtual.registry import Record, system_table
-from nodedb.catalog.virtual.relations import all_indexes, attribute_numbers
+from nodedb.catalog.virtual.relations import attribute_numbers
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.catalog.base import SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.extensions import Extension
+from sql.catalog.partitioned_indexes import all_indexes, find_index
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.row_types import attributes_in
 from sql.catalog.system_oids import (
@@ -237,6 +238,10 @@ def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     for key in table.foreign_keys:
         yield Reference(PG_CONSTRAINT, key.id), "a", _columns(table, key.columns)
         yield Reference(PG_CONSTRAINT, key.id), "n", _referenced_by_key(snapshot, key)
+        origin = users_objects(PG_CONSTRAINT, key.parent_key_id)
+        yield Reference(PG_CONSTRAINT, key.id), "i" if key.only_acts else "P", origin
+        if not key.acts:
+            yield Reference(PG_CONSTRAINT, key.id), "S", [own]
 
 
 def _index(snapshot: CatalogSnapshot, table: Table, index: Index) -> Edges:
@@ -244,6 +249,13 @@ def _index(snapshot: CatalogSnapshot, table: Table, index: Index) -> Edges:
     columns = _columns(table, (key.position for key in index.keys if key.position >= 0))
     classes = filter(None, (extension_class_oid(key, index.method) for key in index.keys))
     yield own, "n", [Reference(PG_OPCLASS, oid) for oid in classes]
+    if (whole := find_index(snapshot, index.parent_oid)) is not None:
+        parts = [(own, index.parent_oid)]
+        if whole[1].constraint:
+            parts.append((Reference(PG_CONSTRAINT, index.constraint_id), whole[1].constraint_id))
+        for part, oid in parts:
+            yield part, "P", [Reference(part[0], oid)]
+            yield part, "S", [Reference(PG_CLASS, table.id)]
     if index.constraint:
         constraint = Reference(PG_CONSTRAINT, index.constraint_id)
         yield own, "i", [constraint]

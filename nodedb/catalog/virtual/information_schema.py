@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, role_table
-from nodedb.catalog.virtual.relations import all_indexes
 from sql.catalog.descriptor import PG_CATALOG_ID, Column, Relation, Sequence, Table, View
+from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.user_types import Domain
 from sql.functions.builtin import REGISTRY
 from sql.functions.implementation import FUNCTIONS

@@ -28,6 +28,13 @@ from sql.catalog.descriptor import (
     Table,
 )
 from sql.catalog.listed_parts import column_comments
+from sql.catalog.partitioned_indexes import (
+    all_indexes,
+    attached_index,
+    find_index,
+    is_valid,
+    partitions_of,
+)
 from sql.catalog.system_oids import PG_CLASS, PG_NAMESPACE, default_oid
 from sql.catalog.user_types import Composite, Domain
 from sql.functions.descriptions import built_in_comments, comments_of
@@ -100,26 +107,6 @@ def key_type(table: Table, key: IndexKey) -> SqlType:
     found = type_by_oid(key.type_oid)
     assert found is not None, key
     return found
-
-
-def all_indexes(table: Table) -> Iterator[Index]:
-    """Yield a table's indexes, the clustering primary key first, in the shape of an Index."""
-    if table.primary_name:
-        yield Index(
-            id=table.primary_id,
-            name=table.primary_name,
-            owner=table.owner,
-            comment=table.primary_comment,
-            index_id=1,
-            keys=tuple(IndexKey(position=position) for position in table.clustering_key),
-            unique=True,
-            primary=True,
-            include=table.primary_include,
-            constraint=True,
-            constraint_id=table.primary_id + 1,
-            constraint_comment=table.primary_constraint_comment,
-        )
-    yield from table.indexes
 
 
 def _class_row(oid: int, name: str, schema_id: int, owner: int, kind: str, width: int) -> Record:
@@ -198,10 +185,14 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             "relacl": view.acl(table.acl),
             "reloptions": _reloptions(table.options),
         }
+        index_kind = "i" if table.partitioning is None else "I"
+        partitions = partitions_of(view.snapshot, table)
         for index in all_indexes(table):
             width = len(index.keys) + len(index.include)
             yield {
-                **_class_row(index.id, index.name, table.schema_id, table.owner, "i", width),
+                **_class_row(index.id, index.name, table.schema_id, table.owner, index_kind, width),
+                "relispartition": bool(index.parent_oid),
+                "relhassubclass": any(attached_index(each, index.id) for each in partitions),
                 "relam": method_oid(view, index.method),
                 "relpersistence": _persistence(table),
                 "reloptions": _reloptions(index.options),
@@ -442,7 +433,7 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                 "indisexclusion": bool(index.operators),
                 "indimmediate": not index.deferrable,
                 "indisclustered": index.id == table.clustered_index,
-                "indisvalid": index.state in ("public", "invisible"),
+                "indisvalid": is_valid(view.snapshot, table, index),
                 "indcheckxmin": False,
                 "indisready": index.state != "delete_only",
                 "indislive": True,
@@ -489,6 +480,7 @@ def pg_constraint(view: CatalogView) -> Iterator[Record]:
         for index in all_indexes(table):
             if index.constraint:
                 keys = attribute_numbers(table, (key.position for key in index.keys))
+                whole = find_index(view.snapshot, index.parent_oid)
                 kind = "p" if index.primary else "x" if index.operators else "u"
                 yield {
                     **_constraint(table, index.constraint_id, index.name, kind),
@@ -497,7 +489,7 @@ def pg_constraint(view: CatalogView) -> Iterator[Record]:
                     "conindid": index.id,
                     "conkey": ArrayValue(keys),
                     "conexclop": _operator_oids(view, table, index),
-                    "connoinherit": True,
+                    **_derivation(0 if whole is None else whole[1].constraint_id),
                 }
         for key in table.foreign_keys:
             yield _foreign_key(view, table, key)
@@ -548,6 +540,16 @@ def _constraint(owner: Table | Domain, oid: int, name: str, kind: str) -> Record
     }
 
 
+def _derivation(parent_id: int) -> Record:
+    """Return what a key shows of the one that it stands for in a partition, if any."""
+    return {
+        "conparentid": parent_id,
+        "conislocal": not parent_id,
+        "coninhcount": int(bool(parent_id)),
+        "connoinherit": not parent_id,
+    }
+
+
 def _foreign_key(view: CatalogView, table: Table, key: ForeignKey) -> Record:
     target = view.snapshot.table(key.referenced_table_id)
     assert target is not None, key
@@ -562,7 +564,8 @@ def _foreign_key(view: CatalogView, table: Table, key: ForeignKey) -> Record:
         "confupdtype": _ACTIONS[key.on_update],
         "confdeltype": _ACTIONS[key.on_delete],
         "confmatchtype": "f" if key.match_full else "s",
-        "connoinherit": True,
+        **_derivation(key.parent_key_id),
+        "connoinherit": not key.parent_key_id and table.partitioning is None,
         "conkey": ArrayValue(attribute_numbers(table, key.columns)),
         "confkey": ArrayValue(attribute_numbers(target, key.referenced_columns)),
         "confdelsetcols": ArrayValue(attribute_numbers(table, key.on_delete_columns))

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.virtual.information_schema import RoleView, information_table
 from nodedb.catalog.virtual.registry import Record, live_table, system_table
-from nodedb.catalog.virtual.relations import all_indexes, attribute_numbers, vector
+from nodedb.catalog.virtual.relations import attribute_numbers, vector
 from sql.catalog.descriptor import Table, View
 from sql.catalog.key_triggers import key_triggers
+from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.routines import EventTrigger
 from sql.catalog.system_oids import rule_oid
 from sql.functions.stored_text import stored_text, tree_text, with_names

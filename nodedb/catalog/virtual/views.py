@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, system_table
-from nodedb.catalog.virtual.relations import all_indexes
+from sql.catalog.partitioned_indexes import all_indexes
 from sql.functions.column_rights import readable_columns
 from sql.functions.implementation import FUNCTIONS
 from sql.types.array import AnyArrayValue, ArrayValue

@@ -1,0 +1,233 @@
+"""The rows at the two ends of a foreign key, found by their keys, through partitions too."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from itertools import chain, islice
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from sql.catalog.derived_keys import origins_of, same_columns
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
+from sql.catalog.keys import key_positions
+from sql.catalog.partitioned_indexes import all_indexes, attached_index
+from sql.errors import FeatureNotSupported
+from sql.executor.key_partitions import Key, compare_alike, converted, spread
+from sql.executor.node import BATCH_ROWS
+from sql.executor.store import KeySpan, TableAccess
+from sql.types.compare import hash_key
+from sql.types.methods import is_text_like
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import Index
+    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+
+@dataclass(frozen=True, slots=True)
+class Constraint:
+    """One foreign key with both of its tables."""
+
+    key: ForeignKey
+    child: Table
+    parent: Table
+    child_schema: str
+    above: tuple[Constraint, ...] = ()
+    """For a referenced partition: the key as it refers to each table that this is a part of."""
+    _at_parents: dict[int, Constraint] = field(default_factory=dict, compare=False)
+    _at_children: dict[int, Constraint] = field(default_factory=dict, compare=False)
+
+    def by_parent(self, catalog: Catalog, keys: Collection[Key]) -> list[Share]:
+        """Return keys by the table that would have their parent; some may have no place."""
+        parent, key = self.parent, self.key
+        if parent.partitioning is None:
+            return [(self, keys)]
+        shares = []
+        for table, share in spread(catalog, parent, key.referenced_columns, keys):
+            if table.id not in self._at_parents:
+                index = _part_of(catalog.snapshot, parent, key.referenced_index_id, table)
+                columns = same_columns(parent, key.referenced_columns, table)
+                own = replace(key, referenced_columns=columns, referenced_index_id=index.index_id)
+                self._at_parents[table.id] = Constraint(own, self.child, table, self.child_schema)
+            shares.append((self._at_parents[table.id], share))
+        return shares
+
+    def by_child(self, catalog: Catalog, keys: Collection[Key]) -> list[Share]:
+        """Return keys by the tables that may have their children."""
+        child, key = self.child, self.key
+        if child.partitioning is None:
+            return [(self, keys)]
+        telling = tuple(
+            own if compare_alike(child.columns[own], self.parent.columns[other]) else -1
+            for own, other in zip(key.columns, key.referenced_columns, strict=True)
+        )
+        shares = []
+        for table, share in spread(catalog, child, telling, keys):
+            if table.id not in self._at_children:
+                own = replace(key, columns=same_columns(child, key.columns, table))
+                self._at_children[table.id] = Constraint(own, table, self.parent, self.child_schema)
+            shares.append((self._at_children[table.id], share))
+        return shares
+
+    def within(self, root: Table) -> Constraint:
+        """Return the one ``above`` for the table within which rows move; 0A000 for none."""
+        for each in self.above:
+            if each.parent.id == root.id:
+                return each
+        raise FeatureNotSupported(
+            "cannot move tuple across partitions when a non-root ancestor of the source partition"
+            " is directly referenced in a foreign key",
+            detail=f'A foreign key points to ancestor "{self.above[-1].parent.name}" but not the'
+            f' root ancestor "{root.name}".',
+            hint=f'Consider defining the foreign key on table "{root.name}".',
+        )
+
+    def finder(self, keys: Collection[Key]) -> Callable[[Row], Key | None]:
+        """Return what finds the one of ``keys`` that a child row has, as the parent compares."""
+        columns = self.key.columns
+        parts = [hash_key(self.parent.columns[at].type) for at in self.key.referenced_columns]
+        if not any(parts):
+            given = keys if isinstance(keys, dict) else set(keys)
+            return lambda row: key if (key := pick(row, columns)) in given else None
+
+        def compared(key: Key) -> Key:
+            pairs = zip(parts, key, strict=True)
+            return tuple([v if part is None or v is None else part(v) for part, v in pairs])
+
+        known = {compared(key): key for key in keys}
+        return lambda row: known.get(compared(pick(row, columns)))
+
+
+Share = tuple[Constraint, Collection[Key]]
+"""A foreign key as it is between two tables that have rows, and the keys that concern them."""
+
+
+def constraint_of(catalog: Catalog, child: Table, key: ForeignKey) -> Constraint | None:
+    """Return a key with its tables; None if the one that it refers to is gone."""
+    snapshot, schema = catalog.snapshot, catalog.schema_name(child.schema_id)
+    parent = snapshot.table(key.referenced_table_id)
+    if parent is None:
+        return None
+    above = tuple(
+        Constraint(origin, child, table, schema)
+        for _, origin in (origins_of(snapshot, key) if key.only_acts else ())
+        if (table := snapshot.table(origin.referenced_table_id)) is not None
+    )
+    return Constraint(key, child, parent, schema, above)
+
+
+def _part_of(snapshot: CatalogSnapshot, root: Table, index_id: int, partition: Table) -> Index:
+    """Return the part of an index of ``root`` that a partition at any depth has."""
+    if partition.id == root.id:
+        return next(each for each in all_indexes(root) if each.index_id == index_id)
+    parent = snapshot.table(partition.parent_ids[0])
+    assert parent is not None, partition.id
+    found = attached_index(partition, _part_of(snapshot, root, index_id, parent).id)
+    assert found is not None, "a foreign key relies on a valid index"
+    return found
+
+
+def pick(row: Row, columns: tuple[int, ...]) -> Key:
+    """Return a row's key."""
+    return tuple([row[c] for c in columns])
+
+
+def in_batches(keys: Iterable[Key]) -> Iterator[list[Key]]:
+    """Cut keys into batches, each sorted for determinism: the same locks, the same error."""
+    source = iter(keys)
+    while batch := sorted(islice(source, BATCH_ROWS), key=repr):
+        yield batch
+
+
+def _index_columns(table: Table, index_id: int) -> tuple[int, ...]:
+    if index_id == PRIMARY_INDEX_ID:
+        return table.clustering_key
+    index = next(i for i in table.indexes if i.index_id == index_id)
+    return tuple(k.position for k in index.keys)
+
+
+async def parent_rows(
+    constraint: Constraint,
+    keys: Collection[Key],
+    context: ExecutionContext,
+    *,
+    for_child: bool = False,
+) -> dict[Key, Row]:
+    """Return the row of a table with rows that has each key, as it is now; only its keys count.
+
+    ``for_child``: as new child rows see it, which REPEATABLE READ keeps at the snapshot.
+    """
+    parent = constraint.parent
+    index_id = constraint.key.referenced_index_id
+    referenced = constraint.key.referenced_columns
+    order = [referenced.index(c) for c in _index_columns(parent, index_id)]
+    whole = [key for key in keys if None not in key]
+    looked_up = [
+        tuple([converted(parent, referenced[at], key[at]) for at in order]) for key in whole
+    ]
+    await context.store.catch_up()
+    store = context.store.parents() if for_child else context.store.current()
+    if index_id == PRIMARY_INDEX_ID:
+        rows = await store.get_many(parent, looked_up, frozenset(key_positions(parent)))
+        return {key: row for key, row in zip(whole, rows, strict=True) if row is not None}
+    groups = await store.get_by_index(TableAccess(parent), index_id, looked_up)
+    return {key: group[0] for key, group in zip(whole, groups, strict=True) if group}
+
+
+async def referencing_rows(
+    constraint: Constraint, keys: Iterable[Key], context: ExecutionContext
+) -> list[Row]:
+    """Return the child rows with one of these keys, as they are now.
+
+    By an index if one begins with the columns. The caller has had the store catch up.
+    """
+    child = constraint.child
+    columns = constraint.key.columns
+    wanted = keys if isinstance(keys, dict) else dict.fromkeys(keys)
+    store = context.store.current()
+    rows: list[Row] = []
+    found, key_of = _child_index(child, columns), constraint.finder(wanted)
+    if found is None:
+        cursor = store.scan(child)
+        while batch := await cursor.next_batch():
+            rows += [row for row in batch if key_of(row)]
+            await context.checkpoint()
+        return rows
+    index_id, order = found
+    for some in in_batches(wanted):
+        prefixes = [tuple([converted(child, columns[at], key[at]) for at in order]) for key in some]
+        if index_id == PRIMARY_INDEX_ID:
+            for prefix in prefixes:
+                cursor = store.scan(child, [KeySpan(prefix, prefix)])
+                while batch := await cursor.next_batch():
+                    rows += batch
+                    await context.checkpoint()
+        else:
+            rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
+        await context.checkpoint()
+    # An index of citext finds more than a parent of text asks for.
+    is_wider = any(is_text_like(child.columns[at].type.base) for at in columns)
+    return list(filter(key_of, rows)) if is_wider else rows
+
+
+def _child_index(child: Table, columns: tuple[int, ...]) -> tuple[int, list[int]] | None:
+    candidates = [(PRIMARY_INDEX_ID, child.clustering_key)]
+    for index in child.indexes:
+        if (
+            index.state == "public"
+            and index.is_ordered
+            and index.predicate is None
+            and not any(k.expression for k in index.keys)
+        ):
+            candidates.append((index.index_id, tuple(k.position for k in index.keys)))  # noqa: PERF401
+    for index_id, positions in candidates:
+        head = positions[: len(columns)]
+        if set(head) == set(columns) and len(head) == len(columns):
+            return index_id, [columns.index(p) for p in head]
+    return None
