@@ -72,6 +72,7 @@ class Leaseholder(ServedCommits):
         """When a decision was last seen to be on its way to the other groups."""
         self._handlers |= {
             r.Read: self._read,
+            r.ReadXmins: self._read,
             r.Look: self._look,
             r.Scan: self._scan,
             r.Aggregate: self._aggregate,

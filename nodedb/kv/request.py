@@ -32,13 +32,15 @@ from nodedb.kv.sequence_requests import DrawnValues, DrawValues
 Presumed = list[tuple[bytes, bytes | None]]
 
 
-class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, omit_defaults=True, tag=1):
+class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
     """The payloads of keys as of a timestamp; the answer is ``Payloads``."""
 
     keys: tuple[bytes, ...]
     timestamp: int
-    wants_xmins: bool = False
-    """In place of each payload (``nodedb.kv.row_xmins``); since cluster version 9."""
+
+
+class ReadXmins(Read, frozen=True, gc=False, array_like=True, tag=81):
+    """The same with each row's ``xmin`` for its payload; since cluster version 9."""
 
 
 class Get(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=22):
@@ -283,6 +285,7 @@ Request = Union[
     AskApplied,
     TakeTimestamps,
     Read,
+    ReadXmins,
     Get,
     Look,
     Scan,

@@ -29,7 +29,7 @@ def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
 def answer_read(group: DataGroup, request: r.Read) -> r.Payloads:
     """Read keys that nobody can commit to at or below the timestamp any more."""
     timestamp = request.timestamp
-    if not request.wants_xmins:
+    if type(request) is r.Read:
         read = group.read
         return r.Payloads([read(key, timestamp) for key in request.keys])
     xmins = (xmin_at(group, key, timestamp) for key in request.keys)

@@ -223,9 +223,8 @@ class Part(DistributedTransaction):
     ) -> list[bytes | None]:
         """Return payloads as of a timestamp, asking each group once."""
         by_group = keys_by_group(places)
-        requests = [
-            (g, r.Read(tuple(keys), timestamp, wants_xmins)) for g, keys in by_group.items()
-        ]
+        read = r.ReadXmins if wants_xmins else r.Read
+        requests = [(g, read(tuple(keys), timestamp)) for g, keys in by_group.items()]
         answers = await interruptible(self._all(requests), interrupts)
         found: dict[bytes, bytes | None] = {}
         for (group_id, request), answer in zip(requests, answers, strict=True):
