@@ -145,6 +145,10 @@ async def change_catalog(
                 environment.release_unclaimed()
                 if environment.pending_build is not None:
                     await online_index.build(session, environment.pending_build)
+                if environment.sequel is not None:
+                    await block.commit()
+                    sequel = partial(execute_ddl, environment.sequel)
+                    await change_catalog(session, sequel, in_block=in_block)
                 return tag
         except LookAgain:
             pass

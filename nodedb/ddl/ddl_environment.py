@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
     from sql.ast.indexes import OptionValue
+    from sql.ast.node import ObjectDdl
     from sql.ast.query import Expression, Query
     from sql.binder.bound import BoundExpr, OutputColumn
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
@@ -64,6 +65,7 @@ class SessionDdlEnvironment:
         self._claimed: set[Claim] = set()
         self._taken: set[Claim] = set()
         self.pending_build: PendingBuild | None = None
+        self.sequel: ObjectDdl | None = None
         self.dropped: list[DroppedObject] = []
         self.before_rewrite: Callable[[Table, Table, Collection[int]], None] | None = None
         """Told of a table as it was and will be, and of the positions that are converted."""
@@ -113,6 +115,10 @@ class SessionDdlEnvironment:
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
         return self._session.settings.get("timezone").lower() in UTC_ZONES
+
+    def continue_with(self, statement: ObjectDdl) -> None:
+        """Have the statement's changes committed, and another one run in a new transaction."""
+        self.sequel = statement
 
     def build_later(self, pending: PendingBuild) -> None:
         """Have an index built online once the statement's changes are committed."""
@@ -244,7 +250,7 @@ class SessionDdlEnvironment:
 
     def begin_attempt(self) -> None:
         """Forget what the last attempt has asked for; what it has locked stays locked."""
-        self.pending_build = None
+        self.pending_build = self.sequel = None
         self._seen = self._session.node.metadata.catalog
         self._claimed.clear()
         self.dropped.clear()

@@ -337,7 +337,7 @@ async def _lock_table(
     locks = manager.locks
     if mode >= SHARE:
         await manager.bar_gateway_transactions(transaction)
-    for name in statement.names:
+    for number, name in enumerate(statement.names):
         while True:
             table = _lockable(session, name)
             session.catalog().check_privilege(table, _privileges_to_lock(mode))
@@ -351,6 +351,8 @@ async def _lock_table(
                 manager.table_locks.release(transaction, table.id, mode)
         if isinstance(table, View):
             await _lock_below(session, table, mode, nowait=statement.nowait)
+        elif number not in statement.only:
+            await _lock_children(session, table.id, mode, nowait=statement.nowait)
     return Result("LOCK TABLE")
 
 
@@ -361,6 +363,17 @@ async def _lock_relation(
     locks = session.node.transactions.table_locks
     if await locks.take(transaction, relation.id, mode, waits=not nowait) is Taken.NOT:
         raise LockNotAvailable(f'could not obtain lock on relation "{relation.name}"')
+
+
+async def _lock_children(
+    session: SessionContext, table_id: int, mode: int, *, nowait: bool
+) -> None:
+    """Lock the partitions or heirs of a locked table; its privileges stand for theirs."""
+    table = session.catalog().snapshot.table(table_id)
+    for child_id in () if table is None else table.child_ids:
+        if (child := session.catalog().snapshot.table(child_id)) is not None:
+            await _lock_relation(session, child, mode, nowait=nowait)
+            await _lock_children(session, child_id, mode, nowait=nowait)
 
 
 def _privileges_to_lock(mode: int) -> str:
@@ -386,6 +399,7 @@ async def _lock_below(session: SessionContext, view: View, mode: int, *, nowait:
             if not acl.held(snapshot, role_id, lower, session.database_id).intersection(wanted):
                 raise permission_denied(lower)
             await _lock_relation(session, lower, mode, nowait=nowait)
+            await _lock_children(session, lower.id, mode, nowait=nowait)
             if isinstance(lower, View) and lower.id not in seen:
                 seen.add(lower.id)
                 pending.append(lower)

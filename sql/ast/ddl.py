@@ -134,6 +134,7 @@ class ColumnDefinition(Node, frozen=True):
     constraints: tuple[ColumnConstraint, ...] = ()
     span: Span = NO_SPAN
     collation_span: Span = NO_SPAN
+    compression: str = ""
 
 
 class LikeClause(Node, frozen=True):
@@ -166,6 +167,7 @@ class CreateTable(Node, frozen=True):
     span: Span = NO_SPAN
     of_type: TypeName | None = None
     partition_of: PartitionOf | None = None
+    method: str = ""
 
 
 class CreateTableAs(Node, frozen=True):
@@ -185,6 +187,9 @@ class CreateTableAs(Node, frozen=True):
     on_commit: Literal["", "preserve rows", "delete rows", "drop"] = ""
     is_select_into: bool = False
     span: Span = NO_SPAN
+    unlogged: bool = False
+    method: str = ""
+    tablespace: str = ""
 
 
 class RefreshView(Node, frozen=True):
@@ -427,6 +432,8 @@ class Truncate(Node, frozen=True):
     restart_identity: bool = False
     behavior: DropBehavior = "restrict"
     span: Span = NO_SPAN
+    only: tuple[int, ...] = ()
+    """Which of the names have ONLY."""
 
 
 class CreateIndex(Node, frozen=True):

@@ -298,6 +298,8 @@ class LockStatement(Node, frozen=True, tag="LockTable"):
     mode: str
     nowait: bool = False
     span: Span = NO_SPAN
+    only: tuple[int, ...] = ()
+    """Which of the names have ONLY."""
 
 
 class Analyze(Node, frozen=True):

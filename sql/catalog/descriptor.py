@@ -354,6 +354,18 @@ class Partitioning(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     strategy: Literal["range", "list", "hash"]
     keys: tuple[IndexKey, ...]
     partitions: tuple[PartitionEntry, ...] = ()
+    detaching: PartitionEntry | None = None
+    """The one that DETACH CONCURRENTLY has taken out of them, and that still names its parent."""
+
+    def needs(self, table: Table) -> Iterator[Need]:
+        """Yield what the table needs as a whole, for it cannot lose a column of its keys."""
+        trees = [key.expression for key in self.keys if key.expression is not None]
+        yield from tree_needs(*trees)
+        named = {n.parts[-1] for tree in trees for n in walk(tree) if isinstance(n, ColumnRef)}
+        positions = {key.position for key in self.keys}
+        for column in table.visible_columns:
+            if column.position in positions or column.name in named:
+                yield Need(column.type_oid)
 
 
 class Table(SchemaObject, frozen=True, kw_only=True):
@@ -448,8 +460,9 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield what its parts need, foreign keys aside; a materialized view needs as a whole."""
         yield Need(self.of_type)
-        if not self.is_partition:
-            yield from (Need(parent_id, column=WHOLE) for parent_id in self.parent_ids)
+        if self.partitioning is not None:
+            yield from self.partitioning.needs(self)
+        yield from (Need(on, column=WHOLE, automatic=self.is_partition) for on in self.parent_ids)
         if self.stored_query is not None:
             yield from read_needs(self.stored_query.depends_on)
             yield from tree_needs(self.stored_query.query)

@@ -21,6 +21,7 @@ from sql.catalog.extensions import Extension
 from sql.catalog.user_types import Domain
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements
+from sql.functions.partition_texts import referenced_bound
 from sql.functions.reg import RegResolver
 from sql.functions.stored_text import check_text, shown, statement_text, tree_text
 from sql.parser import parse_statements
@@ -245,6 +246,8 @@ def _expression_text(
     pretty: bool = False,  # noqa: FBT001, FBT002
 ) -> str:
     """Name the objects in what the system tables hold: SQL text with their OIDs."""
+    if (bound := referenced_bound(context, expression)) is not None:
+        return bound
     if pretty or "CASE " in expression or quotes_all():
         expression = _laid_out(expression, bare=pretty, in_quotes=quotes_all())
     return shown(context, expression)

@@ -83,6 +83,8 @@ class Bounds:
         self.entries = {each.table_id: each for each in table.partitioning.partitions}
         bounded = [each for each in self.entries.values() if not each.is_default]
         self.default_id = next((e.table_id for e in self.entries.values() if e.is_default), 0)
+        if pending := table.partitioning.detaching:
+            self.entries[pending.table_id] = pending
         self.null_id = 0
         self.ranges: list[PartitionRange] = []
         self.by_value: dict[Any, int] = {}

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from sql.ast.deparse_names import quote_literal
-from sql.functions.partition_bounds import constant_value
+from sql.functions.partition_bounds import bounds_of, constant_value
+from sql.functions.partition_constraints import partition_parent
 from sql.functions.reg import RegResolver
 from sql.functions.stored_text import tree_text, with_names
 from sql.types.catalog import BOOL, INT4, NUMERIC
@@ -15,8 +16,11 @@ if TYPE_CHECKING:
     from sql.ast.query import ColumnRef, Expression
     from sql.catalog.catalog import Catalog
     from sql.catalog.partitions import PartitionEntry, RangeEnd
+    from sql.functions.context import ExecutionContext
     from sql.functions.partition_bounds import Bounds, PartitionKey
     from sql.types.base import SqlType
+
+_REFERENCE: Final = "{PARTITIONBOUNDSPEC :relid "
 
 
 def key_name(catalog: Catalog, key: PartitionKey) -> str:
@@ -25,6 +29,24 @@ def key_name(catalog: Catalog, key: PartitionKey) -> str:
         column: ColumnRef = key.expression  # type: ignore[assignment]  # it has a position
         return column.parts[0]
     return with_names(catalog, tree_text(key.expression))
+
+
+def bound_reference(table_id: int) -> str:
+    """Return pg_class.relpartbound, which only names the partition: its parent has the bound."""
+    return f"{_REFERENCE}{table_id}}}"
+
+
+def referenced_bound(context: ExecutionContext, tree: str) -> str | None:
+    """Return the bound that a pg_node_tree stands for, "" if it is gone; None for another tree."""
+    if not tree.startswith(_REFERENCE):
+        return None
+    catalog = context.catalog
+    table = catalog.snapshot.table(int(tree[len(_REFERENCE) : -1]))
+    parent = table and partition_parent(catalog, table)
+    if table is None or parent is None:
+        return ""
+    bounds = bounds_of(catalog, parent)
+    return BoundTexts(catalog, bounds, context.format).bound(bounds.entries[table.id])
 
 
 class BoundTexts:

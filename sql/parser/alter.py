@@ -45,16 +45,13 @@ from sql.ast.table_settings import (
 from sql.ast.triggers import Firing, SetFiring
 from sql.ast.user_types import SetTableType
 from sql.errors import InvalidParameterValue, SqlError
+from sql.parser.partitions import parse_attachment
 from sql.parser.tables import TableParser
 
 if TYPE_CHECKING:
     from sql.ast.drops import ObjectKind
 
 RelationKind = Literal["table", "index", "view", "materialized view", "sequence"]
-_UNSUPPORTED_ACTIONS: Final = {
-    "attach": "ALTER TABLE ATTACH PARTITION",
-    "detach": "ALTER TABLE DETACH PARTITION",
-}
 _ROLE_WORDS: Final = frozenset(("current_user", "session_user", "current_role"))
 
 
@@ -115,8 +112,8 @@ class AlterParser(TableParser):
         if self.accept("of") or self.accept_all("not", "of"):
             type_name = self.parse_type_name() if word == "of" else None
             return SetTableType(name, type_name, if_exists, self.span(start))
-        if word in _UNSUPPORTED_ACTIONS:
-            return self.skip_statement(_UNSUPPORTED_ACTIONS[word], start)
+        if word in ("attach", "detach") and kind == "table":
+            return parse_attachment(self, name, start, if_exists=if_exists)
         actions = self.parse_list(self._action)
         if (
             kind in ("view", "materialized view", "sequence")

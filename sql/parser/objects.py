@@ -381,12 +381,14 @@ class ObjectParser(DropParser):
         start = self.pos
         self.pos += 1
         self.accept("table")
-        names = tuple(table.name for table in self.parse_list(self.parse_relation))
+        tables = self.parse_list(self.parse_relation)
+        names = tuple(table.name for table in tables)
+        only = tuple(number for number, table in enumerate(tables) if table.only)
         restart = False
         if word := self.accept_any(("restart", "continue")):
             self.expect("identity")
             restart = word == "restart"
-        return Truncate(names, restart, self.parse_behavior(), self.span(start))
+        return Truncate(names, restart, self.parse_behavior(), self.span(start), only)
 
     def parse_reindex(self) -> Statement:
         """REINDEX."""

@@ -4,10 +4,11 @@ Source: PostgreSQL docs, "CREATE TABLE".
 """
 
 from collections.abc import Callable
+from typing import Literal
 
 from sql.ast.indexes import IndexElement
-from sql.ast.partitions import BoundSpec, PartitionBy
-from sql.ast.query import Expression
+from sql.ast.partitions import AttachPartition, BoundSpec, DetachPartition, PartitionBy
+from sql.ast.query import Expression, QualifiedName
 from sql.errors import DuplicateObject, SqlSyntaxError
 from sql.parser.cursor import COL_ID
 from sql.parser.session import SessionParser
@@ -33,6 +34,23 @@ def parse_partition_by(
     keys = parser.parse_list(element)
     parser.expect(")")
     return PartitionBy(strategy, keys)
+
+
+def parse_attachment(
+    parser: SessionParser, table: QualifiedName, start: int, *, if_exists: bool
+) -> AttachPartition | DetachPartition:
+    """``ATTACH PARTITION name bound | DETACH PARTITION name [CONCURRENTLY | FINALIZE]``."""
+    word = parser.expect_any(("attach", "detach"))
+    parser.expect("partition")
+    name = parser.parse_qualified_name()
+    if word == "attach":
+        return AttachPartition(table, name, parse_bound(parser), if_exists, parser.span(start))
+    mode: Literal["", "concurrently", "finalize"] = ""
+    if parser.accept("concurrently"):
+        mode = "concurrently"
+    elif parser.accept("finalize"):
+        mode = "finalize"
+    return DetachPartition(table, name, mode, if_exists, parser.span(start))
 
 
 def parse_bound(parser: SessionParser) -> BoundSpec:

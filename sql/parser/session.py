@@ -663,7 +663,8 @@ class SessionParser(CursorStatementParser):
         start = self.pos
         self.pos += 1
         self.accept("table")
-        names = tuple(table.name for table in self.parse_list(self.parse_relation))
+        tables = self.parse_list(self.parse_relation)
+        only = tuple(number for number, table in enumerate(tables) if table.only)
         mode = "access exclusive"
         if self.accept("in"):
             for words in _LOCK_MODES:
@@ -673,7 +674,7 @@ class SessionParser(CursorStatementParser):
             else:
                 raise self.unexpected()
         nowait = self.accept("nowait")
-        return LockStatement(names, mode, nowait, self.span(start))
+        return LockStatement(tuple(t.name for t in tables), mode, nowait, self.span(start), only)
 
     def parse_analyze(self) -> Statement:
         """ANALYZE."""

@@ -90,7 +90,12 @@ class TableParser(SessionParser):
         if is_query and not (named or parent):
             columns = self.parse_paren_names() if kind == "(" else ()
             return self._create_table_as(
-                start, name, columns, if_not_exists=if_not_exists, temporary=temporary
+                start,
+                name,
+                columns,
+                if_not_exists=if_not_exists,
+                temporary=temporary,
+                unlogged=unlogged,
             )
         elements: tuple[TableElement, ...] = ()
         if self.accept("("):
@@ -106,6 +111,7 @@ class TableParser(SessionParser):
             inherits = self.parse_list(self.parse_qualified_name)
             self.expect(")")
         partition_by = parse_partition_by(self, self.parse_index_expression)
+        method = self.parse_name() if self.accept("using") else ""
         options, on_commit, tablespace = self._table_suffixes()
         return CreateTable(
             name,
@@ -121,13 +127,12 @@ class TableParser(SessionParser):
             self.span(start),
             of_type,
             partition_of,
+            method,
         )
 
     def _table_suffixes(
         self,
     ) -> tuple[tuple[StorageOption, ...], Literal["", "preserve rows", "delete rows", "drop"], str]:
-        if self.accept("using"):
-            self.parse_name()
         options: tuple[StorageOption, ...] = ()
         if self.kinds[self.pos] == "with" and self.kinds[self.pos + 1] != "ordinality":
             self.pos += 1
@@ -156,8 +161,10 @@ class TableParser(SessionParser):
         *,
         if_not_exists: bool,
         temporary: bool,
+        unlogged: bool,
     ) -> CreateTableAs | CreateFromPrepared:
-        options, on_commit, _ = self._table_suffixes()
+        method = self.parse_name() if self.accept("using") else ""
+        options, on_commit, tablespace = self._table_suffixes()
         self.expect("as")
         execute = self.parse_execute() if self.kinds[self.pos] == "execute" else None
         query = Select(targets=()) if execute is not None else self.parse_query()
@@ -171,6 +178,9 @@ class TableParser(SessionParser):
             with_data,
             options,
             on_commit=on_commit,
+            unlogged=unlogged,
+            method=method,
+            tablespace=tablespace,
             span=self.span(start),
         )
         return table if execute is None else CreateFromPrepared(table, execute, table.span)
@@ -265,10 +275,10 @@ class TableParser(SessionParser):
         start = self.pos
         name = self.parse_name()
         type_name = self.parse_type_name()
-        if self.kinds[self.pos] == "compression":
-            self.pos += 1
-            self.parse_label()
-        return self.parse_column_qualifiers(start, name, type_name)
+        if not self.accept("compression"):
+            return self.parse_column_qualifiers(start, name, type_name)
+        method = self.parse_label()
+        return replace(self.parse_column_qualifiers(start, name, type_name), compression=method)
 
     def parse_column_qualifiers(
         self, start: int, name: str, type_name: TypeName

@@ -13,6 +13,7 @@ import msgspec
 from nodedb.catalog.ddl.binding import bind_over
 from nodedb.catalog.ddl.rewrite import columns_in, nextval, storable
 from nodedb.catalog.ddl.sequence import RANGES, make_sequence
+from nodedb.catalog.ddl.table_settings import compression_letter
 from nodedb.catalog.ddl.types import check_collation, check_column_type, resolve_type, serial_type
 from sql.ast.ddl import (
     CheckConstraint,
@@ -190,6 +191,7 @@ def new_column(editor: TableEditor, definition: Definition) -> Column:
         not_null=bool(definition.not_null),
         collation=definition.collation,
         layouts=layouts_of(editor.env.catalog, definition.type),
+        compression=compression_letter(editor.env, definition.type, definition.source.compression),
     )
 
 

@@ -18,6 +18,7 @@ import msgspec
 from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
 from nodedb.catalog.ddl.inheritance import unlink_heir
 from nodedb.catalog.ddl.objects import describe, programs_of, qualified, required_by, shown_name
+from nodedb.catalog.ddl.partition_links import leave_parent, lock_for_drop
 from nodedb.catalog.ddl.parts import without_parts
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.routine_names import shown_types
@@ -418,6 +419,7 @@ class DropPlan:
 
         Of a part the table's descriptor; its rows are locked only when it really goes.
         """
+        await lock_for_drop(self.env, {a.id for a in self._targets if a.kind == "object"})
         for target in sorted(self._targets):
             if target.kind != "object":
                 await self.env.lock_object(target.id)
@@ -441,7 +443,7 @@ class DropPlan:
         for descriptor_id, addresses in parts.items():
             await self._remove_parts(descriptor_id, addresses)
         for descriptor_id in whole:
-            await self._remove(descriptor_id)
+            await self._remove(descriptor_id, whole)
 
     async def _remove_parts(self, descriptor_id: int, addresses: list[ObjectAddress]) -> None:
         env = self.env
@@ -478,7 +480,7 @@ class DropPlan:
             )
             follow_column_drop(self.env, table.id, places, gone)
 
-    async def _remove(self, descriptor_id: int) -> None:
+    async def _remove(self, descriptor_id: int, gone: set[int]) -> None:
         found = self.env.overlay.snapshot.get(descriptor_id)
         assert found is not None, descriptor_id
         if isinstance(found, (Table, View, Sequence)):
@@ -488,8 +490,8 @@ class DropPlan:
         if isinstance(found, Table):
             await _unlink(self.env, found, msgspec.structs.replace(found, foreign_keys=()))
             await self.env.clear_storage(found.storage_id)
-            for parent_id in found.parent_ids:
-                unlink_heir(self.env, parent_id, found.id)
+            for parent_id in set(found.parent_ids) - gone:
+                (leave_parent if found.is_partition else unlink_heir)(self.env, parent_id, found.id)
         elif isinstance(found, Sequence):
             await self.env.clear_sequence(found.storage_id)
         elif isinstance(found, UserOperator):

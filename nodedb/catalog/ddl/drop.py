@@ -32,6 +32,7 @@ from nodedb.catalog.ddl.statistics import drop_statistics
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table, View, is_plain_table
+from sql.catalog.hierarchy import Hierarchy
 from sql.catalog.partitioned_indexes import find_index
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, IndexPlace
 from sql.errors import (
@@ -200,7 +201,8 @@ def _missing(env: DdlEnvironment, name: QualifiedName, kind: str, *, if_exists: 
 async def truncate(env: DdlEnvironment, statement: Truncate) -> str:
     """TRUNCATE: each table gets a new storage, so a rollback finds the old rows untouched."""
     tables: dict[int, Table] = {}
-    for name in statement.names:
+    below: dict[int, Table] = {}
+    for number, name in enumerate(statement.names):
         found = find_any(env, name)
         if found is None:
             raise undefined(env, name)
@@ -209,10 +211,20 @@ async def truncate(env: DdlEnvironment, statement: Truncate) -> str:
         if not is_plain_table(found):
             raise WrongObjectType(f'"{name.name}" is not a table')
         env.catalog.check_privilege(found, "D")
+        if number not in statement.only:
+            below |= Hierarchy(env.overlay.snapshot, found, env.session_id).tables
+            tables |= below
+        elif found.partitioning is not None:
+            raise WrongObjectType(
+                "cannot truncate only a partitioned table",
+                hint="Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions "
+                "directly.",
+            )
         tables[found.id] = found
     _follow_references(env, tables, cascade=statement.behavior == "cascade")
     for table in tables.values():
-        env.catalog.check_privilege(table, "D")
+        if table.id not in below:  # A parent's privilege stands for its children.
+            env.catalog.check_privilege(table, "D")
         if statement.restart_identity:
             for sequence in env.overlay.snapshot.users(table.id, Sequence):
                 require_owner(env, sequence)

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.address import DroppedObject
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.ast.indexes import OptionValue
+    from sql.ast.node import ObjectDdl
     from sql.ast.query import Expression, Query
     from sql.binder.bound import BoundExpr, OutputColumn
     from sql.catalog.descriptor import (
@@ -77,6 +78,9 @@ class DdlEnvironment(Protocol):
     @property
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
+
+    def continue_with(self, statement: ObjectDdl) -> None:
+        """Have the statement's changes committed, and another one run in a new transaction."""
 
     def build_later(self, pending: PendingBuild) -> None:
         """Have an index built online once the statement's changes are committed."""

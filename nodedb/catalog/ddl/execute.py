@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, assert_never
 from nodedb.catalog.ddl import (
     aggregates,
     alter_extension,
+    attach,
     casts,
     collections,
     composites,
@@ -100,6 +101,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
 
 _HANDLERS: Final[Handlers] = {
+    **attach.HANDLERS,
     **domains.HANDLERS,
     **composites.HANDLERS,
     **ranges.HANDLERS,

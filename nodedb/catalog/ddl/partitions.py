@@ -12,9 +12,13 @@ from msgspec.structs import replace
 from nodedb.catalog.ddl.columns import analyze_definition, bind_default
 from nodedb.catalog.ddl.inheritance import Heritage
 from nodedb.catalog.ddl.objects import find_any, require_owner, undefined
+from nodedb.catalog.ddl.options import DISTRIBUTE_BY
 from nodedb.catalog.ddl.partition_entries import NewBound
 from nodedb.catalog.ddl.partition_keys import partition_attached
+from nodedb.catalog.ddl.partition_links import current, lock_default
+from nodedb.catalog.ddl.partition_rows import DEFAULT_PARTITION, require_rows
 from sql.ast.ddl import ColumnDefinition
+from sql.ast.query import Not
 from sql.catalog.descriptor import is_plain_table
 from sql.errors import (
     DuplicateColumn,
@@ -24,6 +28,7 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.partition_bounds import bounds_of
+from sql.functions.partition_constraints import bound_terms, conjunction
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
@@ -32,13 +37,6 @@ if TYPE_CHECKING:
     from sql.ast.partitions import PartitionOf
     from sql.catalog.descriptor import Table
     from sql.catalog.partitions import PartitionEntry
-
-
-def current(env: DdlEnvironment, table_id: int) -> Table:
-    """Return a table as the statement has it by now."""
-    table = env.overlay.snapshot.table(table_id)
-    assert table is not None, table_id
-    return table
 
 
 class NewPartition:
@@ -56,6 +54,9 @@ class NewPartition:
         parent = await self._parent()
         Heritage(editor).take(parent)
         editor.change(is_partition=True)
+        if parent.distribute_by and DISTRIBUTE_BY not in dict(editor.table.options):
+            spread = DISTRIBUTE_BY, dict(parent.options)[DISTRIBUTE_BY]
+            editor.change(options=(*editor.table.options, spread))
         constraints = self._column_options(statement)
         if parent.partitioning is None:
             raise InvalidObjectDefinition(f'"{parent.name}" is not partitioned')
@@ -76,20 +77,7 @@ class NewPartition:
         require_owner(env, parent)
         await env.lock_table(parent.id, "access exclusive")
         env.require_unused(parent, "CREATE TABLE .. PARTITION OF")
-        if table.temporary_session and not parent.temporary_session:
-            raise WrongObjectType(
-                "cannot create a temporary relation as partition of permanent relation "
-                f'"{parent.name}"'
-            )
-        if parent.temporary_session and not table.temporary_session:
-            raise WrongObjectType(
-                "cannot create a permanent relation as partition of temporary relation "
-                f'"{parent.name}"'
-            )
-        if parent.temporary_session != table.temporary_session:
-            raise WrongObjectType(
-                "cannot create as partition of temporary relation of another session"
-            )
+        require_same_lifetime(table, parent, "create")
         return parent
 
     def _column_options(self, statement: CreateTable) -> list[TableConstraint]:
@@ -121,15 +109,35 @@ class NewPartition:
     async def finish(self) -> None:
         """Enter the stored table in its parent."""
         assert self._entry is not None
-        await join_parent(self._env, self._editor.table.parent_ids[0], self._entry)
-        await partition_attached(self._env, self._entry.table_id, is_new=True)
+        await join_parent(self._env, self._editor.table.parent_ids[0], self._entry, is_new=True)
 
 
-async def join_parent(env: DdlEnvironment, parent_id: int, entry: PartitionEntry) -> None:
+def require_same_lifetime(table: Table, parent: Table, verb: str) -> None:
+    """Raise WrongObjectType (42809) unless both are permanent, or temporary in one session."""
+    if table.temporary_session == parent.temporary_session:
+        return
+    if table.temporary_session and parent.temporary_session:
+        raise WrongObjectType(
+            f"cannot {verb} as partition of temporary relation of another session"
+        )
+    own, other = (
+        ("temporary", "permanent") if table.temporary_session else ("permanent", "temporary")
+    )
+    raise WrongObjectType(
+        f'cannot {verb} a {own} relation as partition of {other} relation "{parent.name}"'
+    )
+
+
+async def join_parent(
+    env: DdlEnvironment, parent_id: int, entry: PartitionEntry, *, is_new: bool
+) -> None:
     """Enter a partition, new or attached, in its parent; its own descriptor is stored already."""
     parent = current(env, parent_id)
     assert parent.partitioning is not None
     if default_id := bounds_of(env.catalog, parent).default_id:
-        await env.lock_table(default_id, "access exclusive")
+        await lock_default(env, parent)
+        taken = conjunction(bound_terms(env.catalog, parent, entry))
+        await require_rows(env, current(env, default_id), Not(taken), DEFAULT_PARTITION)
     entries = (*parent.partitioning.partitions, entry)
     env.overlay.put(replace(parent, partitioning=replace(parent.partitioning, partitions=entries)))
+    await partition_attached(env, entry.table_id, is_new=is_new)

@@ -33,12 +33,13 @@ from nodedb.catalog.ddl.objects import (
     name_exists,
     undefined,
 )
-from nodedb.catalog.ddl.options import check_options, distribution
+from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options, distribution
 from nodedb.catalog.ddl.partition_by import partitioning_of
 from nodedb.catalog.ddl.partition_keys import inherit_indexes, spread_keys
 from nodedb.catalog.ddl.partitions import NewPartition, current
 from nodedb.catalog.ddl.routine_names import require_type_usage
 from nodedb.catalog.ddl.statistics import copy_statistics
+from nodedb.catalog.ddl.table_settings import require_heap, require_tablespace
 from nodedb.catalog.ddl.typed_tables import table_type, typed_columns
 from nodedb.catalog.ddl.types import check_column_type
 from sql.ast.ddl import (
@@ -62,10 +63,11 @@ from sql.catalog.user_types import Composite
 from sql.errors import (
     DuplicateColumn,
     DuplicateTable,
+    FeatureNotSupported,
     InvalidObjectDefinition,
+    InvalidParameterValue,
     InvalidTableDefinition,
     SqlSyntaxError,
-    UndefinedObject,
     WrongObjectType,
 )
 from sql.types.catalog import INT8, TEXT, UNKNOWN, type_by_oid
@@ -91,7 +93,6 @@ _LIKE_PARTS: Final = frozenset(
 
 async def create_table(env: DdlEnvironment, statement: CreateTable) -> str:
     """CREATE TABLE."""
-    _refuse_unsupported(statement)
     name = statement.name
     schema_id = creation_schema(env, name, temporary=statement.temporary, placed=True)
     if name_exists(env, schema_id, name.name, if_not_exists=statement.if_not_exists):
@@ -105,15 +106,37 @@ async def create_table(env: DdlEnvironment, statement: CreateTable) -> str:
         statement.options,
         on_commit=statement.on_commit,
     )
+    if statement.partition_by is not None:
+        _check_partitioned(statement)
+    _set_keeping(editor, statement)
     await _Builder(editor).build(statement)
     return "CREATE TABLE"
 
 
-def _refuse_unsupported(statement: CreateTable) -> None:
-    if statement.partition_by is not None and statement.inherits:
+def _check_partitioned(statement: CreateTable) -> None:
+    if statement.inherits:
         raise InvalidObjectDefinition("cannot create partitioned table as inheritance child")
-    if statement.tablespace not in ("", "pg_default"):
-        raise UndefinedObject(f'tablespace "{statement.tablespace}" does not exist')
+    for option in statement.options:
+        if option.name not in (DISTRIBUTE_BY, "oids") and not option.name.startswith("toast."):
+            raise InvalidParameterValue(f'unrecognized parameter "{option.name}"')
+    if statement.method:
+        raise FeatureNotSupported(
+            "specifying a table access method is not supported on a partitioned table"
+        )
+    if statement.tablespace == "pg_default":
+        raise FeatureNotSupported("cannot specify default tablespace for partitioned relations")
+
+
+def _set_keeping(editor: TableEditor, statement: CreateTable | CreateTableAs) -> None:
+    """Take UNLOGGED, USING and TABLESPACE."""
+    if statement.unlogged and editor.table.temporary_session:
+        raise InvalidTableDefinition(
+            "only temporary relations may be created in temporary schemas",
+            span=statement.name.span if isinstance(statement, CreateTable) else None,
+        )
+    require_tablespace(statement.tablespace or "pg_default")
+    require_heap(statement.method or "heap")
+    editor.change(unlogged=statement.unlogged)
 
 
 def new_table(
@@ -327,7 +350,15 @@ class _Builder:
             await self._copy_column(column, parts)
         self.likes.append((found, frozenset(parts)))
 
-    def _append_plain(self, name: str, type_oid: int, typmod: int, collation: str) -> Column:
+    def _append_plain(
+        self,
+        name: str,
+        type_oid: int,
+        typmod: int,
+        collation: str,
+        storage: str = "",
+        compression: str = "",
+    ) -> Column:
         columns = self.editor.table.columns
         column = Column(
             name=name,
@@ -336,13 +367,22 @@ class _Builder:
             number=len(columns) + 1,
             typmod=typmod,
             collation=collation,
+            storage=storage,
+            compression=compression,
         )
         return self._place(column)
 
     async def _copy_column(self, column: Column, parts: set[str]) -> None:
         from nodedb.catalog.ddl.columns import add_identity  # noqa: PLC0415 - one branch
 
-        new = self._append_plain(column.name, column.type_oid, column.typmod, column.collation)
+        new = self._append_plain(
+            column.name,
+            column.type_oid,
+            column.typmod,
+            column.collation,
+            storage=column.storage if "storage" in parts else "",
+            compression=column.compression if "compression" in parts else "",
+        )
         self.editor.change_column(
             new.position,
             not_null=column.not_null or new.not_null,
@@ -449,6 +489,7 @@ async def create_table_as(env: DdlEnvironment, statement: CreateTableAs) -> str:
     if statement.on_commit and not is_temporary(env, schema_id):
         raise InvalidTableDefinition("ON COMMIT can only be used on temporary tables")
     editor = new_table(env, name.name, schema_id, statement.options, on_commit=statement.on_commit)
+    _set_keeping(editor, statement)
     editor.change(columns=result_columns(statement, await query_columns(env, statement.query)))
     table = await finish_new(editor)
     if not statement.with_data:

@@ -188,7 +188,9 @@ async def apply_setting(editor: TableEditor, action: TableSetting) -> None:
         case "SET TABLESPACE":
             require_tablespace(action.name)
         case "SET ACCESS METHOD":
-            _require_heap(editor.table, action.name)
+            if editor.table.partitioning is not None:
+                raise WrongObjectType("cannot change access method of a partitioned table")
+            require_heap(action.name)
         case _:
             assert action.words == "SET WITHOUT OIDS", action
 
@@ -201,9 +203,8 @@ def require_tablespace(name: str) -> None:
         raise UndefinedObject(f'tablespace "{name}" does not exist')
 
 
-def _require_heap(table: Table, method: str) -> None:
-    if table.partitioning is not None:
-        raise WrongObjectType("cannot change access method of a partitioned table")
+def require_heap(method: str) -> None:
+    """Refuse any access method of tables but the one that there is."""
     if method in _INDEX_METHODS:
         raise ObjectNotInPrerequisiteState(f'access method "{method}" is not of type TABLE')
     if method != "heap":

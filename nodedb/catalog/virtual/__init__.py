@@ -16,6 +16,7 @@ def virtual_tables() -> VirtualTables:
         extensions,
         index_classes,
         information_schema,
+        partitions,
         privileges,
         registry,
         relations,
@@ -33,5 +34,5 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
-    assert all((index_classes, text_search))
+    assert all((index_classes, partitions, text_search))
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

@@ -222,6 +222,11 @@ def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     own = Reference(PG_CLASS, table.id)
     yield own, "n", users_objects(PG_TYPE, table.of_type)
     yield own, "a" if table.is_partition else "n", users_objects(PG_CLASS, *table.parent_ids)
+    if table.partitioning is not None:
+        trees = [key.expression for key in table.partitioning.keys]
+        yield own, "n", tree_references(snapshot, *trees)
+        keys = _columns(table, (k.position for k in table.partitioning.keys if k.position >= 0))
+        yield from ((each, "i", [own]) for each in distinct(keys + _columns_in(table, *trees)))
     for column in table.visible_columns:
         yield from _default(snapshot, table, column.position, column.default, "a")
         yield from _default(snapshot, table, column.position, column.generated, "i")

@@ -38,6 +38,7 @@ from sql.catalog.partitioned_indexes import (
 from sql.catalog.system_oids import PG_CLASS, PG_NAMESPACE, default_oid
 from sql.catalog.user_types import Composite, Domain
 from sql.functions.descriptions import built_in_comments, comments_of
+from sql.functions.partition_texts import bound_reference
 from sql.functions.stored_text import check_expression, stored_text
 from sql.types.array import ArrayValue
 from sql.types.catalog import (
@@ -114,7 +115,7 @@ def _class_row(oid: int, name: str, schema_id: int, owner: int, kind: str, width
         "oid": oid,
         "relname": name,
         "relnamespace": schema_id,
-        "reltype": oid if kind in "rvmc" else 0,
+        "reltype": oid if kind in "rpvmc" else 0,
         "reloftype": 0,
         "relowner": owner,
         "relam": 0,
@@ -136,7 +137,7 @@ def _class_row(oid: int, name: str, schema_id: int, owner: int, kind: str, width
         "relrowsecurity": False,
         "relforcerowsecurity": False,
         "relispopulated": True,
-        "relreplident": "d" if kind in "rm" else "n",
+        "relreplident": "d" if kind in "rpm" else "n",
         "relispartition": False,
         "relrewrite": 0,
         "relfrozenxid": 0,
@@ -167,14 +168,16 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
         numbers = sum(1 for column in table.columns if not column.hidden)
         statistics = table.statistics
         stored = table.stored_query
-        kind = "r" if stored is None else "m"
+        kind = "m" if stored is not None else "r" if table.partitioning is None else "p"
         yield {
             **_class_row(table.id, table.name, table.schema_id, table.owner, kind, numbers),
             "reloftype": table.of_type,
             "relhasrules": stored is not None or bool(table.rules),
             "relispopulated": stored is None or stored.is_populated,
-            "relam": HEAP,
-            "relfilenode": table.storage_id,
+            "relam": 0 if kind == "p" else HEAP,
+            "relfilenode": 0 if kind == "p" else table.storage_id,
+            "relispartition": table.is_partition,
+            "relpartbound": bound_reference(table.id) if table.is_partition else None,
             "relhasindex": bool(table.primary_name or table.indexes),
             "relchecks": len(table.checks),
             "relreplident": table.replica_identity,
@@ -370,6 +373,11 @@ def _index_attributes(table: Table, index: Index) -> Iterator[Record]:
 def pg_inherits(view: CatalogView) -> Iterator[Record]:
     """Heirs and partitions with their parents; the indexes of partitions likewise."""
     for table in view.tables:
+        is_leaving = any(
+            above.partitioning.detaching and above.partitioning.detaching.table_id == table.id
+            for above in filter(None, map(view.snapshot.table, table.parent_ids))
+            if above.partitioning is not None
+        )
         links = [(table.id, parent, number) for number, parent in enumerate(table.parent_ids, 1)]
         links.append((table.primary_id, table.primary_parent_oid, 1))
         links += ((index.id, index.parent_oid, 1) for index in table.indexes)
@@ -379,7 +387,7 @@ def pg_inherits(view: CatalogView) -> Iterator[Record]:
                     "inhrelid": child,
                     "inhparent": parent,
                     "inhseqno": number,
-                    "inhdetachpending": False,
+                    "inhdetachpending": is_leaving and child == table.id,
                 }
 
 
