@@ -302,6 +302,8 @@ _METHODS: Final = (
     "enable_hashjoin",
     "enable_nestloop",
     "enable_sort",
+    "enable_partition_pruning",
+    "constraint_exclusion",
 )
 _CLIENT_ONLY_ENCODINGS: Final = frozenset(
     ("BIG5", "GB18030", "GBK", "JOHAB", "SHIFT_JIS_2004", "SJIS", "UHC")

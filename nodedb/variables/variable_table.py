@@ -398,11 +398,11 @@ WITHOUT_EFFECT: Final = (
     (
         "The planner chooses by its own costs, and runs in one process.",
         """
-        constraint_exclusion cpu_index_tuple_cost cpu_operator_cost cpu_tuple_cost
+        cpu_index_tuple_cost cpu_operator_cost cpu_tuple_cost
         cursor_tuple_fraction default_statistics_target effective_cache_size enable_async_append
         enable_gathermerge enable_hashagg enable_incremental_sort
         enable_material enable_memoize enable_mergejoin
-        enable_parallel_append enable_parallel_hash enable_partition_pruning
+        enable_parallel_append enable_parallel_hash
         enable_partitionwise_aggregate enable_partitionwise_join
         enable_tidscan force_parallel_mode from_collapse_limit geqo geqo_effort geqo_generations
         geqo_pool_size geqo_seed geqo_selection_bias geqo_threshold gin_fuzzy_search_limit jit

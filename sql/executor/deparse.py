@@ -53,6 +53,10 @@ class Deparser:
             b.CaseOperand: lambda _: "CASE_TEST_EXPR",
         }
 
+    def knowing(self, names: dict[int, Any]) -> Deparser:
+        """Return one that has other names for some columns."""
+        return Deparser(self._names | names, qualify=self._qualify)
+
     def write(self, expression: Any) -> str:
         """Return an expression's text."""
         if isinstance(expression, str):

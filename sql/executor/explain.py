@@ -15,6 +15,7 @@ from sql.executor.deparse import Deparser
 from sql.executor.explain_formats import WRITERS, Properties, changed_texts, single_lines
 from sql.executor.explain_space import space_line, space_properties
 from sql.executor.hash_join import HashJoinNode
+from sql.executor.hierarchy import HierarchyNode
 from sql.executor.instead import RuleNode
 from sql.executor.join import IndexJoinNode, NestedLoopNode
 from sql.executor.lookup import LookupNode
@@ -40,6 +41,7 @@ _JOIN_TYPES = {
 }
 
 
+_REMOVED = "Subplans Removed"
 _DETAIL_RANK = {
     "Output": 0,
     "Group Key": 1,
@@ -122,7 +124,7 @@ def logged_lines(
         lines = tree_lines(plan, options, measured)
         said = [f"{name}: {text}" for name, text in query.items()]
         return said + (lines if hide is None else [hide(line) for line in lines])
-    tree = _entry(plan.root, _deparser(plan, options), options, plan)
+    tree = _entry(plan.root, _deparser(plan, options), options, context)
     measures = None if measured is None else measured.cache.get(INSTRUMENTATION)
     properties = _node_properties(tree, "", options, measures)
     if hide is not None:
@@ -149,7 +151,7 @@ def tree_lines(plan: Any, options: ExplainOptions, context: ExecutionContext | N
     for root in plan.root.children if isinstance(plan.root, RuleNode) else (plan.root,):
         if lines:
             lines.append("")
-        tree = _entry(root, _deparser(plan, options), options, plan)
+        tree = _entry(root, _deparser(plan, options), options, context)
         _write(tree, lines, 0, "", options, measures)
     return lines or ["Query rewrites to nothing"]
 
@@ -165,7 +167,9 @@ def _walk(node: PlanNode) -> Iterator[PlanNode]:
         yield from _walk(child)
 
 
-def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: Any) -> ExplainEntry:
+def _entry(
+    node: PlanNode, deparser: Deparser, options: ExplainOptions, context: ExecutionContext | None
+) -> ExplainEntry:
     details: list[tuple[str, str]] = []
     children: list[tuple[str, ExplainEntry]] = []
     definitions: list[tuple[str, ExplainEntry]] = []
@@ -176,7 +180,7 @@ def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: An
         if isinstance(node, WithNode):
             for definition in node.definitions:
                 definitions.append(  # noqa: PERF401
-                    (f"CTE {definition.name}", _entry(definition.node, deparser, options, plan))
+                    (f"CTE {definition.name}", _entry(definition.node, deparser, options, context))
                 )
             node = node.children[0]
         elif node.children and isinstance(node.children[0], RoundsNode):
@@ -190,7 +194,7 @@ def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: An
         else:
             break
     for number, child in enumerate(node.children):
-        entry = _entry(child, deparser, options, plan)
+        entry = _entry(child, deparser, options, context)
         if isinstance(node, HashJoinNode) and number == 1:
             entry = ExplainEntry(child, "Hash", [], [("", entry)], node)
         elif isinstance(node, IndexJoinNode) and number == 1:
@@ -198,6 +202,14 @@ def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: An
         elif isinstance(node, NestedLoopNode) and number == 1 and entry.children:
             entry = ExplainEntry(child, "Materialize", [], [("", entry)])
         children.append(("", entry))
+    if isinstance(node, HierarchyNode) and context is not None:
+        shown = node.shown(context)
+        if removed := len(node.choice.candidates) - len(shown):
+            details.append((_REMOVED, str(removed)))
+        for number in shown:
+            part = node.source.part(number, context)
+            own = deparser.knowing(part.names)
+            children.append(("", _entry(part.node, own, options, context)))
     seen: set[int] = set()
     for sub_plan in sub_plans:
         if id(sub_plan) not in seen:
@@ -207,7 +219,7 @@ def _entry(node: PlanNode, deparser: Deparser, options: ExplainOptions, plan: An
                 if sub_plan.correlated or sub_plan.kind in {"any", "all"}
                 else (f"InitPlan {sub_plan.number} (returns ${sub_plan.number - 1})")
             )
-            definitions.append((label, _entry(sub_plan.node, deparser, options, plan)))
+            definitions.append((label, _entry(sub_plan.node, deparser, options, context)))
     if options.verbose and node.layout and not isinstance(node, ModifyNode):
         output = ", ".join(deparser.column_name(c) for c in node.layout)
         details.insert(0, ("Output", output))
@@ -296,7 +308,7 @@ def _numbers(node: PlanNode, options: ExplainOptions, measures: Any) -> str:
 def _properties(
     plan: Any, options: ExplainOptions, context: ExecutionContext, execution_us: int
 ) -> Properties:
-    tree = _entry(plan.root, _deparser(plan, options), options, plan)
+    tree = _entry(plan.root, _deparser(plan, options), options, context)
     measures = context.cache.get(INSTRUMENTATION)
     result: dict[str, Any] = {"Plan": _node_properties(tree, "", options, measures)}
     if options.summary or options.analyze:
@@ -366,7 +378,10 @@ def _node_properties(
             out |= space_properties(entry.space_of, measures[id(entry.space_of)])
     for name, text in _details(entry, measures):
         out[name] = text.split(", ") if name in {"Sort Key", "Group Key", "Output"} else text
-    places = iter(("Outer", "Inner") if len(entry.children) < 3 else ())
+    if isinstance(node, HierarchyNode) and title != "Hash":
+        out[_REMOVED] = int(out.get(_REMOVED, 0))
+    has_sides = len(entry.children) < 3 and (title == "Hash" or _REMOVED not in out)
+    places = iter(("Outer", "Inner") if has_sides else ())
     plans = [
         _node_properties(child, name, options, measures, "" if name else next(places, "Member"))
         for name, child in entry.children

@@ -89,12 +89,17 @@ class ColumnOrigins:
         self._origins: dict[int, tuple[Table, int]] = {}
         self._scans: dict[int, b.TableScan] = {}
         self._statistics: dict[int, dict[int, ColumnStatistics]] = {}
-        self._values = values
+        self.values = values
         self._histograms: dict[int, Histogram | None] = {}
         self._virtual: dict[int, float] = {}
         """Different values of system tables' columns."""
         self.guesses: dict[GuessKey, Guess] = {}
         self.groups: list[KnownGroup] = []
+
+    @property
+    def measured(self) -> frozenset[GuessKey]:
+        """The guesses for whose measures alone the plan is."""
+        return frozenset() if self.values is None else self.values.measured
 
     def add(self, scan: b.TableScan) -> None:
         """Note a scan's columns."""
@@ -180,14 +185,14 @@ class ColumnOrigins:
         """
         if all(isinstance(expression, b.Const) for expression in expressions):
             return measure([expression.value for expression in expressions])
-        if not all(map(_is_evaluable, expressions)):
+        if not all(map(is_evaluable, expressions)):
             return default
-        if self._values is None:
+        if self.values is None:
             key = (purpose, *map(id, expressions))
             self._guess(key, Guess(tuple(expressions), measure))
             return default
         try:
-            return measure([self._values.evaluate(expression) for expression in expressions])
+            return measure([self.values.evaluate(expression) for expression in expressions])
         except SqlError:
             return default  # It is for the execution to fail, if it comes to that.
 
@@ -198,10 +203,10 @@ class ColumnOrigins:
         if not isinstance(expression, b.ParameterRef):
             return False
         key = ("is", id(expression), value)
-        if self._values is None:
+        if self.values is None:
             self._guess(key, Guess((expression,), lambda v: 1.0 if v[0] == value else SHARE_MIN))
             return False
-        return key in self._values.measured and bool(self._values.evaluate(expression) == value)
+        return key in self.values.measured and bool(self.values.evaluate(expression) == value)
 
     def _guess(self, key: GuessKey, guess: Guess) -> None:
         if len(self.guesses) < GUESSES_MAX:
@@ -240,7 +245,7 @@ def table_width(table: Table) -> int:
     return max(total, 4)
 
 
-def _is_evaluable(expression: Any) -> bool:
+def is_evaluable(expression: Any) -> bool:
     """Tell whether an expression has one value in the whole execution, had without awaiting."""
     return not (
         used_columns(expression)

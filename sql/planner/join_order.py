@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sql.binder import bound as b
 from sql.executor.node import PlanNode
 from sql.planner import estimate as est
+from sql.planner.hierarchy_joins import MemberLookup, find_member_lookup
 from sql.planner.join_keys import (
     Lookup,
     VirtualLookup,
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.planner.loops import JoinKey
+    from sql.planner.plan import Planner
 
 STATES_MAX: Final = 64
 
@@ -70,7 +72,7 @@ class _State(NamedTuple):
 
 
 def join_steps(
-    relations: Sequence[Relation], joins: Sequence[Any], origins: est.ColumnOrigins
+    relations: Sequence[Relation], joins: Sequence[Any], planner: Planner
 ) -> list[JoinStep]:
     """Return the steps in which to join the relations, the first joining nothing.
 
@@ -83,7 +85,7 @@ def join_steps(
         is_late = has_semi_join_form(condition) and used_columns(condition) & everything
         (late if is_late else plain).append(condition)
     links = _Links(relations, plain)
-    found = _Search(relations, links, origins).best()
+    found = _Search(relations, links, planner).best()
     steps = []
     joined = 0
     for number in found.order:
@@ -192,12 +194,11 @@ def _same_equality(one: b.CallExpr, other: b.CallExpr) -> bool:
 class _Search:
     """Looks for the cheapest order."""
 
-    def __init__(
-        self, relations: Sequence[Relation], links: _Links, origins: est.ColumnOrigins
-    ) -> None:
+    def __init__(self, relations: Sequence[Relation], links: _Links, planner: Planner) -> None:
         self._relations = relations
         self._links = links
-        self._origins = origins
+        self._planner = planner
+        self._origins = planner.origins
         self._everything = {c for relation in relations for c in relation.columns}
         self._needs = [
             sum(1 << n for n, other in enumerate(relations) if other.columns & one.depends_on)
@@ -267,9 +268,11 @@ class _Search:
                     self._keys[asked] = equality_sides(condition, others, relation.columns)
                 if (key := self._keys[asked]) is not None:
                     keys.append(key)
-            lookup: Lookup | VirtualLookup | None = None
+            lookup: Lookup | VirtualLookup | MemberLookup | None = None
             if keys and self._looks_up[number]:
                 lookup = find_lookup(relation.logical, keys, self._origins)
+            elif keys and type(relation.logical) is b.HierarchyScan:
+                lookup = find_member_lookup(self._planner, relation.logical, relation.node, keys)
             elif keys:
                 lookup = find_virtual_lookup(relation.logical, relation.node, keys, self._origins)
             share = est.combined(conditions, self._origins, self._shares)

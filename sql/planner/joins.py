@@ -24,6 +24,7 @@ from sql.executor.join import (
 )
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
+from sql.planner.hierarchy_joins import plan_looked_up
 from sql.planner.join_keys import (
     equality_sides,
     find_lookup,
@@ -284,7 +285,7 @@ def _selects_lateral(plan: Any) -> bool:
 def _join_all(
     planner: Planner, relations: list[Relation], joins: list[Any], needed: set[int]
 ) -> PlanNode:
-    steps = join_steps(relations, joins, planner.origins)
+    steps = join_steps(relations, joins, planner)
     first = steps[0]
     current = planner.finish(first.relation.node, first.conditions + first.after)
     for number, step in enumerate(steps[1:], 1):
@@ -409,6 +410,7 @@ def join_nodes(
         else:
             keys.append(key)
             key_conditions.append(_oriented(condition, key))
+    equalities = [c for c in conditions if c not in residual]
     semi = kind in {"semi", "anti"}
     output = [c for c in left.layout if c in needed or semi]
     if not semi:
@@ -424,6 +426,11 @@ def join_nodes(
             right, logical, taken = searched
             conditions = [c for c in conditions if not any(c is each for each in taken)]
             depends_on = used_columns(tuple(taken)) & set(left.layout)
+    if planner.hierarchies and keys and not depends_on and kind not in {"full", "right"}:
+        looked_up = plan_looked_up(planner, left, right, logical, keys, equalities)
+        if looked_up is not None:
+            right, conditions = looked_up, residual
+            depends_on = used_columns(tuple(equalities)) & left_columns
     if depends_on:
         node = _dependent(planner, kind, left, right, conditions, output, depends_on, logical)
     else:

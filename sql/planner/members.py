@@ -42,3 +42,9 @@ def member_plan(
 
 def _packed(values: Sequence[b.ColumnVar]) -> b.CallExpr:
     return b.CallExpr(_TUPLE, tuple(values), ANY)
+
+
+def member_scan(plan: b.ProjectPlan) -> b.TableScan:
+    """Return the scan in what ``member_plan`` has made."""
+    assert type(plan.input) is b.TableScan
+    return plan.input

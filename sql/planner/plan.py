@@ -83,6 +83,19 @@ class ScanRequest(NamedTuple):
     needed: set[int]
 
 
+class HierarchyFacts(NamedTuple):
+    """A hierarchy's scan as it was asked for, and what a join wants to know of its members.
+
+    ``keys`` are the columns whose values leave one of so many ``members``, or few.
+    """
+
+    scan: b.HierarchyScan
+    conditions: list[Any]
+    sample: b.TableScan
+    keys: frozenset[int]
+    members: int
+
+
 @dataclass(slots=True)
 class PendingStage:
     """A filter and projection that wait to be compiled into their node."""
@@ -142,6 +155,8 @@ class Planner:
         """The sorts above logical scans that are being planned; a scan takes one that it does."""
         self.searchable: dict[int, tuple[ScanRequest, tuple[Any, ...]]] = {}
         """Nodes that read a table with inverted indexes, with ``applied_to`` as it was then."""
+        self.hierarchies: dict[int, tuple[HierarchyFacts, PlanNode, tuple[Any, ...]]] = {}
+        """By logical scan: the same of hierarchies, with their nodes."""
         self.keep: list[Any] = []
         self.calls = CallRules()
         self._last_column = _OWN_COLUMNS
@@ -175,6 +190,12 @@ class Planner:
             return planner
 
         return make
+
+    def trial(self) -> Planner:
+        """Return a planner for a part of which only estimates are wanted; its guesses count."""
+        planner = self.offshoots()(self.catalog, self.origins.values)
+        planner.origins.guesses = self.origins.guesses
+        return planner
 
     def avoids(self, method: str) -> bool:
         """Tell whether a method is to be taken only where nothing else will do."""

@@ -21,6 +21,7 @@ from sql.planner.codegen import (
 )
 from sql.planner.lookup import finish_aggregate
 from sql.planner.loops import FAST_CODES, accumulate_function, group_keys_function, sums_of_averages
+from sql.planner.members import member_plan, member_scan
 from sql.planner.plan import (
     ANY_ORDER,
     NOTHING,
@@ -58,7 +59,7 @@ def plan_aggregate(
         # There is one row whatever the input has: as in PostgreSQL, nothing of it is computed.
         plan = replace(plan, input=b.OneRow())
     plan = _distinct_below(self, plan)
-    by_index = _extremes(plan)
+    by_index = _extremes(self, plan)
     if by_index is not None:
         return self.plan(by_index, conditions, _needed, _want)
     groups = {c.id: e for c, e in plan.groups}
@@ -113,7 +114,7 @@ def _distinct_below(self: Planner, plan: b.AggregatePlan) -> b.AggregatePlan:
     return replace(plan, input=b.DistinctPlan(inner), groups=groups, aggregates=aggregates)
 
 
-def _extremes(plan: b.AggregatePlan) -> b.ProjectPlan | None:
+def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
     """Rewrite MIN and MAX over one table as first rows of scans in index order.
 
     As PostgreSQL does: each becomes a sub-query ``SELECT x ... WHERE x IS NOT NULL ORDER BY x
@@ -124,16 +125,23 @@ def _extremes(plan: b.AggregatePlan) -> b.ProjectPlan | None:
     source: b.LogicalPlan = plan.input
     while isinstance(source, b.FilterPlan):
         source = source.input
-    if not isinstance(source, b.TableScan) or is_volatile(plan.input) or has_subquery(plan.input):
+    if not isinstance(source, b.Scan) or is_volatile(plan.input) or has_subquery(plan.input):
         return None
+    columns = {c.id: c for c in source.columns}
+    described = zip(source.columns, source.table.columns, strict=False)
+    # An heir may do without its parent's NOT NULL.
+    has_heirs = isinstance(source, b.HierarchyScan) and source.table.partitioning is None
+    not_null = {c.id for c, d in described if d.not_null and not has_heirs}
+    if isinstance(source, b.HierarchyScan):
+        if not source.hierarchy.members:
+            return None
+        largest = max(source.hierarchy.members, key=est.table_rows)
+        source = member_scan(member_plan(source, largest, "", self.new_column_id))
     leading = {
         keys[0].column
         for index in (None, *usable_indexes(source.table))
         if (keys := index_keys(source, index))
     }
-    columns = {c.id: c for c in source.columns}
-    described = zip(source.columns, source.table.columns, strict=True)
-    not_null = {c.id for c, d in described if d.not_null}
     expressions = []
     for _, call in plan.aggregates:
         argument = call.args[0] if len(call.args) == 1 else None

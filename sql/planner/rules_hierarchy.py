@@ -1,64 +1,255 @@
-"""Planning the scan of a table with partitions or heirs (ADR 0072)."""
+"""Planning the scan of a table with partitions or heirs (ADR 0072).
+
+The largest member that may be read is planned at once, as a *sample*: estimates are made of it.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
 
-from sql.executor.hierarchy import HierarchyNode, PartChoice, PlannedPart
+import msgspec
+
+from sql.binder import bound as b
+from sql.catalog.descriptor import TableStatistics
+from sql.executor.hierarchy import HierarchyNode, MergedHierarchyNode, PartChoice
+from sql.executor.scan import EmptyNode
 from sql.planner import estimate as est
-from sql.planner.members import member_plan
-from sql.planner.plan import NOTHING
-from sql.planner.walk import has_subquery, used_columns
+from sql.planner.access import index_keys, usable_indexes
+from sql.planner.codegen import value_function
+from sql.planner.lazy_parts import LazyParts, PartRequest
+from sql.planner.members import member_plan, member_scan
+from sql.planner.plan import HierarchyFacts, code, sort_specs
+from sql.planner.pruning import Pruner
+from sql.planner.restrictions import UNKNOWN
+from sql.planner.rules_scan import in_subquery
+from sql.planner.walk import (
+    free_columns,
+    has_subquery,
+    is_volatile,
+    used_columns,
+)
+from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
-    from sql.binder import bound as b
+    from sql.catalog.descriptor import Table
     from sql.executor.node import PlanNode
-    from sql.functions.context import ExecutionContext
     from sql.planner.plan import Planner, Want
 
-
-class LazyParts:
-    """Plans the members of a hierarchy, each when it is first read."""
-
-    def __init__(
-        self, planner: Planner, scan: b.HierarchyScan, conditions: list[Any], layout: list[int]
-    ) -> None:
-        self.bound: Callable[[ExecutionContext], Any] | None = None
-        self._new_planner = planner.offshoots()
-        self._scan, self._conditions, self._layout = scan, conditions, layout
-        self._planned: dict[int, PlannedPart] = {}
-
-    def part(self, number: int, context: ExecutionContext) -> PlannedPart:
-        """Return a member's plan."""
-        if number not in self._planned:
-            planner = self._new_planner(context.catalog, None)
-            scan = self._scan
-            alias = f"{scan.alias}_{number + 1}"
-            logical = member_plan(
-                scan, scan.hierarchy.members[number], alias, planner.new_column_id
-            )
-            node = planner.plan(logical, self._conditions, set(self._layout), NOTHING)
-            node = planner.pick(node, self._layout)
-            planner.compile_stages()
-            self._planned[number] = PlannedPart(node, planner.names)
-        return self._planned[number]
+_LISTED_SHARE_MAX: Final = 0.02
+"""Of a hierarchy's rows: each member that is read looks all values of a list up."""
 
 
 def plan_hierarchy_scan(
-    self: Planner, scan: b.HierarchyScan, conditions: list[Any], needed: set[int], _want: Want
+    self: Planner, scan: b.HierarchyScan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
-    """Plan the members, with the conditions in each."""
-    above = [c for c in conditions if has_subquery(c)]
-    wanted = needed | used_columns(tuple(above))
-    layout = [column.id for column in scan.columns if column.id in wanted]
+    """Plan the members that the conditions leave, with the conditions in each."""
+    if scan.hierarchy.members and any(type(c) is b.SubqueryExpr for c in conditions):
+        conditions = _with_lists(self, scan, conditions)
+    pruner = Pruner(self, scan, conditions)
+    candidates = pruner.pick(pruner.constants)
     for column in scan.columns:
         self.names[column.id] = f"{scan.alias}.{column.name}"
-    members = scan.hierarchy.members
-    parts = LazyParts(self, scan, [c for c in conditions if c not in above], layout)
-    node = HierarchyNode(layout, parts, PartChoice(range(len(members))))
-    node.rows = max(1.0, sum(map(est.table_rows, members)))
-    node.total_cost = node.rows * est.CPU_TUPLE
+    if not candidates:
+        nothing = EmptyNode([column.id for column in scan.columns if column.id in needed])
+        return self.filter_once(nothing, [b.Const(False, BOOL)])  # noqa: FBT003
+    largest = max((pruner.members[number] for number in candidates), key=est.table_rows)
+    logical = member_plan(scan, largest, scan.alias, self.new_column_id)
+    if len(candidates) == 1:
+        node = self.plan(logical, conditions, needed, want)
+    else:
+        node = _Appender(self, scan, pruner, candidates, logical).plan(conditions, needed, want)
     self.nodes.append(node)
-    return self.finish(node, above)
+    keys = {e.id for e in pruner.keys[:1] if type(e) is b.ColumnVar}
+    sample = member_scan(logical)
+    facts = HierarchyFacts(scan, conditions, sample, frozenset(keys), len(candidates))
+    self.hierarchies[id(scan)] = facts, node, self.applied_to(node)
+    return node
+
+
+def _with_lists(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) -> list[Any]:
+    """Have ``column IN (sub-query)`` compare with an array where an index finds its few values."""
+    largest = max(scan.hierarchy.members, key=est.table_rows)
+    sample = member_scan(member_plan(scan, largest, "", planner.new_column_id))
+    leading = {index_keys(sample, each)[0].column for each in (None, *usable_indexes(largest))}
+    rows = sum(map(est.table_rows, scan.hierarchy.members))
+    result = []
+    for condition in conditions:
+        result.append(condition)
+        found = in_subquery(planner, condition, leading)
+        if found is not None:
+            left, _, operator = condition.equalities[0]
+            sub_plan = planner.sub_plans.pop(id(found.values[0]))
+            if left.type.array is not None and sub_plan.node.rows < rows * _LISTED_SHARE_MAX:
+                array = replace(found.values[0], type=left.type.array)
+                planner.sub_plans[id(array)] = sub_plan
+                planner.keep.append(array)
+                result[-1] = b.ScalarArrayExpr(operator, left, array, use_any=True, type=BOOL)
+    return result
+
+
+class _Appender:
+    """Plans a scan of which constants leave several members."""
+
+    def __init__(
+        self,
+        planner: Planner,
+        scan: b.HierarchyScan,
+        pruner: Pruner,
+        candidates: list[int],
+        sample: b.ProjectPlan,
+    ) -> None:
+        self._planner = planner
+        self._scan = scan
+        self._pruner = pruner
+        self._candidates = candidates
+        self._sample = sample
+        self._own = {column.id for column in scan.columns}
+        is_open = any(value is UNKNOWN for value in pruner.constants)
+        self._values = list(pruner.expressions) if is_open else []
+        self._prunes = is_open
+        self._slots: list[tuple[int, int]] = []
+
+    def plan(self, conditions: list[Any], needed: set[int], want: Want) -> PlanNode:
+        """Return the node of all members, with the conditions that they cannot take above it."""
+        planner, scan, members = self._planner, self._scan, self._pruner.members
+        rows = sum(est.table_rows(members[number]) for number in self._candidates)
+        columns = scan.columns[: len(scan.table.columns)]
+        whole = _as_one_table(scan.table, member_scan(self._sample).table, rows)
+        planner.origins.add(b.TableScan(whole, columns, scan.alias))
+        handed = [self._without_subquery(c) if has_subquery(c) else c for c in conditions]
+        above = [c for c, each in zip(conditions, handed, strict=True) if each is None]
+        order = [b.SortItem(_column(scan, c), d, n) for c, d, n in want.order if c in self._own]
+        if len(order) < len(want.order):
+            order, want = [], replace(want, order=())
+        wanted = needed | used_columns((tuple(above), tuple(order)))
+        layout = [column.id for column in scan.columns if column.id in wanted]
+        request = PartRequest([each for each in handed if each is not None], layout, want)
+        trial = planner.trial()
+        sample = request.plan(trial, self._sample)
+        has_order = bool(order) and trial.satisfies(sample, want.order)
+        node = self._node(request, order, has_order=has_order)
+        self._estimate(node, sample, rows)
+        return planner.finish(node, above)
+
+    def _node(
+        self, request: PartRequest, order: list[b.SortItem], *, has_order: bool
+    ) -> HierarchyNode:
+        """Choose between appending in any order, in that of the bounds, and merging."""
+        want, kind, is_backward = request.want, HierarchyNode, False
+        column_id, descending, nulls_first = want.order[0] if order else (-1, False, False)
+        if (has_order or (order and want.first_rows)) and self._pruner.is_ordered_by(
+            column_id, is_null_last=descending == nulls_first
+        ):
+            request, is_backward = request._replace(order=order), descending
+        elif has_order and want.first_rows:
+            request, kind = request._replace(order=order), MergedHierarchyNode
+        else:
+            # Each part would be read in the order, or for its first rows, to no purpose.
+            plain = replace(want, order=(), first_rows=want.first_rows and not order)
+            request = request._replace(want=plain)
+        numbers = {member: place for place, member in enumerate(self._candidates, 1)}
+        logical = partial(_member, self._scan, self._pruner.members, numbers)
+        parts = LazyParts(self._planner, request, logical)
+        choice, sub_plans = self._choice(is_backward=is_backward)
+        node = kind(request.layout, parts, choice)
+        node.sub_plans += sub_plans
+        node.order = request.want.order
+        if isinstance(node, MergedHierarchyNode):
+            node.keys = tuple(request.layout.index(key[0]) for key in want.order)
+            node.specs = sort_specs(order)
+            node.details.append(("Sort Key", order))
+        return node
+
+    def _choice(self, *, is_backward: bool) -> tuple[PartChoice, Sequence[Any]]:
+        candidates = self._candidates[::-1] if is_backward else self._candidates
+        if not self._values:
+            return PartChoice(candidates), ()
+        compiled = value_function(self._values, self._planner.plan_subquery)
+        pick: Callable[[Sequence[Any]], list[int]] | None = None
+        if self._prunes:
+            pick = partial(_backward, self._pruner.pick) if is_backward else self._pruner.pick
+        is_early = not compiled.is_async and all(map(est.is_evaluable, self._values))
+        choice = PartChoice(candidates, code(compiled), pick, tuple(self._slots), is_early)
+        return choice, compiled.sub_plans
+
+    def _without_subquery(self, condition: Any) -> Any | None:
+        """Return a comparison with a sub-query as one with its value, which the node computes."""
+        if type(condition) is b.ScalarArrayExpr:
+            operands: Sequence[Any] = condition.left, condition.array
+        elif type(condition) is b.CallExpr and condition.operator is not None:
+            operands = condition.args
+        else:
+            return None
+        if is_volatile(condition) or any(
+            has_subquery(each) == bool(used_columns(each) & self._own) for each in operands
+        ):
+            return None
+        args = tuple(self._slot(each) if has_subquery(each) else each for each in operands)
+        if type(condition) is b.CallExpr:
+            return replace(condition, args=args)
+        return replace(condition, left=args[0], array=args[1])
+
+    def _slot(self, value: Any) -> b.ColumnVar:
+        column_id = self._planner.new_column_id()
+        self._slots.append((column_id, len(self._values)))
+        self._values.append(value)
+        self._planner.names[column_id] = value
+        return b.ColumnVar(column_id, value.type, value.typmod)
+
+    def _estimate(self, node: HierarchyNode, sample: PlanNode, rows: float) -> None:
+        pruner, share = self._pruner, 1.0
+        if self._prunes:
+            # A value of an outer row or a sub-query is mostly compared for equality.
+            is_late = bool(free_columns(tuple(self._values))) or has_subquery(tuple(self._values))
+            default = 1 / len(self._candidates) if is_late else est.RANGE_DEFAULT
+            measure = partial(_share_picked, pruner.pick, len(self._candidates))
+            share = self._planner.origins.share(pruner.expressions, measure, default, "members")
+        times = max(1.0, share * rows / est.table_rows(member_scan(self._sample).table))
+        node.rows, node.width = sample.rows * times, sample.width
+        node.startup_cost = sample.startup_cost
+        node.total_cost = sample.total_cost * times
+
+
+def _share_picked(
+    pick: Callable[[Sequence[Any]], list[int]], count: int, values: Sequence[Any]
+) -> float:
+    return max(1, len(pick(values))) / count
+
+
+def _backward(pick: Callable[[Sequence[Any]], list[int]], values: Sequence[Any]) -> list[int]:
+    return pick(values)[::-1]
+
+
+def _member(
+    scan: b.HierarchyScan,
+    members: list[Table],
+    numbers: dict[int, int],
+    number: int,
+    planner: Planner,
+) -> b.ProjectPlan:
+    alias = f"{scan.alias}_{numbers[number]}"
+    return member_plan(scan, members[number], alias, planner.new_column_id)
+
+
+def _column(scan: b.HierarchyScan, column_id: int) -> b.ColumnVar:
+    column = next(each for each in scan.columns if each.id == column_id)
+    return b.ColumnVar(column.id, column.type, column.typmod)
+
+
+def _as_one_table(root: Table, sample: Table, rows: float) -> Table:
+    """Return the root as if it had all rows; its values lie as the sample's, unless known."""
+    if root.partitioning is not None and root.statistics is not None:
+        columns = root.statistics.columns
+    else:
+        names = root.column_by_name
+        columns = tuple(
+            msgspec.structs.replace(each, position=names[name].position)
+            for each in (() if sample.statistics is None else sample.statistics.columns)
+            if (name := sample.columns[each.position].name) in names
+        )
+    statistics = TableStatistics(rows=round(rows), columns=columns)
+    return msgspec.structs.replace(root, statistics=statistics)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
 from sql.catalog.metrics import METRICS
+from sql.executor.hierarchy import HierarchyNode
 from sql.executor.scan import (
     ProjectSetNode,
     StagedNode,
@@ -307,7 +308,7 @@ def plan_limit(
         node.total_cost = child.startup_cost + (child.total_cost - child.startup_cost) * share
     # Whoever is told the bounds computes them again.
     if plan.limit is not None and ties is None and not is_volatile((plan.limit, plan.offset)):
-        _push_bound(self, node, child)
+        push_bound(self, node.bounds.needed, child)
     return self.finish(node, conditions)
 
 
@@ -333,21 +334,24 @@ def _push_order(self: Planner, sort: SortNode) -> None:
         sort.scan = node
 
 
-def _push_bound(self: Planner, limit: LimitNode, node: PlanNode) -> None:
+def push_bound(self: Planner, needed: Callable[[Any], Any], node: PlanNode) -> None:
     """Tell the nodes below how many rows suffice, as far as rows pass one to one."""
     while True:
         stage = self.stages.get(id(node))
         if isinstance(node, SortNode):
-            node.bound = limit.bounds.needed
+            node.bound = needed
             _push_order(self, node)
             return
+        if isinstance(node, HierarchyNode):
+            node.source.bound = needed
+            return
         if isinstance(node, LockRowsNode):
-            node.bound = limit.bounds.needed
+            node.bound = needed
             return
         if stage is not None and stage.conditions:
             return
         if isinstance(node, TableScanNode):
-            node.limit_hint = limit.bounds.needed
+            node.limit_hint = needed
             return
         if not isinstance(node, StageNode):
             return

@@ -89,7 +89,7 @@ def plan_table_scan(
     for sargable in found:
         sargable.condition = readable.originals.get(id(sargable.condition), sargable.condition)
     indexed = {k.column for i in (None, *readable.indexes) for k in index_keys(plan, i)} & own
-    looked_up = [s for c in conditions if (s := _in_subquery(self, c, indexed)) is not None]
+    looked_up = [s for c in conditions if (s := in_subquery(self, c, indexed)) is not None]
     found += looked_up
 
     def read_by(path: AccessPath) -> set[int]:
@@ -161,7 +161,7 @@ def _read_paths(
     return node
 
 
-def _in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | None:
+def in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | None:
     """Take ``column IN (uncorrelated sub-query)`` as look-ups of the sub-query's rows."""
     if not isinstance(condition, b.SubqueryExpr) or condition.kind != "any":
         return None

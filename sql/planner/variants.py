@@ -10,20 +10,20 @@ values that it does not have.
 from __future__ import annotations
 
 from math import log
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-from sql.binder import bound as b
 from sql.errors import SqlError
 from sql.functions.long_calls import self_contained
 from sql.planner.codegen import value_function
 from sql.planner.estimate import SHARE_MIN, ExecutionValues
+from sql.planner.given_values import evaluator
 from sql.planner.statement import plan_statement
 
 if TYPE_CHECKING:
+    from sql.binder import bound as b
     from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
     from sql.planner.physical import PhysicalPlan
-    from sql.types.base import Datum
 
 VARIANTS_MAX: Final = 32
 """Of one statement; the oldest goes first."""
@@ -68,20 +68,7 @@ def plan_for_values(
     bound: b.BoundStatement, catalog: Catalog, context: ExecutionContext, generic: PhysicalPlan
 ) -> PhysicalPlan:
     """Plan a statement with the values that its parameters and stable functions have now."""
-    known: dict[int, tuple[Any, Datum]] = {}
-
-    def evaluate(expression: Any) -> Datum:
-        if isinstance(expression, b.Const):
-            return expression.value
-        if isinstance(expression, b.ParameterRef):
-            return context.parameters[expression.index]
-        found = known.get(id(expression))
-        if found is None:
-            value = value_function([expression], None, single=True).call(context)
-            found = known[id(expression)] = expression, value
-        return found[1]
-
-    values = ExecutionValues(evaluate, frozenset(generic.guesses))
+    values = ExecutionValues(evaluator(context), frozenset(generic.guesses))
     return plan_statement(bound, catalog, values, generic.avoided)
 
 
