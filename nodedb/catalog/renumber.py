@@ -16,7 +16,17 @@ if TYPE_CHECKING:
 ValueT = TypeVar("ValueT")
 _ENDINGS: Final = ("_id", "_oid", "_ids", "_oids")
 _OTHER_OIDS: Final = frozenset(
-    ("id", "owner", "grantee", "grantor", "referenced_by", "disabled_keys", "of_type")
+    (
+        "id",
+        "owner",
+        "grantee",
+        "grantor",
+        "referenced_by",
+        "disabled_keys",
+        "of_type",
+        "replica_index",
+        "clustered_index",
+    )
 )
 _NO_OIDS: Final = frozenset(("index_id", "next_index_id", "referenced_index_id", "storage_id"))
 

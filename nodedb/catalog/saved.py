@@ -74,9 +74,16 @@ def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
         for number, addresses in parts.items()
         if ObjectAddress("object", number) not in addresses and (found := snapshot.get(number))
     ]
-    return snapshot.with_changes(
+    rest = snapshot.with_changes(
         changed, parts, schema_version=snapshot.schema_version, next_id=snapshot.next_id
     )
+    # A table may have had temporary heirs.
+    parents = [
+        msgspec.structs.replace(table, heir_ids=tuple(filter(rest.get, table.heir_ids)))
+        for table in rest.all(Table)
+        if table.heir_ids
+    ]
+    return rest.with_changes(parents, (), schema_version=rest.schema_version, next_id=rest.next_id)
 
 
 def encode_saved(snapshot: CatalogSnapshot, sequences: Iterable[SequenceValue]) -> bytes:

@@ -91,6 +91,7 @@ def _with_expressions(
 ) -> TargetTable:
     scope = Scope()
     scope.items = scope.all_items = [table_item(table, table.name, columns)]
+    scope.items[0].origin = Const(table.id, OID)
     trackers, state.trackers = state.trackers, []
     checks: tuple[ColumnCheck, ...] = ()
     generated: tuple[tuple[int, BoundExpr], ...] = ()

@@ -17,7 +17,9 @@ from sql.binder.tree import called_function
 from sql.catalog.base import SchemaObject
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.extensions import Extension
+from sql.catalog.hierarchy import ancestor_ids
 from sql.catalog.modules import load_module
+from sql.catalog.row_types import fields_of
 from sql.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -28,6 +30,7 @@ from sql.errors import (
 from sql.functions.builtin import REGISTRY
 from sql.functions.programs import ModuleProgram, RoutineCall, RowFields, routine_implementation
 from sql.functions.registry import Cast, CastContext, Function, Volatility
+from sql.functions.rows import ancestor_cast
 from sql.functions.tables import LISTED_FUNCTIONS
 from sql.functions.user_ranges import multirange_cast
 from sql.types.base import NO_TYPMOD
@@ -239,7 +242,10 @@ def user_cast(
         return _kept_cast(source, target, "implicit")
     found = catalog.snapshot.cast(catalog.database_id, source.oid, target.oid)
     if found is None:
-        return None
+        if table is None or target.oid not in ancestor_ids(catalog.snapshot, table):
+            return None
+        fields, names = fields_of(catalog, target) or (), list(table.column_by_name)
+        return ancestor_cast(source, target, fields, tuple(names.index(f[0]) for f in fields))
     function = None
     if found.function_id:
         function = function_for(catalog, found.function_id, (source, INT4, BOOL))

@@ -32,6 +32,14 @@ class Hierarchy:
         self.members = tuple(table for table in found if table.partitioning is None)
 
 
+def ancestor_ids(snapshot: CatalogSnapshot, table: Table) -> list[int]:
+    """Return the parents of a table, and theirs, each once."""
+    found = list(table.parent_ids)
+    for parent in filter(None, map(snapshot.table, found)):
+        found += [number for number in parent.parent_ids if number not in found]
+    return found
+
+
 def has_members(table: Table) -> bool:
     """Tell whether a table's name may stand for other rows than its own."""
     return table.partitioning is not None or bool(table.heir_ids)

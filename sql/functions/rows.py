@@ -130,6 +130,19 @@ def renewing_cast(target: SqlType, fields: Fields) -> Cast:
     return Cast(target, target, "implicit", Function(0, target.name, (target,), target, renew))
 
 
+@lru_cache(_CASTS_MAX)
+def ancestor_cast(
+    source: SqlType, target: SqlType, fields: Fields, places: tuple[int, ...]
+) -> Cast:
+    """Return the cast of a child's row to its ancestor's, whose fields it has at ``places``."""
+    make = row_maker(fields)
+
+    def convert(row: Row) -> RecordValue:
+        return make(row[place] if place < len(row) else None for place in places)
+
+    return Cast(source, target, "implicit", Function(0, target.name, (source,), target, convert))
+
+
 def _as_field(
     context: ExecutionContext, value: Datum, source: SqlType, field: tuple[str, SqlType, int]
 ) -> Datum:

@@ -25,7 +25,7 @@ from nodedb.catalog.ddl.family import Family
 from nodedb.catalog.ddl.index_classes import index_options
 from nodedb.catalog.ddl.inheritance import inherited_check, whole_row_error
 from nodedb.catalog.ddl.objects import find_any, kind_of, require_owner, require_table
-from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options
+from nodedb.catalog.ddl.options import DISTRIBUTE_BY, WRITER_NODE, check_options
 from nodedb.catalog.ddl.parents import set_parent
 from nodedb.catalog.ddl.partition_keys import refuse_altering_derived, spread_keys
 from nodedb.catalog.ddl.places import without_position
@@ -85,6 +85,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.objects import AnyRelation
 
 _LOCK_MODES = ("share update exclusive", "share row exclusive", "access exclusive")
+_LOCKING_OPTIONS = frozenset(("user_catalog_table", DISTRIBUTE_BY, WRITER_NODE))
 _ACTION_NAMES = {
     AddColumn: "ADD COLUMN",
     DropColumn: "DROP COLUMN",
@@ -211,6 +212,10 @@ def _lock_mode(action: AlterTableAction) -> str:
             | AlterColumnOptions(option="set" | "reset")
             | TableSetting("CLUSTER ON" | "SET WITHOUT CLUSTER")
         ):
+            return "share update exclusive"
+        case SetOptions() if not _LOCKING_OPTIONS & {each.name for each in action.options}:
+            return "share update exclusive"
+        case ResetOptions() if not _LOCKING_OPTIONS & set(action.names):
             return "share update exclusive"
         case AddConstraint(ForeignKeyConstraint()) | SetFiring(kind="trigger"):
             return "share row exclusive"

@@ -26,8 +26,9 @@ from nodedb.catalog.ddl.inheritance import inherited_column, require_same_type, 
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row, transformed
 from nodedb.catalog.ddl.sequence import change_sequence
-from sql.ast.query import ColumnRef
+from sql.ast.query import ColumnRef, NullLiteral
 from sql.catalog.descriptor import Sequence
+from sql.catalog.user_types import Domain
 from sql.errors import (
     DuplicateColumn,
     FeatureNotSupported,
@@ -39,6 +40,7 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
+    from nodedb.catalog.ddl.environment import DdlEnvironment
     from nodedb.catalog.ddl.family import Family
     from sql.ast.ddl import (
         AddColumn,
@@ -51,6 +53,7 @@ if TYPE_CHECKING:
         TableConstraint,
     )
     from sql.ast.node import Node
+    from sql.ast.query import Expression
     from sql.catalog.descriptor import Column, Table
 
 
@@ -77,7 +80,7 @@ async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
         if definition.generated is not None:
             set_generated(editor, column.position, definition.generated)
         column = editor.table.columns[column.position]
-        missing = b"" if column.default is None else await family.env.missing_value(column)
+        missing = await _missing_value(family.env, column)
     _fill(editor, column, missing)
     waiting = (await family.children(editor))[::-1]
     while waiting:
@@ -88,10 +91,36 @@ async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
     return definition.table_constraints
 
 
+def _domains_of(env: DdlEnvironment, column: Column) -> list[Domain]:
+    """Return a column's domain, and those below it."""
+    domains = []
+    found = env.overlay.snapshot.get(column.type_oid)
+    while isinstance(found, Domain):
+        domains.append(found)
+        found = env.overlay.snapshot.get(found.base_oid)
+    return domains
+
+
+def _default_of(env: DdlEnvironment, column: Column) -> Expression | None:
+    domains = _domains_of(env, column)
+    return column.default or (domains[0].default if domains else None)
+
+
+async def _missing_value(env: DdlEnvironment, column: Column) -> bytes | None:
+    """Return a new column's value in the rows there are; None if each row must be written anew."""
+    if column.generated is not None or column.identity:
+        return None
+    if any(domain.checks or domain.not_null for domain in _domains_of(env, column)):
+        return None
+    default = _default_of(env, column)
+    return b"" if default is None else await env.missing_value(replace(column, default=default))
+
+
 def _fill(editor: TableEditor, column: Column, missing: bytes | None) -> None:
-    """See to a new column's values in the rows there are; ``missing`` None: each has its own."""
-    is_computed = column.generated is not None or column.identity or column.type.kind == "d"
-    if is_computed or missing is None:
+    if column.generated is None and not column.identity:
+        # The same statement may give it another default before the rows are written.
+        editor.conversions[column.position] = _default_of(editor.env, column) or NullLiteral()
+    if missing is None:
         editor.needs_rewrite = True
     else:
         editor.change_column(column.position, missing_value=missing)
@@ -131,6 +160,9 @@ async def set_type(family: Family, action: AlterColumnType) -> None:
     column = root.column(name)
     if column.inherited:
         raise InvalidTableDefinition(f'cannot alter inherited column "{name}"')
+    old = (root.old or root.table).columns[column.position]
+    if (column.type_oid, column.typmod) != (old.type_oid, old.typmod):
+        raise FeatureNotSupported(f'cannot alter type of column "{name}" twice')
     require_outside_key(root.table, column, "alter")
     family.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
     await alter_type(root, action)

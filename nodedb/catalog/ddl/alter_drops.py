@@ -15,7 +15,7 @@ from nodedb.catalog.ddl.dependency import drop_objects
 from nodedb.catalog.ddl.objects import skip_missing
 from nodedb.catalog.ddl.parents import recount
 from nodedb.catalog.ddl.partition_keys import require_droppable
-from sql.binder.scope import SYSTEM_COLUMNS
+from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
 from sql.errors import (
     FeatureNotSupported,
     InvalidTableDefinition,

@@ -13,6 +13,7 @@ import msgspec
 from nodedb.catalog.ddl.binding import bind_over
 from nodedb.catalog.ddl.rewrite import columns_in, nextval, storable
 from nodedb.catalog.ddl.sequence import RANGES, make_sequence
+from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS, columns_for, refuse_system_columns
 from nodedb.catalog.ddl.table_settings import compression_letter
 from nodedb.catalog.ddl.types import check_collation, check_column_type, resolve_type, serial_type
 from sql.ast.ddl import (
@@ -46,7 +47,6 @@ if TYPE_CHECKING:
     from sql.span import Span
 
 COLUMNS_MAX = 1600
-SYSTEM_COLUMNS = frozenset(("tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"))
 
 
 @dataclass(slots=True)
@@ -278,10 +278,13 @@ def set_generated(editor: TableEditor, position: int, constraint: GeneratedConst
                 detail="A generated column cannot reference another generated column.",
                 span=_span_of(constraint.expression, name),
             )
+    refusal = 'cannot use system column "{}" in column generation expression'
+    refuse_system_columns(editor.table, constraint.expression, refusal)
+    editor.let_name_itself(constraint.expression)
     bound = bind_over(
         editor.env,
         constraint.expression,
-        editor.table.visible_columns,
+        columns_for(editor.table, constraint.expression),
         relation=editor.table.name,
         purpose="generated",
         target=column,

@@ -19,6 +19,7 @@ from nodedb.catalog.ddl.objects import (
 )
 from nodedb.catalog.ddl.options import check_options
 from nodedb.catalog.ddl.rewrite import columns_in, storable
+from nodedb.catalog.ddl.system_names import columns_for, refuse_system_columns
 from nodedb.catalog.ddl.types import check_indexable
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
@@ -67,10 +68,13 @@ _KEY_FAMILIES: Final = (
 
 def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool) -> Check | None:
     """Add a CHECK constraint; None if it has become one with an inherited one."""
+    refusal = 'system column "{}" reference in check constraint is invalid'
+    refuse_system_columns(editor.table, constraint.expression, refusal)
+    editor.let_name_itself(constraint.expression)
     bound = bind_over(
         editor.env,
         constraint.expression,
-        editor.table.visible_columns,
+        columns_for(editor.table, constraint.expression),
         relation=editor.table.name,
         purpose="check",
     )
@@ -79,7 +83,7 @@ def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool)
         if is_new and name in {check.name for check in editor.table.checks if check.is_local}:
             raise DuplicateObject(f'check constraint "{name}" already exists')
     else:
-        known = editor.table.column_by_name
+        known = {*editor.table.column_by_name, "tableoid"}
         mentioned = [name for name in columns_in(constraint.expression) if name in known]
         name = editor.choose_constraint_name(mentioned[0] if len(mentioned) == 1 else "", "check")
     if constraint.no_inherit and editor.table.partitioning is not None:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
-from nodedb.catalog.ddl.inheritance import unlink_heir
+from nodedb.catalog.ddl.inheritance import require_parents_columns, unlink_heir
 from nodedb.catalog.ddl.objects import describe, programs_of, qualified, required_by, shown_name
 from nodedb.catalog.ddl.partition_links import leave_parent, lock_for_drop
 from nodedb.catalog.ddl.parts import without_parts
@@ -369,6 +369,7 @@ class DropPlan:
         Else the notice about what goes too.
         """
         self._refuse_members()
+        require_parents_columns(self.env, self._targets)
         others = [
             target
             for target in (self._targets[address] for address in reversed(self._order))

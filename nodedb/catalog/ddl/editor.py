@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from nodedb.catalog.ddl.names import choose_name
-from nodedb.catalog.ddl.objects import is_relation_name_taken
-from sql.binder.scope import SYSTEM_COLUMNS
+from nodedb.catalog.ddl.objects import is_relation_name_taken, split_name
+from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
+from sql.ast.query import StringLiteral
+from sql.ast.walk import walk
 from sql.catalog.partitioned_indexes import family_of
 from sql.catalog.snapshot import constraint_names
 from sql.errors import DuplicateObject, FeatureNotSupported, UndefinedColumn
@@ -58,6 +60,13 @@ class TableEditor:
         columns[position] = msgspec.structs.replace(columns[position], **fields)
         self.change(columns=tuple(columns))
         return columns[position]
+
+    def let_name_itself(self, expression: Expression) -> None:
+        """Put a new table ahead of time if an expression of it may have its name as a constant."""
+        names = (node.value for node in walk(expression) if isinstance(node, StringLiteral))
+        if self.old is None and any(split_name(name)[-1] == self.table.name for name in names):
+            bare = {"indexes": (), "checks": (), "foreign_keys": (), "primary_name": ""}
+            self.env.overlay.put(msgspec.structs.replace(self.table, **bare))
 
     def is_name_taken(self, name: str) -> bool:
         """Tell whether a relation or index of this name is in the table's schema."""
@@ -150,6 +159,9 @@ class TableEditor:
         await self._lock_referenced()
         if old is not None and self.needs_rewrite:
             self.change(storage_id=self.env.overlay.allocate_id())
+            for column in old.columns:
+                if column.missing_value:
+                    self.change_column(column.position, missing_value=b"")
         if self.table != old:
             self.env.overlay.put(self.table)
         self._link_referenced()

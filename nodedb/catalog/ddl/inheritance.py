@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.objects import find_any, kind_of, refuse_system, require_owner, undefined
 from nodedb.catalog.ddl.rewrite import has_whole_row
 from sql.catalog.descriptor import Column, Table, is_plain_table
@@ -19,11 +20,14 @@ from sql.errors import (
     DuplicateTable,
     FeatureNotSupported,
     InvalidColumnDefinition,
+    InvalidTableDefinition,
     WrongObjectType,
 )
 from sql.functions.reg import RegResolver
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from nodedb.catalog.ddl.columns import Definition
     from nodedb.catalog.ddl.editor import TableEditor
     from nodedb.catalog.ddl.environment import DdlEnvironment
@@ -76,6 +80,20 @@ def require_inheritable(parent: Table, heir: Table) -> None:
         raise WrongObjectType(f'cannot inherit from temporary relation "{parent.name}"')
     if parent.temporary_session not in (0, heir.temporary_session):
         raise WrongObjectType("cannot inherit from temporary relation of another session")
+
+
+def require_parents_columns(env: DdlEnvironment, dropped: Collection[ObjectAddress]) -> None:
+    """Raise 42P16 if a cascade would take a column from a child, and leave it to a parent."""
+    snapshot = env.overlay.snapshot
+    for address in dropped:
+        child = snapshot.table(address.id) if address.kind == "column" else None
+        if child is None or ObjectAddress("object", child.id) in dropped:
+            continue
+        name = child.columns[address.part].name
+        for parent in filter(None, map(snapshot.table, child.parent_ids)):
+            kept = parent.column_by_name.get(name)
+            if kept and ObjectAddress("column", parent.id, kept.position) not in dropped:
+                raise InvalidTableDefinition(f'cannot drop inherited column "{name}"')
 
 
 def unlink_heir(env: DdlEnvironment, parent_id: int, heir_id: int) -> None:

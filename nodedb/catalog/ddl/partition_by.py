@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.binding import bind_over
-from nodedb.catalog.ddl.columns import SYSTEM_COLUMNS
 from nodedb.catalog.ddl.index_classes import with_class
 from nodedb.catalog.ddl.rewrite import columns_in, storable
+from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
 from nodedb.catalog.ddl.types import check_collation
 from sql.ast.query import Collate, ColumnRef
 from sql.binder import tree

@@ -30,6 +30,7 @@ from nodedb.catalog.ddl.rewrite import rename_column, rename_row
 from nodedb.catalog.ddl.roles import check_role_name, current_role
 from nodedb.catalog.ddl.schema import check_schema_name
 from nodedb.catalog.ddl.stored_statements import follow_column_rename, follow_relation_rename
+from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
 from nodedb.catalog.ddl.type_use import map_trees
 from nodedb.catalog.ddl.view_queries import (
     column_renamed,
@@ -37,7 +38,6 @@ from nodedb.catalog.ddl.view_queries import (
     places_of,
     relation_renamed,
 )
-from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Check, Column, Index, Relation, Sequence, Table, View
 from sql.catalog.snapshot import IndexPlace

@@ -11,6 +11,7 @@ import msgspec
 
 from nodedb.catalog.ddl.analyzed import analyzed
 from nodedb.catalog.ddl.objects import resolve_regclass
+from nodedb.catalog.ddl.system_names import columns_for
 from sql.ast.node import Node
 from sql.ast.query import (
     ColumnRef,
@@ -115,7 +116,9 @@ def _pinned(
             (Domain.VALUE, n.type, n.typmod) for n in tree.walk(bound) if isinstance(n, ColumnVar)
         ][:1]
     else:
-        found = [(column.name, column.type, column.typmod) for column in table.visible_columns]
+        found = [
+            (column.name, column.type, column.typmod) for column in columns_for(table, expression)
+        ]
     columns = [OutputColumn(number, *column) for number, column in enumerate(found)]
     return pin_routines(
         expression, columns, env.catalog, relation="" if table is None else table.name

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.catalog.ddl.column_type import refuse_readers
+from nodedb.catalog.ddl.names import index_column_names
 from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.ddl.stored_constants import TypeChange, follow_type
 from nodedb.catalog.ddl.type_use import (
@@ -87,6 +88,8 @@ async def _follow(
             f'cannot alter table "{owner.name}"'
             f' because column "{table.name}.{column.name}" uses its row type'
         )
+    if retyped:
+        _refuse_index_keys(env, owner, sql_type)
     for position, name in retyped.items():
         refuse_readers(env, owner, position, name)
     follow_type(env, sql_type, TypeChange(before=before, after=after))
@@ -101,6 +104,23 @@ async def _follow(
         for user in map(env.overlay.snapshot.table, sorted({owner.id, *holders, *users})):
             if user is not None and _is_indexed_by(env, user, sql_type):
                 await _make_keys_anew(env, user)
+
+
+def _refuse_index_keys(env: DdlEnvironment, owner: Descriptor, sql_type: SqlType) -> None:
+    """Raise 0A000 if an index of another table has values of a type whose fields are retyped."""
+    for user in type_users(env.overlay.snapshot, sql_type):
+        for index in user.indexes if isinstance(user, Table) and user.id != owner.id else ():
+            for key in index.keys:
+                if key.expression and sql_type in types_within(
+                    env.catalog, known_type(key.type_oid)
+                ):
+                    [name] = index_column_names([key.expression])
+                    used = f'because column "{index.name}.{name}" uses'
+                    raise FeatureNotSupported(
+                        f'cannot alter type "{owner.name}" {used} it'
+                        if isinstance(owner, Composite)
+                        else f'cannot alter table "{owner.name}" {used} its row type'
+                    )
 
 
 def _adds_values(owner: Descriptor, count: int) -> bool:

@@ -80,6 +80,8 @@ async def set_table_type(env: DdlEnvironment, statement: SetTableType) -> None:
         env.overlay.put(replace(table, of_type=0))
         return
     composite = table_type(env, statement.type_name)
+    if table.parent_ids:
+        raise WrongObjectType("typed tables cannot inherit")
     if difference := _difference(table, composite):
         raise DatatypeMismatch(difference)
     env.overlay.put(replace(table, of_type=composite.id))

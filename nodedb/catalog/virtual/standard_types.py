@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.virtual.information_schema import (
     RoleView,
     data_type,
@@ -85,6 +86,18 @@ def _column_domain_usage(view: RoleView) -> Iterator[Record]:
     for names, oid in _column_types(view):
         if (domain := _domain_of(view, oid)) and view.owns(domain):
             yield {**names, **view.place("domain", domain)}
+
+
+@information_table("column_column_usage")
+def _column_column_usage(view: RoleView) -> Iterator[Record]:
+    for table in filter(view.owns, view.catalog.tables):
+        for column in table.visible_columns:
+            for name in () if column.generated is None else columns_in(column.generated):
+                yield {
+                    **view.place("table", table),
+                    "column_name": name,
+                    "dependent_column": column.name,
+                }
 
 
 @information_table("column_udt_usage")
