@@ -353,7 +353,7 @@ class Portal:
         self.is_scrollable = False
         self.keeps_all = False
         self.pace: Pace | None = None
-        self.row_keys: tuple[tuple[int, int, int], ...] = ()
+        self.row_keys: tuple[tuple[int, int, int, bool], ...] = ()
         """(table id, start, end) in the rows of its query: columns that are not shown."""
         self.dropped = 0
         """Rows that it has read and no longer keeps: ``buffer`` begins after them."""

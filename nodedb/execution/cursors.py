@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.context.context import SessionContext
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -201,8 +202,9 @@ def _find(session: SessionContext, name: str) -> Portal:
 
 
 def current_key(session: SessionContext, name: str, table_name: str, table_id: int) -> Row | None:
-    """Return the key of the table's row that a cursor stands on, for WHERE CURRENT OF.
+    """Return the table and the key of the row that a cursor stands on, for WHERE CURRENT OF.
 
+    That table is the named one or below it; else there is no such row.
     It is the key that the row has by now, None if it is deleted. Raises InvalidCursorName (34000),
     and InvalidCursorState (24000) where the cursor is on no such row.
     """
@@ -211,7 +213,9 @@ def current_key(session: SessionContext, name: str, table_name: str, table_id: i
         raise InvalidCursorState(f'cursor "{name}" is not a SELECT query')
     if portal.is_held and portal.was_committed:
         raise InvalidCursorState(f'cursor "{name}" is held from a previous transaction')
-    keys = [place for place in portal.row_keys if place[0] == table_id]
+    snapshot = session.catalog().snapshot
+    above = _with_ancestors(snapshot, table_id)
+    keys = [p for p in portal.row_keys if p[0] == table_id or (p[3] and p[0] in above)]
     if len(keys) != 1:
         problem = "is not a simply updatable scan of table"
         if getattr(portal.prepared.statement, "locking", ()):
@@ -221,14 +225,26 @@ def current_key(session: SessionContext, name: str, table_name: str, table_id: i
     at = portal.position - 1 - portal.dropped
     if not 0 <= at < len(portal.buffer):
         raise InvalidCursorState(f'cursor "{name}" is not positioned on a row')
-    _, start, end = keys[0]
-    key = portal.buffer[at][start:end]
-    table = session.catalog().snapshot.table(table_id)
+    _, start, end, is_hierarchy = keys[0]
+    key, origin = portal.buffer[at][start:end], table_id
+    if is_hierarchy:
+        origin, key = key
+    if table_id not in _with_ancestors(snapshot, origin):
+        return None
+    table = snapshot.table(origin)
     transaction = session.block.transaction
     assert table is not None, table_id
     assert transaction is not None
     store = session.node.transactions.statement_store(transaction)
-    return store.successor(table, key, portal.snapshot, portal.opened_undo)
+    found = store.successor(table, key, portal.snapshot, portal.opened_undo)
+    return None if found is None else (origin, *found)
+
+
+def _with_ancestors(snapshot: CatalogSnapshot, table_id: int) -> list[int]:
+    found = [table_id]
+    for table in map(snapshot.table, found):
+        found += () if table is None else table.parent_ids
+    return found
 
 
 def to_hold(session: SessionContext) -> list[Portal]:

@@ -937,9 +937,9 @@ class BoundStatement:
     """(relation id, positions) that INSERTs write; ``column_privileges`` reads it."""
     view_columns: tuple[tuple[tuple[int, str], set[int]], ...] = ()
     """((view id, aclitem letter), positions) that are written, or read as they are."""
-    row_keys: tuple[tuple[int, int, int], ...] = ()
-    """(relation id, start, end) of the last columns, which a cursor keeps to itself: the keys of
-    the rows that it stands on."""
+    row_keys: tuple[tuple[int, int, int, bool], ...] = ()
+    """(relation id, start, end, of a hierarchy) of the last columns, which a cursor keeps to
+    itself: the keys of the rows that it stands on; of a hierarchy ``origin`` and ``key``."""
     routines: tuple[int, ...] = ()
     """Users' routines that it needs EXECUTE on, inlined ones too."""
     runs_routines: bool = False

@@ -10,21 +10,23 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.query import CurrentOf, OperatorName
-from sql.binder.bound import BoolExpr, CallExpr, Const
+from sql.binder.bound import BoolExpr, CallExpr, Const, HierarchyScan
 from sql.binder.dispatch import HANDLERS
 from sql.binder.operators import make_operator
 from sql.binder.scope import Scope
 from sql.binder.state import var_of
 from sql.binder.targets import TargetEntry
 from sql.binder.variables import bind_variable
+from sql.catalog.hierarchy import has_members
 from sql.errors import FeatureNotSupported
-from sql.functions.current_row import key_function
-from sql.types.catalog import BOOL, INT4, INT8, TEXT
+from sql.functions.current_row import IS_CURRENT_KEY, key_function
+from sql.types.catalog import BOOL, INT4, INT8, OID, TEXT
 
 if TYPE_CHECKING:
     from sql.ast.query import Select
     from sql.binder.bound import BoundExpr, RowLock
     from sql.binder.state import BindState
+    from sql.catalog.descriptor import Table
 
 
 def row_key_entries(
@@ -44,7 +46,9 @@ def row_key_entries(
     found: list[TargetEntry] = []
     for scan in scans:
         key = [scan.columns[position] for position in scan.table.clustering_key]
-        state.row_keys += ((scan.table.id, at, at + len(key)),)
+        if isinstance(scan, HierarchyScan):
+            key = [scan.origin, scan.key]
+        state.row_keys += ((scan.table.id, at, at + len(key), isinstance(scan, HierarchyScan)),)
         at += len(key)
         found += [TargetEntry(column.name, var_of(column)) for column in key]
     return found
@@ -59,13 +63,30 @@ def _current_of(state: BindState, node: CurrentOf, scope: Scope) -> BoundExpr:
     if cursor is None or cursor.type.name != "refcursor":
         cursor = Const(node.cursor, TEXT)
     names = (cursor, Const(table.name, TEXT), Const(table.id, INT8))
-    tests = []
-    for number, position in enumerate(table.clustering_key):
-        column = scan.columns[position]
+    parts = [(n, scan.columns[position]) for n, position in enumerate(table.clustering_key, 1)]
+    tests: list[BoundExpr] = []
+    if isinstance(scan, HierarchyScan):
+        own = _key_names(table)
+        if own is None or any(_key_names(each) != own for each in scan.hierarchy.members):
+            parts = []
+            tests.append(CallExpr(IS_CURRENT_KEY, (*names, var_of(scan.key)), BOOL))
+        parts.append((0, scan.origin))
+    elif has_members(table):  # With ONLY, the key of an heir's row says nothing.
+        origin = CallExpr(key_function(OID), (*names, Const(0, INT4)), OID)
+        tests.append(
+            make_operator(state, OperatorName("="), Const(table.id, OID), origin, node.span)
+        )
+    for number, column in parts:
         function = key_function(column.type)
         value = CallExpr(function, (*names, Const(number, INT4)), column.type, span=node.span)
         tests.append(make_operator(state, OperatorName("="), var_of(column), value, node.span))
     return tests[0] if len(tests) == 1 else BoolExpr("and", tuple(tests), BOOL)
+
+
+def _key_names(table: Table) -> list[str] | None:
+    """Return the columns of a clustering key; None for the hidden one."""
+    columns = [table.columns[position] for position in table.clustering_key]
+    return None if any(c.hidden or c.dropped for c in columns) else [c.name for c in columns]
 
 
 HANDLERS[CurrentOf] = _current_of

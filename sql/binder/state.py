@@ -179,7 +179,7 @@ class BindState:
         self.record_shapes: dict[int, RecordShape] = {}
         self.subquery_names: dict[int, str] = {}
         self.trackers: list[Tracker] = []
-        self.row_keys: tuple[tuple[int, int, int], ...] = ()
+        self.row_keys: tuple[tuple[int, int, int, bool], ...] = ()
         self.fixed_parameters = False
         self.recorder: Recorder | None = None
         self.forbidden_subquery = ""

@@ -36,7 +36,7 @@ class RowOrigin(NamedTuple):
     stored: int
 
 
-class HierarchyNode(ModifyNode):
+class HierarchyChange(ModifyNode):
     """Hands each row to its member's node, which is made of ``named``, that of the named table.
 
     RETURNING sees what ``named`` gives it, followed by ``tableoid``.

@@ -18,7 +18,7 @@ from sql.catalog.keys import key_positions
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Domain
 from sql.executor.foreign_keys import ForeignKeyWork
-from sql.executor.hierarchy_changes import HierarchyNode, RowOrigin, move_for_cascade
+from sql.executor.hierarchy_changes import HierarchyChange, RowOrigin, move_for_cascade
 from sql.executor.instead import InsteadNode
 from sql.executor.modify import (
     ChangeNode,
@@ -332,11 +332,11 @@ def scanned_ids(scan: b.Scan) -> set[int]:
 
 def hierarchy_node(
     planner: Planner, named: ChangeNode | MergeNode, scan: b.HierarchyScan, members: MemberCodes
-) -> HierarchyNode:
+) -> HierarchyChange:
     """Make the node that does to all members of a hierarchy what one does to its root."""
     child = named.children[0]
     origin = RowOrigin(child.layout.index(scan.origin.id), child.layout.index(scan.stored.id))
-    node = HierarchyNode(named, members, origin)
+    node = HierarchyChange(named, members, origin)
     _costs(planner, node, child)
     return node
 
