@@ -24,9 +24,9 @@ from nodedb.catalog.ddl.constraints import primary_positions
 from nodedb.catalog.ddl.family import NOT_ONLY
 from nodedb.catalog.ddl.inheritance import inherited_column, require_same_type, whole_row_error
 from nodedb.catalog.ddl.places import without_position
-from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row, transformed
+from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row
 from nodedb.catalog.ddl.sequence import change_sequence
-from sql.ast.query import ColumnRef, NullLiteral
+from sql.ast.query import NullLiteral
 from sql.catalog.descriptor import Sequence
 from sql.catalog.user_types import Domain
 from sql.errors import (
@@ -52,7 +52,6 @@ if TYPE_CHECKING:
         AlterColumnType,
         TableConstraint,
     )
-    from sql.ast.node import Node
     from sql.ast.query import Expression
     from sql.catalog.descriptor import Column, Table
 
@@ -134,7 +133,7 @@ def _merge(child: TableEditor, column: Column) -> bool:
     own = child.table.column_by_name.get(column.name)
     if own is None:
         return False
-    require_same_type(child.table, own, column)
+    require_same_type(child.table, own, column, is_new=True)
     child.change_column(own.position, inherited=own.inherited + 1)
     message = f'merging definition of column "{own.name}" for child "{child.table.name}"'
     child.env.notice("NOTICE", "00000", message)
@@ -164,8 +163,8 @@ async def set_type(family: Family, action: AlterColumnType) -> None:
     if (column.type_oid, column.typmod) != (old.type_oid, old.typmod):
         raise FeatureNotSupported(f'cannot alter type of column "{name}" twice')
     require_outside_key(root.table, column, "alter")
-    family.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
     await alter_type(root, action)
+    family.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
     for child, parent_count in (await family.descendants()).items():
         own = child.column(name)
         if own.inherited > parent_count:
@@ -173,20 +172,14 @@ async def set_type(family: Family, action: AlterColumnType) -> None:
                 f'cannot alter inherited column "{name}" of relation "{child.table.name}"'
             )
         require_outside_key(child.table, own, "alter")
-        await alter_type(child, _for_children(action, root.old or root.table))
+        _refuse_whole_row(action.using, root.table)
+        await alter_type(child, action)
 
 
-def _for_children(action: AlterColumnType, parent: Table) -> AlterColumnType:
-    """Return the action with a USING that does not name the parent."""
-    if action.using is None:
-        return action
-    if has_whole_row(action.using) or set(columns_in(action.using)) - parent.column_by_name.keys():
+def _refuse_whole_row(using: Expression | None, parent: Table) -> None:
+    names = set() if using is None else set(columns_in(using)) - parent.column_by_name.keys()
+    if using is not None and (has_whole_row(using) or parent.name in names):
         raise whole_row_error("USING expression contains a whole-row table reference.")
-
-    def unqualified(node: Node) -> Node:
-        return replace(node, parts=node.parts[-1:]) if isinstance(node, ColumnRef) else node
-
-    return replace(action, using=transformed(action.using, unqualified))
 
 
 def set_default(editor: TableEditor, action: AlterColumnDefault) -> None:

@@ -85,6 +85,8 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
         typmod=typmod,
         missing_value=b"",
         collation=collation,
+        storage="",
+        compression="",
         layouts=layouts_of(editor.env.catalog, new_type),
     )
     editor.change(statistics_objects=with_new_type(editor.env, editor.table, changed))

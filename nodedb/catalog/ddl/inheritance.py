@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.objects import find_any, kind_of, refuse_system, require_owner, undefined
 from nodedb.catalog.ddl.rewrite import has_whole_row
+from nodedb.catalog.ddl.table_settings import storage_of
 from sql.catalog.descriptor import Column, Table, is_plain_table
 from sql.errors import (
     CollationMismatch,
@@ -146,7 +147,7 @@ class Heritage:
             "NOTICE", "00000", f'merging multiple inherited definitions of column "{name}"'
         )
         self._require_alike(f'inherited column "{name}"', known, column)
-        self._merge_storage(f'inherited column "{name}"', known, column)
+        self._merge_storage(f'inherited column "{name}"', known, column, is_inherited=True)
         if (known.generated is None) != (column.generated is None):
             raise DatatypeMismatch(f'inherited column "{name}" has a generation conflict')
         defaults = {known.default is None, column.default is None}
@@ -191,7 +192,7 @@ class Heritage:
                 "User-specified column moved to the position of the inherited column.",
             )
         self._require_alike(what, known, own)
-        self._merge_storage(what, known, own)
+        self._merge_storage(what, known, own, is_inherited=False)
         return self.editor.change_column(
             known.position, is_local=True, not_null=known.not_null or own.not_null
         )
@@ -227,11 +228,15 @@ class Heritage:
                 hint="To resolve the conflict, specify a default explicitly.",
             )
 
-    def _merge_storage(self, what: str, known: Column, other: Column) -> None:
-        if known.storage and other.storage and known.storage != other.storage:
+    def _merge_storage(
+        self, what: str, known: Column, other: Column, *, is_inherited: bool
+    ) -> None:
+        first, second = (each.storage or storage_of(each.type) for each in (known, other))
+        # A definition of the table's own says nothing about storage.
+        if first != second and (other.storage or is_inherited):
             raise DatatypeMismatch(
                 f"{what} has a storage parameter conflict",
-                detail=f"{_WORDS[known.storage]} versus {_WORDS[other.storage]}",
+                detail=f"{_WORDS[first]} versus {_WORDS[second]}",
             )
         if known.compression and other.compression and known.compression != other.compression:
             raise DatatypeMismatch(
@@ -255,13 +260,16 @@ class Heritage:
             )
 
 
-def require_same_type(child: Table, own: Column, wanted: Column) -> None:
+def require_same_type(child: Table, own: Column, wanted: Column, *, is_new: bool = False) -> None:
     """Refuse a child's column of another type (42804) or collation (42P21) than its parent's."""
     differs = f'child table "{child.name}" has different'
     if (own.type_oid, own.typmod) != (wanted.type_oid, wanted.typmod):
         raise DatatypeMismatch(f'{differs} type for column "{own.name}"')
     if own.collation != wanted.collation:
-        raise CollationMismatch(f'{differs} collation for column "{own.name}"')
+        raise CollationMismatch(
+            f'{differs} collation for column "{own.name}"',
+            detail=_collations(wanted, own) if is_new else "",
+        )
 
 
 def whole_row_error(detail: str) -> FeatureNotSupported:

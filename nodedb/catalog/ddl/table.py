@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "CREATE TABLE", "CREATE TABLE AS".
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING, Final, Literal
 
 import msgspec
@@ -73,6 +74,8 @@ from sql.errors import (
 from sql.types.catalog import INT8, TEXT, UNKNOWN, type_by_oid
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.query import QualifiedName
 
@@ -185,6 +188,12 @@ async def finish_new(editor: TableEditor) -> Table:
     return editor.table
 
 
+def _require_distinct(names: Iterable[str]) -> None:
+    for name, count in Counter(names).items():
+        if count > 1:
+            raise DuplicateColumn(f'column "{name}" specified more than once')
+
+
 class _Builder:
     """One CREATE TABLE: elements in the order PostgreSQL takes them."""
 
@@ -216,6 +225,7 @@ class _Builder:
                     )
                 case _:
                     definitions.append(element)
+        _require_distinct(each.source.name for each in definitions if isinstance(each, Definition))
         parents = await named_parents(self.editor, statement.inherits)
         for parent in parents:
             self.heritage.take(parent)

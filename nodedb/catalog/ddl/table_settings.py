@@ -25,6 +25,7 @@ from sql.errors import (
     UndefinedObject,
     WrongObjectType,
 )
+from sql.types.catalog import CIDR, INET, NUMERIC
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
@@ -119,6 +120,13 @@ def set_column_option(editor: TableEditor, action: AlterColumnOptions) -> None:
         kept = tuple(each for each in column.options if each[0] not in named)
         given = check_column_options(action.options) if action.option == "set" else ()
         editor.change_column(column.position, options=kept + given)
+
+
+def storage_of(sql_type: SqlType) -> str:
+    """Return pg_attribute.attstorage."""
+    if sql_type.length >= 0:
+        return "p"
+    return "m" if sql_type.base in (NUMERIC, INET, CIDR) else "x"
 
 
 def compression_letter(env: DdlEnvironment, sql_type: SqlType, method: str) -> str:
@@ -231,23 +239,31 @@ def mark_clustered(editor: TableEditor, name: str) -> None:
 
 async def _set_unlogged(editor: TableEditor, *, unlogged: bool) -> None:
     env, table = editor.env, editor.table
+    schema = env.catalog.schema_name(table.schema_id)
     if table.temporary_session:
         raise InvalidTableDefinition(
-            f'cannot change logged status of table "{table.name}" because it is temporary'
+            f'cannot change logged status of table "{table.name}" because it is temporary',
+            schema=schema,
+            table=table.name,
         )
     if table.unlogged == unlogged:
         return
     # A logged table must not refer to an unlogged one.
-    others = (
-        table.referenced_by if unlogged else (k.referenced_table_id for k in table.foreign_keys)
-    )
-    for other in filter(None, map(env.overlay.snapshot.table, others)):
-        if other.id != table.id and other.unlogged != unlogged:
-            new, kept = ("unlogged", "logged") if unlogged else ("logged", "unlogged")
-            raise InvalidTableDefinition(
-                f'could not change table "{table.name}" to {new} because it references {kept} table'
-                f' "{other.name}"'
-            )
+    snapshot = env.overlay.snapshot
+    for owner in filter(None, map(snapshot.table, table.referenced_by)) if unlogged else (table,):
+        for key in owner.foreign_keys:
+            other = owner if unlogged else snapshot.table(key.referenced_table_id)
+            if other is None or other.id == table.id or other.unlogged == unlogged:
+                continue
+            if table.id in (owner.id, key.referenced_table_id):
+                new, kept = ("unlogged", "logged") if unlogged else ("logged", "unlogged")
+                raise InvalidTableDefinition(
+                    f'could not change table "{table.name}" to {new} because it references {kept}'
+                    f' table "{other.name}"',
+                    schema=schema,
+                    table=table.name,
+                    constraint=key.name,
+                )
     if table.partitioning is not None:
         return  # It has no rows, and PostgreSQL leaves it as it is.
     editor.change(unlogged=unlogged)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.names import index_column_names
 from nodedb.catalog.ddl.rewrite import columns_in
+from nodedb.catalog.ddl.table_settings import storage_of
 from nodedb.catalog.virtual.index_classes import class_oid, method_oid
 from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.static import static_rows
@@ -43,11 +44,8 @@ from sql.functions.stored_text import check_expression, stored_text
 from sql.types.array import ArrayValue
 from sql.types.catalog import (
     BPCHAR,
-    CIDR,
-    INET,
     INT4,
     NAME,
-    NUMERIC,
     TEXT,
     VARCHAR,
     known_type,
@@ -233,13 +231,6 @@ def alignment_of(sql_type: SqlType) -> str:
         return str(built_in_types()[base.oid]["typalign"])
     inner = base.element or base.subtype or base.member
     return "d" if base.kind == "c" or (inner and alignment_of(inner) == "d") else "i"
-
-
-def storage_of(sql_type: SqlType) -> str:
-    """Return pg_attribute.attstorage."""
-    if sql_type.length >= 0:
-        return "p"
-    return "m" if sql_type.base in (NUMERIC, INET, CIDR) else "x"
 
 
 def _attribute(relation_id: int, name: str, sql_type: SqlType, number: int) -> Record:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.catalog.ddl.table_settings import storage_of
 from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.relations import (
     alignment_of,
     built_in_types,
     collation_of,
-    storage_of,
 )
 from nodedb.catalog.virtual.static import default_operator_class, static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
