@@ -23,9 +23,11 @@ from __future__ import annotations
 import atexit
 import gc
 import signal
+import sys
 from functools import partial
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from pathlib import Path
+from threading import Thread
 from typing import TYPE_CHECKING, Final
 
 from greenlet import getcurrent
@@ -42,6 +44,7 @@ from sql.functions.long_calls import (
     TakesLong,
     self_contained,
 )
+from sql.types.icu import ON_LOAD
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -142,6 +145,14 @@ class Watch:
         """Have a process make a long call; None if what is running cannot be suspended."""
         compute = partial(self._processes.compute, call=call)
         return self._suspend(frame, compute, is_patient=False)
+
+    def on_load(self, load: Callable[[], None]) -> None:
+        """Have a thread import a library; others run meanwhile if the statement may wait."""
+        thread = Thread(target=load, name="import")
+        thread.start()
+        while thread.is_alive():
+            thread.join(HURRIED_SECONDS)
+            self._suspend(sys._getframe(1), self._pause, is_patient=False)  # noqa: SLF001  its caller decides
 
     def _pause(self, fiber: Fiber) -> None:
         self._hurry()
@@ -257,6 +268,7 @@ def start() -> None:
     gc.callbacks.append(watch.on_collection)
     ON_TICK[:] = [watch.on_tick]
     ON_LIBRARY_CALL[:] = [watch.on_library_call]
+    ON_LOAD[:] = [watch.on_load]
     signal.signal(signal.SIGVTALRM, watch.on_tick)
     signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  its second argument has no name
     signal.setitimer(signal.ITIMER_VIRTUAL, TICK_SECONDS, TICK_SECONDS)
@@ -274,3 +286,4 @@ def stop() -> None:
     signal.setitimer(signal.ITIMER_VIRTUAL, 0)
     ON_TICK.clear()
     ON_LIBRARY_CALL.clear()
+    ON_LOAD.clear()

@@ -8,7 +8,9 @@ import msgspec
 from msgspec.structs import replace
 
 from sql.ast.query import StringLiteral, TypeCast
+from sql.catalog.collations import renumbered_reference
 from sql.catalog.trees import constant_oid
+from sql.types.collated import renewed_ordering
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,6 +39,10 @@ def renumbered(value: ValueT, id_of: Callable[[int], int]) -> ValueT:
     def field(name: str, old: Any) -> Any:
         if name == "depends_on":
             return tuple((id_of(on), column) for on, column in old)
+        if name.endswith("collation") and isinstance(old, str):
+            return renumbered_reference(old, id_of)
+        if name == "ordering" and isinstance(old, str):
+            return renewed_ordering(old)  # Entries are made anew where descriptors are taken to.
         if name == "owned_by" and old is not None:
             return id_of(old[0]), old[1]
         if name in _OTHER_OIDS or (name.endswith(_ENDINGS) and name not in _NO_OIDS):

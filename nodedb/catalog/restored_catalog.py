@@ -25,6 +25,7 @@ from nodedb.catalog.renumber import renumbered
 from nodedb.catalog.saved import STAGING_DATABASE
 from sql.ast.query import Select
 from sql.catalog.base import SchemaObject, TypeDescriptor
+from sql.catalog.collations import Collation
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     SUPERUSER_ID,
@@ -147,7 +148,7 @@ class RestoredCatalog:
         """Return the tables, and what their rows are stored and ordered by, or may name."""
         found = contents(self._saved, *self._databases)
         kinds = Table, View, TypeDescriptor, TextSearchConfiguration, TextSearchDictionary
-        return [item for item in found if isinstance(item, kinds)]
+        return [item for item in found if isinstance(item, (*kinds, Collation))]
 
     def _staged(self, old: AnyDescriptor, schema_id: int) -> AnyDescriptor:
         match old:

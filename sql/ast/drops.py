@@ -29,6 +29,7 @@ ObjectKind = Literal[
     "policy",
     "aggregate",
     "cast",
+    "collation",
     "event trigger",
     "operator",
     "procedure",
@@ -48,7 +49,6 @@ TEXT_SEARCH_KINDS: Final[dict[str, ObjectKind]] = {
 }
 ForeignKind = Literal[
     "access method",
-    "collation",
     "conversion",
     "foreign data wrapper",
     "foreign table",

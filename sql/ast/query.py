@@ -348,6 +348,7 @@ class Collate(Node, frozen=True):
     operand: Expression
     collation: tuple[str, ...]
     span: Span = NO_SPAN
+    collation_id: int = 0  # In stored trees, of a user's.
 
 
 class SqlValueFunction(Node, frozen=True):

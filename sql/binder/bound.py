@@ -35,6 +35,8 @@ class OutputColumn:
     typmod: int = NO_TYPMOD
     table_oid: int = 0
     column_number: int = 0
+    collation: str = ""
+    """Of a statement's result, where it is not the type's own; "?" for a conflict."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -3,12 +3,7 @@
 One pass over a bound statement, run only when something in it has a collation of its own: a COLLATE
 clause, a column declared with one, a call of ``pg_collation_for``. It takes the ``CollateExpr``
 nodes out again and puts in place of functions the form they have under the collation found
-(``sql.functions.collated``); what executes knows nothing of collations.
-
-A derivation is explicit (from COLLATE), implicit (from a column or a type), or in conflict. Two
-explicit ones must agree (42P21 at once). Two implicit ones that disagree, neither being the
-default, are a conflict: an error (42P21) where rows are sorted or grouped by it, else only when a
-function needs a collation while it runs (42P22), or no matter at all.
+(``sql.binder.by_locale``); what executes knows nothing of collations.
 
 Source: PostgreSQL docs, "Collation Support", "Concepts".
 """
@@ -16,95 +11,106 @@ Source: PostgreSQL docs, "Collation Support", "Concepts".
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder import by_locale
+from sql.binder.derivation import (
+    CONFLICT,
+    EXPLICIT,
+    IMPLICIT,
+    NO_COLLATION,
+    NONE,
+    UNDETERMINED,
+    Derivation,
+    combine,
+    implicit,
+    of_call,
+    of_column,
+    of_result,
+    of_type,
+    require_determined,
+)
 from sql.binder.tree import EXPRESSION_CLASSES, location, transform_children
-from sql.binder.user_routines import routine_under_c
+from sql.binder.user_routines import routine_under
+from sql.catalog.collation_names import collation_name, database_locale, shown_collation
+from sql.catalog.collations import collation_oid, locale_of
+from sql.catalog.row_types import attributes_of
 from sql.errors import CollationMismatch
+from sql.functions.by_locale import operator_by
 from sql.functions.collated import (
-    ASCII_COLLATIONS,
+    COMPARISON,
+    C,
     collatable,
     collation_of_type,
     extreme_function,
     extreme_without_collation,
-    operator_under_c,
+    indeterminate,
     operator_without_collation,
-    shown_collation,
-    under_c,
     without_collation,
 )
 from sql.functions.collated import DEFAULT as DEFAULT_COLLATION
-from sql.functions.registry import AggregateFunction
-from sql.span import NO_SPAN, Span
-from sql.types.catalog import TEXT, UNKNOWN
+from sql.functions.registry import AggregateFunction, Operator
+from sql.span import NO_SPAN
+from sql.types.catalog import RECORD, TEXT, UNKNOWN, known_type
+from sql.types.collated import collated_row, is_collated
 from sql.types.domains import type_collation
+from sql.types.locales import PLAIN, Locale
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
+    from sql.binder.state import BindState
     from sql.catalog.descriptor import Table
-
-NONE, IMPLICIT, CONFLICT, EXPLICIT = range(4)
-
-
-class Derivation(NamedTuple):
-    """How an expression came by its collation: stronger ones prevail.
-
-    ``other`` is the second collation of a conflict.
-    """
-
-    strength: int
-    collation: str = ""
-    span: Span = NO_SPAN
-    other: str = ""
-    other_span: Span = NO_SPAN
-
-
-NO_COLLATION: Final = Derivation(NONE)
-
-
-def combine(left: Derivation, right: Derivation) -> Derivation:
-    """Derive the collation of a function's inputs; 42P21 for two explicit ones."""
-    if right.strength > left.strength:
-        return right
-    if (
-        right.strength < left.strength
-        or left.collation == right.collation
-        or left.strength in (NONE, CONFLICT)
-    ):
-        return left
-    if left.strength == EXPLICIT:
-        raise CollationMismatch(
-            "collation mismatch between explicit collations "
-            f'"{left.collation}" and "{right.collation}"',
-            span=right.span,
-        )
-    if left.collation == DEFAULT_COLLATION:
-        return right
-    if right.collation == DEFAULT_COLLATION:
-        return left
-    return Derivation(CONFLICT, left.collation, left.span, right.collation, right.span)
-
-
-def implicit_mismatch(found: Derivation) -> CollationMismatch:
-    """Make the error for a conflict where a collation must be known."""
-    return CollationMismatch(
-        f'collation mismatch between implicit collations "{found.collation}" and "{found.other}"',
-        span=found.other_span,
-        hint="You can choose the collation by applying the COLLATE clause "
-        "to one or both expressions.",
-    )
+    from sql.types.base import SqlType
 
 
 class _Pass:
     """One run over a statement. ``outputs`` are the derivations of the columns seen so far."""
 
-    def __init__(self) -> None:
+    def __init__(self, state: BindState) -> None:
+        self._state = state
+        self._catalog = state.catalog
+        self._default = database_locale(state.catalog)
         self.outputs: dict[int, Derivation] = {}
         self._calls: set[int] = set()
         self._ctes: dict[int, tuple[Derivation, ...]] = {}
         self._case_operands: list[Derivation] = []
+
+    def _combine(self, left: Derivation, right: Derivation) -> Derivation:
+        return combine(self._catalog, left, right)
+
+    def _locale(self, found: Derivation) -> Locale:
+        is_known = found.strength in (IMPLICIT, EXPLICIT)
+        return locale_of(found.collation, self._default) if is_known else PLAIN
+
+    def _compared(self, sql_type: SqlType, found: Derivation, *, is_ordered: bool) -> SqlType:
+        """Return the type by which values are sorted, or else told apart."""
+        if sql_type.category != "C" and not found.fields:
+            return by_locale.compared_type(sql_type, self._locale(found), is_ordered=is_ordered)
+        attributes = attributes_of(self._catalog, sql_type) or ()
+        fields = [(known_type(a.type_oid), a.collation) for a in attributes if not a.dropped]
+        types = tuple(
+            self._compared(kind, of_column(kind, collation), is_ordered=is_ordered)
+            for kind, collation in fields or found.fields
+        )
+        return collated_row(sql_type.base, types) if any(map(is_collated, types)) else sql_type
+
+    def _labelled(self, node: Any, found: Derivation, *, is_ordered: bool) -> Any:
+        """Return what rows are sorted or grouped by; 42P21 for a conflict."""
+        require_determined(self._catalog, found)
+        if found is UNDETERMINED:
+            raise indeterminate(COMPARISON)
+        return by_locale.relabelled(node, self._compared(node.type, found, is_ordered=is_ordered))
+
+    def _told_apart(self, plan: b.LogicalPlan, found: Sequence[Derivation]) -> b.LogicalPlan:
+        """Return a plan whose columns have the equality of these collations."""
+        pairs = zip(plan.columns, found, strict=False)
+        types = [self._compared(c.type, each, is_ordered=False) for c, each in pairs]
+        if not any(map(is_collated, types)):
+            return plan
+        types += [column.type for column in plan.columns[len(types) :]]
+        return by_locale.projected(plan, by_locale.new_columns(self._state, plan.columns, types))
 
     # --- columns ---
 
@@ -119,7 +125,7 @@ class _Pass:
 
     def _output(self, column: b.OutputColumn) -> Derivation:
         found = self.outputs.get(column.id)
-        return _of_type(column.type, NO_SPAN) if found is None else found
+        return of_type(column.type, NO_SPAN) if found is None else found
 
     # --- expressions ---
 
@@ -127,11 +133,9 @@ class _Pass:
         """Rewrite an expression that stands on its own."""
         return self.derive(node)[0]
 
-    def target(self, node: Any) -> Any:
+    def target(self, node: Any, *, is_ordered: bool = False) -> Any:
         """Rewrite an expression that rows are sorted or grouped by; 42P21 for a conflict."""
-        new, found = self.derive(node)
-        _require_determined(found)
-        return new
+        return self._labelled(*self.derive(node), is_ordered=is_ordered)
 
     def derive(self, node: Any) -> tuple[Any, Derivation]:
         """Return the rewritten expression and its derivation."""
@@ -142,7 +146,7 @@ class _Pass:
 
     def _general(self, node: Any) -> tuple[Any, Derivation]:
         new, inputs = self._inputs(node)
-        return self._applied(new, inputs), _result(node, inputs)
+        return self._applied(new, inputs), of_result(node, inputs)
 
     def _inputs(self, node: Any) -> tuple[Any, Derivation]:
         inputs = NO_COLLATION
@@ -150,7 +154,7 @@ class _Pass:
         def visit(child: Any) -> Any:
             nonlocal inputs
             new, found = self.derive(child)
-            inputs = combine(inputs, found)
+            inputs = self._combine(inputs, found)
             return new
 
         return transform_children(node, visit), inputs
@@ -159,27 +163,41 @@ class _Pass:
         """Return a node in the form it has with this input collation."""
         if inputs.strength == CONFLICT:
             make = _WITHOUT_COLLATION.get(type(node))
-        elif inputs.collation in ASCII_COLLATIONS:
-            make = _UNDER_C.get(type(node))
-        else:
+            return node if make is None else make(node)
+        if type(node) is b.CallExpr and node.args:
+            operator, rows = node.operator, node.args[0].type.base
+            if operator is not None and operator.comparison and rows.category == "C":
+                return self._rows_compared(node, operator, rows)
+            if node.function.call is not None and not (operator and operator.comparison):
+                if inputs.strength == NONE or inputs.collation == DEFAULT_COLLATION:
+                    return node
+                return replace(node, function=routine_under(node.function, inputs.collation))
+        return by_locale.under_locale(node, self._locale(inputs))
+
+    def _rows_compared(self, node: b.CallExpr, operator: Operator, rows: SqlType) -> Any:
+        is_ordered = operator.comparison not in ("=", "<>")
+        collated = self._compared(rows, NO_COLLATION, is_ordered=is_ordered)
+        if collated is rows or node.args[1].type.base not in (rows, RECORD):
             return node
-        return node if make is None else make(node)
+        operator = operator_by(operator, collated)
+        args = tuple(by_locale.relabelled(each, collated) for each in node.args)
+        return replace(node, function=operator.function, operator=operator, args=args)
 
     def column(self, node: b.ColumnVar) -> tuple[Any, Derivation]:
         """Derive a column reference: of a lower query it is implicit, whatever it was there."""
         found = self.outputs.get(node.id)
         if found is None:
-            return node, _of_type(node.type, node.span)
+            return node, of_type(node.type, node.span)
         if node.id in self._calls or node.span.start < 0:
             # An aggregate's place in the tree, or a reference that nobody wrote.
             return node, found
-        return node, _implicit(found, node.span)
+        return node, implicit(found, node.span)
 
     def leaf(self, node: Any) -> tuple[Any, Derivation]:
         """Derive a constant or parameter."""
         if type(node) is b.ParameterRef and node.collation:
             return node, Derivation(IMPLICIT, node.collation, node.span)
-        return node, _of_type(node.type, node.span)
+        return node, of_type(node.type, node.span)
 
     def case_operand(self, node: b.CaseOperand) -> tuple[Any, Derivation]:
         """Derive the operand inside a simple CASE's comparisons."""
@@ -199,7 +217,7 @@ class _Pass:
         """Derive a cast; how elements are converted does not count."""
         operand, inputs = self.derive(node.operand)
         new = node if operand is node.operand else replace(node, operand=operand)
-        return new, _result(node, NO_COLLATION if type_collation(node.type) else inputs)
+        return new, of_result(node, NO_COLLATION if type_collation(node.type) else inputs)
 
     def call(self, node: b.CallExpr) -> tuple[Any, Derivation]:
         """Derive a call; ``pg_collation_for`` is answered here."""
@@ -210,11 +228,11 @@ class _Pass:
     def _collation_for(self, node: b.CallExpr) -> tuple[Any, Derivation]:
         argument = node.args[0]
         new, inputs = self._inputs(node)
-        result = _of_type(TEXT, location(node))
+        result = of_type(TEXT, location(node))
         if argument.type is not UNKNOWN and not collatable(argument.type):
             return new, result
         known = inputs.strength in (IMPLICIT, EXPLICIT)
-        shown = shown_collation(inputs.collation) if known else None
+        shown = shown_collation(self._catalog, collation_oid(inputs.collation)) if known else None
         return b.Const(shown, TEXT, span=node.span), result
 
     def case(self, node: b.CaseExpr) -> tuple[Any, Derivation]:
@@ -222,22 +240,22 @@ class _Pass:
         operand = node.operand
         if operand is not None:
             operand, found = self.derive(operand)
-            self._case_operands.append(_implicit(found, NO_SPAN))
+            self._case_operands.append(implicit(found, NO_SPAN))
         inputs = NO_COLLATION
         whens: list[tuple[b.BoundExpr, b.BoundExpr]] = []
         for condition, result in node.whens:
             tested = self.expression(condition)
             new, found = self.derive(result)
-            inputs = combine(inputs, found)
+            inputs = self._combine(inputs, found)
             whens.append((tested, new))
         default = node.default
         if default is not None:
             default, found = self.derive(default)
-            inputs = combine(inputs, found)
+            inputs = self._combine(inputs, found)
         if operand is not None:
             self._case_operands.pop()
         new_case = replace(node, operand=operand, whens=tuple(whens), default=default)
-        return new_case, _result(node, inputs)
+        return new_case, of_result(node, inputs)
 
     def null_if(self, node: b.NullIfExpr) -> tuple[Any, Derivation]:
         """Derive NULLIF: both sides of its comparison count."""
@@ -246,18 +264,24 @@ class _Pass:
         comparison, inputs = self._inputs(node.comparison)
         self._case_operands.pop()
         new = replace(node, left=left, comparison=self._applied(comparison, inputs))
-        return new, _result(node, inputs)
+        return new, of_result(node, inputs)
 
     def row(self, node: b.RowExpr) -> tuple[Any, Derivation]:
         """Derive a row: its fields are independent and it has no collation."""
-        return transform_children(node, self.expression), NO_COLLATION
+        derived = [self.derive(item) for item in node.items]
+        fields = tuple(
+            (new.type, found.collation if found.strength in (IMPLICIT, EXPLICIT) else "")
+            for new, found in derived
+        )
+        items = tuple(new for new, _ in derived)
+        return replace(node, items=items), Derivation(NONE, fields=fields)
 
     def field_of(self, node: b.FieldExpr) -> tuple[Any, Derivation]:
         """Derive a field: it has its attribute's collation, or its type's."""
         new = transform_children(node, self.expression)
         if node.collation:
             return new, Derivation(IMPLICIT, node.collation, location(node))
-        return new, _of_type(node.type, location(node))
+        return new, of_type(node.type, location(node))
 
     def row_comparison(self, node: b.RowCompareExpr) -> tuple[Any, Derivation]:
         """Derive ``(a, b) < (c, d)``: each pair has a collation of its own."""
@@ -267,11 +291,16 @@ class _Pass:
         for at, (one, two) in enumerate(zip(node.left, node.right, strict=True)):
             new_one, first = self.derive(one)
             new_two, second = self.derive(two)
-            left.append(new_one)
-            right.append(new_two)
-            if combine(first, second).strength == CONFLICT:
+            inputs = self._combine(first, second)
+            if inputs.strength == CONFLICT:
                 equals[at] = operator_without_collation(equals[at])
                 less[at] = operator_without_collation(less[at])
+            equals[at], less[at] = (
+                by_locale.comparison_under(each, one, self._locale(inputs), is_ordered=True)
+                for each in (equals[at], less[at])
+            )
+            left.append(by_locale.operand_of(equals[at], new_one))
+            right.append(by_locale.operand_of(equals[at], new_two))
         new = replace(
             node, left=tuple(left), right=tuple(right), equals=tuple(equals), less=tuple(less)
         )
@@ -287,7 +316,7 @@ class _Pass:
             return new, NO_COLLATION
         columns = node.plan.columns
         found = self._output(columns[0]) if columns else NO_COLLATION
-        return new, _implicit(found, found.span if found.span.start >= 0 else location(node))
+        return new, implicit(found, found.span if found.span.start >= 0 else location(node))
 
     # --- plans ---
 
@@ -310,6 +339,13 @@ class _Pass:
         self.declare(node.columns[: len(node.table.columns)], node.table)
         return node
 
+    def system_scan(self, node: b.VirtualScan) -> Any:
+        """Take in the columns of a system table, which do not follow the database's locale."""
+        for column in node.columns if self._default != PLAIN else ():
+            if collatable(column.type):
+                self.outputs[column.id] = Derivation(IMPLICIT, C)
+        return node
+
     def values(self, node: b.ValuesPlan) -> Any:
         """Derive each column of VALUES from all its rows."""
         derived = [[self.derive(item) for item in row] for row in node.rows]
@@ -317,8 +353,8 @@ class _Pass:
         for at in range(len(node.columns)):
             merged = NO_COLLATION
             for row in derived:
-                merged = combine(merged, row[at][1])
-            found.append(_implicit(merged, merged.span))
+                merged = self._combine(merged, row[at][1])
+            found.append(implicit(merged, merged.span))
         self._publish(node.columns, found)
         return replace(node, rows=tuple(tuple(new for new, _ in row) for row in derived))
 
@@ -330,7 +366,7 @@ class _Pass:
             new, found = self.derive(call)
             calls.append(new)
             if width == 1 and node.columns[at].type is call.type and found.strength != NONE:
-                self.outputs[node.columns[at].id] = _implicit(found, NO_SPAN)
+                self.outputs[node.columns[at].id] = implicit(found, NO_SPAN)
             at += width
         return replace(node, calls=tuple(calls))
 
@@ -373,7 +409,7 @@ class _Pass:
 
     def _group(self, expression: Any) -> tuple[Any, Derivation]:
         new, found = self.derive(expression)
-        _require_determined(found)
+        new = self._labelled(new, found, is_ordered=False)
         if type(expression) is b.ColumnVar:
             # The place of a plain column is where it is used, which its references know.
             found = found._replace(span=NO_SPAN)
@@ -384,26 +420,36 @@ class _Pass:
         direct: list[b.BoundExpr] = []
         for argument in call.direct:
             new, found = self.derive(argument)
-            inputs = combine(inputs, found)
+            inputs = self._combine(inputs, found)
             direct.append(new)
         ordered = call.aggregate.ordered_set
         args: list[b.BoundExpr] = []
+        sorted_by: list[b.SortItem] = []
         for argument in call.args:
             new, found = self.derive(argument)
             if call.distinct or ordered:
-                _require_determined(found)
+                sorted_by.append(b.SortItem(self._labelled(new, found, is_ordered=True)))
+                new = self._labelled(new, found, is_ordered=ordered)
             if not ordered or len(call.args) == 1:
-                inputs = combine(inputs, found)
+                inputs = self._combine(inputs, found)
             args.append(new)
+        aggregate, arguments = by_locale.aggregate_under(
+            _aggregate_for(call.aggregate, inputs), args, self._locale(inputs)
+        )
+        order_by = tuple(self.sort_item(item) for item in call.order_by)
+        # DISTINCT hands its values over in their order.
+        is_implied = call.distinct and not order_by and not aggregate.code
+        if is_implied and any(is_collated(item.expression.type) for item in sorted_by):
+            order_by = tuple(sorted_by)
         new_call = replace(
             call,
-            aggregate=_aggregate_for(call.aggregate, inputs),
-            args=tuple(args),
+            aggregate=aggregate,
+            args=arguments,
             direct=tuple(direct),
-            order_by=tuple(self._sort_item(item) for item in call.order_by),
+            order_by=order_by,
             filter=None if call.filter is None else self.expression(call.filter),
         )
-        return new_call, _of_call(call.type, inputs, call.args)
+        return new_call, of_call(call.type, inputs, call.args)
 
     def window(self, node: b.WindowPlan) -> Any:
         """Derive window calls and their windows."""
@@ -412,7 +458,7 @@ class _Pass:
             node,
             input=source,
             partition_by=tuple(self.target(key) for key in node.partition_by),
-            order_by=tuple(self._sort_item(item) for item in node.order_by),
+            order_by=tuple(self.sort_item(item) for item in node.order_by),
             calls=self._named(node.calls, self._window_call),
         )
 
@@ -421,31 +467,38 @@ class _Pass:
         args: list[b.BoundExpr] = []
         for argument in call.args:
             new, found = self.derive(argument)
-            inputs = combine(inputs, found)
+            inputs = self._combine(inputs, found)
             args.append(new)
         function = call.function
+        arguments = tuple(args)
         if isinstance(function, AggregateFunction):
-            function = _aggregate_for(function, inputs)
+            function, arguments = by_locale.aggregate_under(
+                _aggregate_for(function, inputs), args, self._locale(inputs)
+            )
         filter_ = None if call.filter is None else self.expression(call.filter)
-        new_call = replace(call, function=function, args=tuple(args), filter=filter_)
-        return new_call, _of_call(call.type, inputs, call.args)
+        new_call = replace(call, function=function, args=arguments, filter=filter_)
+        return new_call, of_call(call.type, inputs, call.args)
 
-    def _sort_item(self, item: b.SortItem) -> b.SortItem:
-        new = self.target(item.expression)
+    def sort_item(self, item: b.SortItem) -> b.SortItem:
+        """Rewrite a sort key."""
+        new = self.target(item.expression, is_ordered=True)
         return item if new is item.expression else replace(item, expression=new)
 
     def sort(self, node: b.SortPlan) -> Any:
         """Refuse sorting by what has no collation."""
         source = self.plan(node.input)
-        return replace(node, input=source, keys=tuple(self._sort_item(k) for k in node.keys))
+        return replace(node, input=source, keys=tuple(self.sort_item(k) for k in node.keys))
 
     def distinct(self, node: b.DistinctPlan) -> Any:
         """Refuse DISTINCT over what has no collation."""
         source = self.plan(node.input)
         if node.keys is None:
-            for column in source.columns:
-                _require_determined(self._output(column))
-            return replace(node, input=source)
+            found = [self._output(column) for column in source.columns]
+            for each in found:
+                require_determined(self._catalog, each)
+            labelled = self._told_apart(source, found)
+            new = replace(node, input=labelled)
+            return new if labelled is source else by_locale.projected(new, source.columns)
         return replace(node, input=source, keys=tuple(self.target(key) for key in node.keys))
 
     def set_operation(self, node: b.SetOperationPlan) -> Any:
@@ -453,12 +506,19 @@ class _Pass:
         left, right = self.plan(node.left), self.plan(node.right)
         found: list[Derivation] = []
         for one, two in zip(left.columns, right.columns, strict=True):
-            merged = combine(self._output(one), self._output(two))
+            merged = self._combine(self._output(one), self._output(two))
             if not (node.operator == "union" and node.all):
-                _require_determined(merged)
-            found.append(_implicit(merged, NO_SPAN))
+                require_determined(self._catalog, merged)
+            found.append(implicit(merged, NO_SPAN))
         self._publish(node.columns, found)
-        return replace(node, left=left, right=right)
+        is_all = node.operator == "union" and node.all
+        labelled = left if is_all else self._told_apart(left, found)
+        if labelled is left:
+            return replace(node, left=left, right=right)
+        types = [column.type for column in labelled.columns]
+        columns = by_locale.new_columns(self._state, node.columns, types)
+        new = replace(node, left=labelled, right=self._told_apart(right, found), columns=columns)
+        return by_locale.projected(new, node.columns)
 
     def with_(self, node: b.WithPlan) -> Any:
         """Derive WITH queries before what reads them."""
@@ -468,13 +528,14 @@ class _Pass:
     def _definition(self, definition: b.CteDefinition) -> b.CteDefinition:
         plan = self.plan(definition.plan)
         starts = [self._output(column) for column in plan.columns[: len(definition.columns)]]
-        found = tuple(_implicit(start, NO_SPAN) for start in starts)
+        found = tuple(implicit(start, NO_SPAN) for start in starts)
         self._ctes[definition.cte_id] = found
         self._publish(definition.columns, found)
         step = definition.step
         if step is not None:
             step = self.plan(step)
             self._check_recursion(definition, starts, step)
+            plan = plan if definition.union_all else self._told_apart(plan, found)
         return replace(definition, plan=plan, step=step)
 
     def _check_recursion(
@@ -483,14 +544,14 @@ class _Pass:
         """Refuse a recursive term that would change the collation of a column."""
         pairs = zip(starts, step.columns, self._ctes[definition.cte_id], strict=False)
         for number, (start, column, known) in enumerate(pairs, 1):
-            overall = combine(start, self._output(column))
+            overall = self._combine(start, self._output(column))
             if not definition.union_all:
-                _require_determined(overall)
+                require_determined(self._catalog, overall)
             if overall.strength != CONFLICT and overall.collation != known.collation:
                 raise CollationMismatch(
                     f'recursive query "{definition.name}" column {number} has collation '
-                    f'"{known.collation}" in non-recursive term '
-                    f'but collation "{overall.collation}" overall',
+                    f'"{collation_name(self._catalog, known.collation)}" in non-recursive term '
+                    f'but collation "{collation_name(self._catalog, overall.collation)}" overall',
                     span=start.span,
                     hint="Use the COLLATE clause to set the collation of the non-recursive term.",
                 )
@@ -532,39 +593,6 @@ class _Pass:
         return transform_children(node, self.part)
 
 
-def _implicit(found: Derivation, span: Span) -> Derivation:
-    """Return what a reference to such a column derives."""
-    if found.strength in (IMPLICIT, EXPLICIT):
-        return Derivation(IMPLICIT, found.collation, span)
-    return NO_COLLATION
-
-
-def _of_type(sql_type: Any, span: Span) -> Derivation:
-    if not collatable(sql_type):
-        return NO_COLLATION
-    return Derivation(IMPLICIT, collation_of_type(sql_type), span)
-
-
-def _result(node: Any, inputs: Derivation) -> Derivation:
-    """Derive a result: its inputs' collation, else its type's."""
-    if not collatable(node.type):
-        return NO_COLLATION
-    return inputs if inputs.strength > NONE else _of_type(node.type, location(node))
-
-
-def _of_call(sql_type: Any, inputs: Derivation, args: tuple[b.BoundExpr, ...]) -> Derivation:
-    if not collatable(sql_type):
-        return NO_COLLATION
-    if inputs.strength > NONE:
-        return inputs
-    return _of_type(sql_type, location(args[0]) if args else NO_SPAN)
-
-
-def _require_determined(found: Derivation) -> None:
-    if found.strength == CONFLICT:
-        raise implicit_mismatch(found)
-
-
 def _aggregate_for(aggregate: AggregateFunction, inputs: Derivation) -> AggregateFunction:
     return extreme_without_collation(aggregate) if inputs.strength == CONFLICT else aggregate
 
@@ -597,16 +625,6 @@ def _call_without(node: b.CallExpr) -> Any:
     return replace(node, function=function, operator=operator)
 
 
-def _call_under_c(node: b.CallExpr) -> Any:
-    if node.function.call is not None:
-        return replace(node, function=routine_under_c(node.function))
-    function = under_c(node.function)
-    if function is node.function:
-        return node
-    operator = None if node.operator is None else operator_under_c(node.operator)
-    return replace(node, function=function, operator=operator)
-
-
 def _extreme_without(node: b.MinMaxExpr) -> Any:
     types = tuple(argument.type for argument in node.args)
     return b.CallExpr(
@@ -619,10 +637,6 @@ _WITHOUT_COLLATION: Final[dict[type, Callable[[Any], Any]]] = {
     b.DistinctExpr: lambda n: replace(n, equals=operator_without_collation(n.equals)),
     b.ScalarArrayExpr: lambda n: replace(n, operator=operator_without_collation(n.operator)),
     b.MinMaxExpr: _extreme_without,
-}
-_UNDER_C: Final[dict[type, Callable[[Any], Any]]] = {
-    b.CallExpr: _call_under_c,
-    b.ScalarArrayExpr: lambda n: replace(n, operator=operator_under_c(n.operator)),
 }
 _SPECIAL: Final[dict[type, Callable[[_Pass, Any], tuple[Any, Derivation]]]] = {
     b.ColumnVar: _Pass.column,
@@ -643,6 +657,8 @@ _SPECIAL: Final[dict[type, Callable[[_Pass, Any], tuple[Any, Derivation]]]] = {
 _PLANS: Final[dict[type, Callable[[_Pass, Any], Any]]] = {
     b.TableScan: _Pass.scan,
     b.HierarchyScan: _Pass.scan,
+    b.VirtualScan: _Pass.system_scan,
+    b.SortItem: _Pass.sort_item,
     b.ValuesPlan: _Pass.values,
     b.FunctionScan: _Pass.functions,
     b.ProjectPlan: _Pass.project,
@@ -660,33 +676,52 @@ _PLANS: Final[dict[type, Callable[[_Pass, Any], Any]]] = {
 _EXPRESSIONS: Final = frozenset(EXPRESSION_CLASSES)
 
 
-def assign_collations(plan: b.LogicalPlan) -> b.LogicalPlan:
-    """Return a statement's plan with its collations worked in; 42P21."""
-    result: b.LogicalPlan = _Pass().plan(plan)
-    return result
+def assign_collations(
+    state: BindState, plan: b.LogicalPlan, columns: Sequence[b.OutputColumn] = ()
+) -> tuple[b.LogicalPlan, tuple[b.OutputColumn, ...]]:
+    """Return a statement's plan with its collations worked in, and its columns with theirs."""
+    run = _Pass(state)
+    result: b.LogicalPlan = run.plan(plan)
+    return result, tuple(_with_collation(column, run.outputs.get(column.id)) for column in columns)
 
 
-def column_collations(plan: b.LogicalPlan, columns: Sequence[b.OutputColumn]) -> tuple[str, ...]:
-    """Return the collations of a query's columns; "" for a type that has none."""
-    run = _Pass()
-    run.plan(plan)
-    found = [run.outputs.get(c.id) or _of_type(c.type, NO_SPAN) for c in columns]
-    return tuple(derivation.collation for derivation in found)
+def _with_collation(column: b.OutputColumn, found: Derivation | None) -> b.OutputColumn:
+    if found is None or not collatable(column.type):
+        return column
+    collation = implicit(found, NO_SPAN).collation
+    is_own = collation == collation_of_type(column.type)
+    return column if is_own else replace(column, collation=collation)
 
 
 def assign_to_expression(
-    expression: b.BoundExpr, columns: Sequence[b.OutputColumn], collations: Sequence[str]
+    state: BindState,
+    expression: b.BoundExpr,
+    columns: Sequence[b.OutputColumn],
+    collations: Sequence[str],
 ) -> b.BoundExpr:
     """Return a stand-alone expression over ``columns`` with its collations worked in; 42P21."""
-    run = _Pass()
-    for column, collation in zip(columns, collations, strict=False):
-        if collation:
-            run.outputs[column.id] = Derivation(IMPLICIT, collation)
-    result: b.BoundExpr = run.expression(expression)
+    result: b.BoundExpr = _over(state, columns, collations).expression(expression)
     return result
 
 
-def assign_to_target(target: b.TargetTable) -> b.TargetTable:
+def expression_collation(
+    state: BindState,
+    expression: b.BoundExpr,
+    columns: Sequence[b.OutputColumn],
+    collations: Sequence[str],
+) -> str:
+    """Return the collation of such an expression: "" for a type without, "?" for a conflict."""
+    return implicit(_over(state, columns, collations).derive(expression)[1], NO_SPAN).collation
+
+
+def _over(state: BindState, columns: Sequence[b.OutputColumn], collations: Sequence[str]) -> _Pass:
+    run = _Pass(state)
+    for column, collation in zip(columns, collations, strict=False):
+        run.outputs[column.id] = of_column(column.type, collation)
+    return run
+
+
+def assign_to_target(state: BindState, target: b.TargetTable) -> b.TargetTable:
     """Return the expressions of a table that is written without a statement."""
-    result: b.TargetTable = _Pass().target_table(target)
+    result: b.TargetTable = _Pass(state).target_table(target)
     return result

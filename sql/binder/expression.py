@@ -87,6 +87,8 @@ from sql.binder.system_columns import has_version_column, version_column
 from sql.binder.targets import expand_row_items
 from sql.binder.tree import location
 from sql.binder.variables import bind_numbered, bind_variable
+from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.collation_names import collation_by_id, collation_named
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
     AmbiguousColumn,
@@ -94,7 +96,7 @@ from sql.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
     IndeterminateDatatype,
-    InvalidSchemaName,
+    SqlError,
     SqlSyntaxError,
     UndefinedColumn,
     UndefinedObject,
@@ -130,7 +132,6 @@ if TYPE_CHECKING:
 INT4_MAX: Final = 2**31 - 1
 INT8_MAX: Final = 2**63 - 1
 PARAMETERS_MAX: Final = 65535
-COLLATIONS: Final = frozenset(("C", "POSIX", "default", "C.UTF-8", "C.utf8", "ucs_basic"))
 
 
 # --- literals and parameters ---
@@ -341,17 +342,15 @@ def _collate(state: BindState, node: Collate, scope: Scope) -> BoundExpr:
         raise DatatypeMismatch(
             f"collations are not supported by type {operand.type.display_name}", span=node.span
         )
-    name = node.collation[-1]
-    schema = node.collation[-2] if len(node.collation) > 1 else "pg_catalog"
-    if state.catalog.schema_id(schema) is None:
-        raise InvalidSchemaName(f'schema "{schema}" does not exist', span=node.span)
-    if schema != "pg_catalog" or name not in COLLATIONS:
-        shown = ".".join(node.collation)
-        raise UndefinedObject(
-            f'collation "{shown}" for encoding "UTF8" does not exist', span=node.span
-        )
+    try:
+        found = collation_by_id(state.catalog.snapshot, node.collation_id)
+        found = found or collation_named(state.catalog, node.collation)
+    except SqlError as error:
+        raise error.at(node.span) from None
+    if found.id >= FIRST_USER_ID:
+        state.note_pin(node.collation, found.id)
     state.collated = True
-    return CollateExpr(operand, name, operand.type, operand.typmod, node.span)
+    return CollateExpr(operand, found.reference, operand.type, operand.typmod, node.span)
 
 
 # --- operators and logic ---

@@ -9,7 +9,15 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from sql.ast.query import ColumnRef, FieldSelect, FunctionCall, OperatorName, Parameter, Star
+from sql.ast.query import (
+    Collate,
+    ColumnRef,
+    FieldSelect,
+    FunctionCall,
+    OperatorName,
+    Parameter,
+    Star,
+)
 from sql.ast.walk import transform
 from sql.binder.state import Recorder
 from sql.binder.statement import bind_expression
@@ -51,6 +59,8 @@ def pinned_node(node: Any, recorder: Recorder) -> Any:
             return replace(node, routine_id=pin[1])
         case FunctionCall((name,), (row,)) if (name, node.span) in recorder.fields:
             return pinned_node(FieldSelect(row, name, node.span), recorder)
+        case Collate() if pin := recorder.pins.get(id(node.collation)):
+            return replace(node, collation_id=pin[1])
         case OperatorName() if pin := recorder.pins.get(id(node)):
             return replace(node, operator_id=pin[1])
         case FieldSelect() if oid := recorder.notations.get((node.field, node.span)):

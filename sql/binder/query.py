@@ -608,7 +608,7 @@ def _bind_set_operation(state: BindState, node: SetOperation, parent: Scope | No
     plan, outputs = combine(state, node, left, right)
     if state.collated and node.order_by:
         # A conflict between the sides comes before what ORDER BY may have wrong.
-        assign_collations(plan)
+        assign_collations(state, plan)
     plan = _order_and_limit(state, plan, outputs, node, scope)
     if definitions:
         plan = WithPlan(definitions, plan)

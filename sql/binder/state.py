@@ -14,10 +14,12 @@ from typing import TYPE_CHECKING, Any, Protocol
 from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, ParameterRef
 from sql.binder.scope import Item, note_lateral, qualifier_of
 from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.collation_names import database_locale
 from sql.errors import AmbiguousParameter, IndeterminateDatatype, InvalidObjectDefinition
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import UNKNOWN
+from sql.types.locales import PLAIN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -174,7 +176,7 @@ class BindState:
         self.open_rules: set[tuple[int, str]] = set()
         self.open_views: set[int] = set()
         self.volatile = False
-        self.collated = False
+        self.collated = database_locale(catalog) != PLAIN
         self.insert_columns: dict[int, tuple[int, ...]] = {}
         self.record_shapes: dict[int, RecordShape] = {}
         self.subquery_names: dict[int, str] = {}

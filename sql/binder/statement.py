@@ -10,11 +10,12 @@ from collections import defaultdict
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
-# Imported for their handlers of expression classes.
 from sql.binder import calls, comparison, current_row, expression, subquery, subscripts
 from sql.binder.bound import BoundExpr, BoundStatement, OutputColumn
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
-from sql.binder.collation import assign_collations, assign_to_expression
+
+# Imported for their handlers of expression classes.
+from sql.binder.collation import assign_collations, assign_to_expression, expression_collation
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.inlining import Inliner
 from sql.binder.query import bind_query
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from sql.ast.query import DmlStatement, Expression
     from sql.binder.names import VariableResolver
     from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import Table
     from sql.functions.registry import Registry
 
 Purpose = Literal[
@@ -155,12 +157,13 @@ def finish_statement(
         inliner = Inliner(state)
         plan = inliner.rewrite(plan)
         runs_routines = inliner.leaves_calls
+    columns = bound.columns
     if state.collated:
-        plan = assign_collations(plan)
+        plan, columns = assign_collations(state, plan, columns)
     return BoundStatement(
         kind,
         plan,
-        bound.columns,
+        columns,
         state.final_parameters(),
         tuple(state.relations),
         tuple(state.privileges),
@@ -236,12 +239,22 @@ def bind_expression(
     else:
         bound = resolve_unknown(state, bound)
     if state.collated or any(collations):
-        bound = assign_to_expression(bound, columns, collations)
+        bound = assign_to_expression(state, bound, columns, collations)
     message = _IMMUTABLE.get(purpose)
     if message is not None and not is_immutable(Inliner(state).rewrite(bound)):
         raise InvalidObjectDefinition(message)
     check_execute(catalog, state.routines)
     return bound
+
+
+def derived_collation(expr: Expression, table: Table, catalog: Catalog) -> str:
+    """Return the collation of an expression over a table's row, "?" if there is a conflict."""
+    state, own = new_state(catalog, REGISTRY, ()), table.visible_columns
+    columns = tuple(state.new_column(c.name, c.type, c.typmod) for c in own)
+    scope = Scope(None, "index")
+    scope.items = scope.all_items = [item_over(table.name, [c.name for c in own], columns)]
+    bound = resolve_unknown(state, bind(state, expr, scope))
+    return expression_collation(state, bound, columns, [c.collation for c in own])
 
 
 def _to_target(

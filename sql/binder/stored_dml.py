@@ -40,7 +40,7 @@ def qualify_statement(
         recorder.relations[id(item)] = item.relation_id
     bound = bind_unruled(state, node, None, event)
     if state.collated:
-        assign_collations(bound.plan)
+        assign_collations(state, bound.plan)
     stored = strip_spans(_DmlQualifier(recorder, state.catalog, analyze).node(node))
     needed = (*dependencies_of(bound, recorder), *_target_columns(bound, state))
     return stored, bound, tuple(dict.fromkeys(needed))

@@ -42,5 +42,5 @@ def bind_trigger_condition(state: BindState, table: Table, node: Expression) -> 
         state.recorder.bound[id(node)] = bound
     if state.collated:
         collations = [column.collation for column in table.columns]
-        bound = assign_to_expression(bound, old.columns + new.columns, collations * 2)
+        bound = assign_to_expression(state, bound, old.columns + new.columns, collations * 2)
     return TriggerCondition(bound, old.columns, new.columns)

@@ -199,10 +199,10 @@ def _function(routine: Routine, schema: str, call: RoutineCall) -> Function:
 
 
 @lru_cache(FORMS_MAX)
-def routine_under_c(function: Function) -> Function:
-    """Return a routine for arguments of collation "C", which its parameters then have."""
+def routine_under(function: Function, collation: str) -> Function:
+    """Return a routine for arguments of a collation, which its parameters then have."""
     assert function.call is not None
-    call = function.call._replace(collation="C")
+    call = function.call._replace(collation=collation)
     return replace(function, implementation=routine_implementation(call), call=call)
 
 

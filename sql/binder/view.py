@@ -31,7 +31,8 @@ from sql.ast.query import (
     Values,
 )
 from sql.binder.bound import ColumnVar, OutputColumn, Scan
-from sql.binder.collation import assign_collations, column_collations
+from sql.binder.collation import assign_collations
+from sql.binder.derivation import of_type
 from sql.binder.naming import UNNAMED, output_name
 from sql.binder.pinning import pinned_node
 from sql.binder.state import BoundQuery, Recorder
@@ -41,6 +42,7 @@ from sql.catalog.descriptor import PRIMARY_KEY_PLACE, Table, View
 from sql.catalog.types import pinned_type, stored_type_name
 from sql.errors import FeatureNotSupported, InvalidObjectDefinition
 from sql.functions.builtin import REGISTRY
+from sql.span import NO_SPAN
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression
@@ -74,12 +76,13 @@ def qualify_view_query(
     state.fixed_parameters = True
     recorder = state.recorder = Recorder()
     bound = state.bind_query(state, query, None)
+    columns = bound.columns
     if state.collated:
-        assign_collations(bound.plan)
+        _, columns = assign_collations(state, bound.plan, columns)
     if analyze is None:
         recorder.bound.clear()
     stored: Query = Qualifier(recorder, catalog, analyze).node(query)
-    return stored, bound.columns, dependencies_of(bound, recorder)
+    return stored, columns, dependencies_of(bound, recorder)
 
 
 def output_collations(
@@ -94,7 +97,8 @@ def output_collations(
         bound = state.bind_query(state, query, None)
     except InvalidObjectDefinition:
         return ()
-    return column_collations(bound.plan, bound.columns)
+    _, columns = assign_collations(state, bound.plan, bound.columns)
+    return tuple(c.collation or of_type(c.type, NO_SPAN).collation for c in columns)
 
 
 def _refuse(query: Query) -> None:

@@ -33,6 +33,7 @@ from sql.catalog.base import (
     SchemaObject,
     TypeDescriptor,
 )
+from sql.catalog.collations import DEFAULT_LOCALE, Collation, user_collation_id
 from sql.catalog.extensions import Extension
 from sql.catalog.operator_classes import ChosenClass
 from sql.catalog.partitions import PartitionEntry
@@ -59,6 +60,7 @@ from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import remember_relation, type_by_oid
 from sql.types.enums import enum_type, name_enum
+from sql.types.locales import PLAIN, Locale, icu_locale, libc_locale
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -97,6 +99,18 @@ class Database(Descriptor, frozen=True, kw_only=True):
     connection_limit: int = -1
     allow_connections: bool = True
     settings: tuple[tuple[str, str], ...] = ()
+    collate: str = DEFAULT_LOCALE
+    ctype: str = DEFAULT_LOCALE
+    icu_name: str | None = None
+    """With one, ICU is its locale provider."""
+    recorded_version: str = ""
+
+    @cached_property
+    def locale(self) -> Locale:
+        """What its default collation does."""
+        if self.icu_name is not None:
+            return icu_locale(self.icu_name)
+        return libc_locale(self.collate, self.ctype) or PLAIN
 
 
 class Schema(DatabaseObject, frozen=True, kw_only=True):
@@ -202,6 +216,10 @@ class IndexKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     typmod: int = NO_TYPMOD
     """Of an expression."""
     statistics_target: int = -1
+    ordering: str = ""
+    """The locale's order that its entries are in, with its version (``sql.types.collated``)."""
+    own_collation: str = ""
+    """Of an expression."""
 
 
 IndexState = Literal["delete_only", "write_only", "public", "invisible"]
@@ -460,6 +478,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield what its parts need, foreign keys aside; a materialized view needs as a whole."""
         yield Need(self.of_type)
+        for key in () if self.partitioning is None else self.partitioning.keys:
+            yield Need(user_collation_id(key.collation))
         if self.partitioning is not None:
             yield from self.partitioning.needs(self)
         yield from (Need(on, column=WHOLE, automatic=self.is_partition) for on in self.parent_ids)
@@ -469,6 +489,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
             yield from (Need(column.type_oid) for column in self.visible_columns)
         for column in self.visible_columns:
             yield Need(column.type_oid, "column", column.position)
+            if column.collation:
+                yield Need(user_collation_id(column.collation), "column", column.position)
             if column.generated is not None:
                 yield from tree_needs(column.generated, kind="column", part=column.position)
             if column.default is not None:
@@ -478,6 +500,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
         for index in self.indexes:
             trees = (key.expression for key in index.keys)
             yield from tree_needs(index.predicate, *trees, kind="index", part=index.index_id)
+            for collation in filter(None, (key.collation for key in index.keys)):
+                yield Need(user_collation_id(collation), "index", index.index_id)
             for chosen in filter(None, (key.chosen_class for key in index.keys)):
                 yield Need(chosen.extension_id, "index", index.index_id)
         for each in self.statistics_objects:
@@ -502,6 +526,7 @@ class ViewColumn(msgspec.Struct, frozen=True, array_like=True):
     default: Expression | None = None
     """What INSERT through the view stores instead of the table's default."""
     acl: tuple[AclItem, ...] | None = None
+    collation: str = ""
 
 
 class View(SchemaObject, frozen=True, kw_only=True):
@@ -537,6 +562,7 @@ class View(SchemaObject, frozen=True, kw_only=True):
         yield from tree_needs(self.query)
         for position, column in enumerate(self.columns):
             yield Need(column.type_oid)
+            yield Need(user_collation_id(column.collation))
             yield from tree_needs(column.default, kind="default", part=position)
         yield from _needs_of_programs(self)
 
@@ -681,4 +707,5 @@ AnyDescriptor = Union[
     TextSearchDictionary,
     TextSearchParser,
     TextSearchTemplate,
+    Collation,
 ]

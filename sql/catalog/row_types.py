@@ -45,7 +45,9 @@ def attributes_in(owner: object) -> tuple[Attribute, ...] | None:
                 for column in owner.columns
             )
         case View():
-            return tuple(Attribute(c.name, c.type_oid, c.typmod) for c in owner.columns)
+            return tuple(
+                Attribute(c.name, c.type_oid, c.typmod, c.collation) for c in owner.columns
+            )
         case VirtualTable():
             typmods = owner.typmods or (NO_TYPMOD,) * len(owner.columns)
             pairs = zip(owner.columns, typmods, strict=True)

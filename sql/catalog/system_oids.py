@@ -26,6 +26,7 @@ PG_TRIGGER: Final = 2620
 PG_OPFAMILY: Final = 2753
 PG_EXTENSION: Final = 3079
 PG_STATISTIC_EXT: Final = 3381
+PG_COLLATION: Final = 3456
 PG_EVENT_TRIGGER: Final = 3466
 PG_TS_DICT: Final = 3600
 PG_TS_PARSER: Final = 3601
@@ -33,6 +34,7 @@ PG_TS_CONFIG: Final = 3602
 PG_TS_TEMPLATE: Final = 3764
 _CATALOGS: Final = {
     "cast": PG_CAST,
+    "collation": PG_COLLATION,
     "database": PG_DATABASE,
     "event trigger": PG_EVENT_TRIGGER,
     "extension": PG_EXTENSION,

@@ -46,20 +46,25 @@ def name_parts(name: QualifiedName) -> list[str]:
     return [part for part in (name.catalog, name.schema) if part] + [name.name]
 
 
-def object_named(catalog: Catalog, kind: type[ObjectT], parts: Sequence[str]) -> ObjectT:
-    """Return the object of a dotted name; 42704, 3F000."""
-    *qualifiers, name = parts
-    written = ".".join(parts)
+def schema_of_name(catalog: Catalog, parts: Sequence[str]) -> int:
+    """Return the schema that a dotted name has, 0 for a bare one; 3F000."""
+    qualifiers, written = list(parts[:-1]), ".".join(parts)
     if len(qualifiers) > 2:
         raise SqlSyntaxError(f"improper qualified name (too many dotted names): {written}")
     if qualifiers[:-1] not in ([], [catalog.database_name]):
         raise FeatureNotSupported(f"cross-database references are not implemented: {written}")
-    if qualifiers:
-        found = object_in(catalog, kind, _usable_schema(catalog, qualifiers[-1]), name)
+    return _usable_schema(catalog, qualifiers[-1]) if qualifiers else 0
+
+
+def object_named(catalog: Catalog, kind: type[ObjectT], parts: Sequence[str]) -> ObjectT:
+    """Return the object of a dotted name; 42704, 3F000."""
+    schema_id, name = schema_of_name(catalog, parts), parts[-1]
+    if schema_id:
+        found = object_in(catalog, kind, schema_id, name)
     else:
         found = _along_path(catalog, kind, name)
     if found is None:
-        raise UndefinedObject(f'{kind.NAMES} "{written}" does not exist')
+        raise UndefinedObject(f'{kind.NAMES} "{".".join(parts)}" does not exist')
     return found
 
 

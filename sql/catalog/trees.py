@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.ast.query import FieldSelect, FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
+from sql.ast.query import (
+    Collate,
+    FieldSelect,
+    FunctionCall,
+    OperatorName,
+    StringLiteral,
+    TypeCast,
+    TypeName,
+)
 from sql.ast.walk import walk
 from sql.catalog.base import WHOLE, Need
 
@@ -29,12 +37,15 @@ def constant_oid(node: TypeCast) -> int:
 
 
 def tree_needs(*trees: Node | None, kind: PartKind = "object", part: int = 0) -> list[Need]:
-    """Return the needs of a part for the types, routines, operators and reg constants in it."""
+    """Return the needs of a part for the objects that it names by their OIDs."""
     result: list[Need] = []
     for node in (node for tree in trees if tree is not None for node in walk(tree)):
         match node:
             case (
-                TypeName(type_id=on) | FunctionCall(routine_id=on) | OperatorName(operator_id=on)
+                Collate(collation_id=on)
+                | TypeName(type_id=on)
+                | FunctionCall(routine_id=on)
+                | OperatorName(operator_id=on)
             ) if on:
                 result.append(Need(on, kind, part))
             case FieldSelect(type_id=on) if on:

@@ -13,6 +13,7 @@ import msgspec
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import Expression
 from sql.catalog.base import Check, Descriptor, Need, TypeDescriptor
+from sql.catalog.collations import user_collation_id
 from sql.catalog.modules import load_module
 from sql.catalog.trees import tree_needs
 from sql.types.base import NO_TYPMOD, SqlType
@@ -67,6 +68,7 @@ class Domain(_UserType, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield its base type, and what its default and its checks name."""
         yield Need(self.base_oid)
+        yield Need(user_collation_id(self.collation))
         yield from tree_needs(self.default)
         for check in self.checks:
             yield from tree_needs(check.expression, kind="constraint", part=check.id)
@@ -107,6 +109,7 @@ class Composite(_UserType, frozen=True, kw_only=True):
         """Yield the type of each attribute."""
         for position in self.position_of.values():
             yield Need(self.attributes[position].type_oid, "column", position)
+            yield Need(user_collation_id(self.attributes[position].collation), "column", position)
 
     def introduce(self) -> None:
         """Make the type known to the process."""
@@ -155,6 +158,7 @@ class Range(_UserType, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield its subtype and the function that subtracts two of these."""
         yield Need(self.subtype_oid)
+        yield Need(user_collation_id(self.collation))
         if self.difference_oid:
             yield Need(self.difference_oid)
 

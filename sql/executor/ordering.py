@@ -10,11 +10,13 @@ Nothing can suspend ``list.sort``, so it is never given many more rows than ``RU
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from types import NoneType
 from typing import Any, Final
+
+from sql.types.collated import CollationKey
 
 RUN_ROWS: Final = 16_384
 _SAMPLES_PER_RUN: Final = 64
@@ -90,10 +92,11 @@ def _comparable(keys: Sequence[tuple[Any, ...]], number: int, spec: SortSpec) ->
     """Return one column as values that Python orders; NULLs go to an end by a leading flag."""
     column = [key[number] for key in keys]
     to_key = spec.to_key
+    values: Iterable[Any] = to_key.prepared(column) if isinstance(to_key, CollationKey) else column
     if NoneType in set(map(type, column)):  # Decimals take long to compare with None.
         first = spec.nulls_first != spec.descending
         null = (0,) if first else (2,)
         if to_key is None:
             return [null if v is None else (1, v) for v in column]
-        return [null if v is None else (1, to_key(v)) for v in column]
-    return column if to_key is None else [to_key(v) for v in column]
+        return [null if v is None else (1, to_key(v)) for v in values]
+    return column if to_key is None else [to_key(v) for v in values]

@@ -1,8 +1,8 @@
 """What a collation changes in built-ins: character classes under C, and having none at all.
 
-All collations order by code point, so comparisons are the same for all of them. Under C, POSIX and
-ucs_basic only ASCII letters have a case or count as letters. Where two implicit collations are in
-conflict there is no collation, and a function that would have needed one raises 42P22 when it runs.
+Under C, POSIX and ucs_basic only ASCII letters have a case or count as letters. Where two implicit
+collations are in conflict there is no collation, and a function that would have needed one raises
+42P22 when it runs. Other locales: ``sql.functions.by_locale``.
 
 Source: PostgreSQL docs, "Collation Support".
 """
@@ -24,7 +24,6 @@ from sql.types.domains import type_collation
 
 DEFAULT: Final = "default"
 C: Final = "C"
-ASCII_COLLATIONS: Final = frozenset((C, "POSIX", "ucs_basic"))
 COMPARISON: Final = "string comparison"
 REGEX: Final = "regular expression"
 
@@ -225,16 +224,3 @@ def under_c(function: Function) -> Function:
     if implementation is None or function.arg_types[0].category != "S":
         return function
     return replace(function, implementation=implementation, inline="")
-
-
-@lru_cache(maxsize=128)
-def operator_under_c(operator: Operator) -> Operator:
-    """Return the operator under such a collation."""
-    function = under_c(operator.function)
-    return operator if function is operator.function else replace(operator, function=function)
-
-
-def shown_collation(name: str) -> str:
-    """Return a collation's name as ``pg_collation_for`` shows it."""
-    plain = re.fullmatch(r"[a-z_][a-z0-9_]*", name) is not None and name != DEFAULT
-    return name if plain else f'"{name}"'

@@ -16,6 +16,7 @@ from sql.ast.query import (
     Select,
 )
 from sql.catalog.catalog import Catalog, VirtualTable
+from sql.catalog.collations import user_collation_id
 from sql.catalog.descriptor import ForeignKey, Index, IndexKey, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.user_types import Domain
@@ -155,7 +156,8 @@ def key_text(
     if not ordered:
         return text
     if key.collation:
-        text += f" COLLATE {quote_identifier(key.collation)}"
+        oid = user_collation_id(key.collation)
+        text += f" COLLATE {quote_identifier(f'collation {oid}' if oid else key.collation)}"
     text += _class_text(key, catalog)
     if key.descending:
         return text + (" DESC" if key.nulls_first else " DESC NULLS LAST")

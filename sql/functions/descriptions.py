@@ -6,6 +6,7 @@ Source: PostgreSQL docs, "Comment Information Functions".
 from typing import Final
 
 from sql.catalog.catalog import relation_oid
+from sql.catalog.collations import predefined
 from sql.catalog.descriptor import (
     PG_CATALOG_ID,
     Database,
@@ -18,6 +19,7 @@ from sql.catalog.routines import PYTHON_LANGUAGE, ProceduralLanguage
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.system_oids import (
     LANGUAGE_OIDS,
+    PG_COLLATION,
     PG_EXTENSION,
     PG_LANGUAGE,
     PG_NAMESPACE,
@@ -49,6 +51,7 @@ def built_in_comments(snapshot: CatalogSnapshot, database_id: int) -> dict[tuple
     for name, comment in _LANGUAGE_COMMENTS.items():
         stored = snapshot.find(ProceduralLanguage, database_id, name)
         found[PG_LANGUAGE, LANGUAGE_OIDS[name]] = (stored and stored.comment) or comment
+    found |= {(PG_COLLATION, c.id): c.comment for c in predefined().values() if c.comment}
     return found | {
         (catalog_of(each), oid): each.comment for oid, each in built_in_objects().items()
     }

@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
+from sql.catalog.collation_names import collation_by_id, is_collation_visible
 from sql.catalog.descriptor import Database, Table
 from sql.errors import (
     InsufficientPrivilege,
@@ -21,6 +22,7 @@ from sql.errors import (
 from sql.functions.implementation import implements, register
 from sql.functions.system_acl import PG_READ_ALL_STATS
 from sql.types.array import ArrayValue
+from sql.types.icu import order_version
 
 if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
@@ -161,7 +163,30 @@ def _file_path(context: ExecutionContext, oid: int) -> str | None:
     return f"base/{context.catalog.database_id}/{oid}"
 
 
-@implements("pg_collation_actual_version(oid)", "pg_database_collation_actual_version(oid)")
+@implements("pg_collation_is_visible(oid)", context=True)
+def _collation_is_visible(context: ExecutionContext, oid: int) -> bool | None:
+    found = collation_by_id(context.catalog.snapshot, oid)
+    return None if found is None else is_collation_visible(context.catalog, found)
+
+
+@implements("pg_collation_actual_version(oid)", context=True)
+def _collation_version(context: ExecutionContext, oid: int) -> str | None:
+    found = collation_by_id(context.catalog.snapshot, oid)
+    if found is None:
+        raise UndefinedObject(f"collation with OID {oid} does not exist")
+    if found.provider == "d":
+        return _database_version(context, context.catalog.database_id)
+    return order_version(found.locale.order) if found.locale.order else None
+
+
+@implements("pg_database_collation_actual_version(oid)", context=True)
+def _database_version(context: ExecutionContext, oid: int) -> str | None:
+    found = context.catalog.snapshot.get(oid)
+    if not isinstance(found, Database):
+        raise UndefinedObject(f"database with OID {oid} does not exist")
+    return order_version(found.locale.order) if found.locale.order else None
+
+
 @implements("pg_column_compression(any)")
 @implements("pg_get_replica_identity_index(regclass)")
 @implements("pg_last_wal_receive_lsn()")

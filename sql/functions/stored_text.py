@@ -20,6 +20,7 @@ from sql.ast.deparse_names import quote_identifier, quote_literal
 from sql.ast.deparse_pretty import deparse_indented, deparse_query_pretty
 from sql.ast.query import (
     Alias,
+    Collate,
     ColumnRef,
     CommonTable,
     DmlStatement,
@@ -38,6 +39,7 @@ from sql.ast.query import (
 )
 from sql.ast.unique_names import with_unique_names
 from sql.ast.walk import AnyNode, transform, walk
+from sql.catalog.collation_names import shown_collation
 from sql.catalog.descriptor import Check, Table, View
 from sql.catalog.row_types import attributes_in
 from sql.catalog.user_types import Domain
@@ -55,6 +57,7 @@ if TYPE_CHECKING:
 _QUOTED: Final = r"""(?:'[^']*')+|(?:"[^"]*")+"""
 _NAMED_BY_OID: Final = re.compile(
     r'"type (?P<type>\d{3,})"|"routine (?P<routine>\d{5,})"'
+    r'|"collation (?P<collation>\d{5,})"'
     r'|"field (?P<place>\d+) of (?P<row>\d+)"'
     r'|OPERATOR\("operator (?P<operator>\d+)"\.[^)]+\)'
     r"|'(?P<oid>\d+)'"
@@ -121,6 +124,8 @@ def _with_oids(tree: AnyNode) -> AnyNode:
     def change(node: Node) -> Node:
         if isinstance(node, FunctionCall) and node.routine_id:
             return msgspec.structs.replace(node, name=(f"routine {node.routine_id}",), syntax="")
+        if isinstance(node, Collate) and node.collation_id:
+            return Collate(node.operand, (f"collation {node.collation_id}",))
         if isinstance(node, FieldSelect) and node.type_id:
             return FieldSelect(node.operand, f"field {node.place} of {node.type_id}")
         if isinstance(node, OperatorName) and node.operator_id:
@@ -154,6 +159,8 @@ def _name(catalog: Catalog, match: re.Match[str]) -> str | None:
         return overload_name(catalog, routine)
     if oid := match["type"] or match["routine"]:  # A range's constructor is stored as its type.
         return RegResolver(catalog).type_name(int(oid))
+    if match["collation"]:
+        return shown_collation(catalog, int(match["collation"]))
     if match["row"]:
         owner = catalog.relation_by_id(int(match["row"])) or snapshot.get(int(match["row"]))
         found = (attributes_in(owner) or ())[int(match["place"]) :]

@@ -190,7 +190,6 @@ def _type_is_visible(context: ExecutionContext, oid: int) -> bool | None:
 
 
 for _kind in (
-    "collation",
     "conversion",
     "opclass",
     "opfamily",

@@ -6,6 +6,7 @@ Source: PostgreSQL docs, "SQL Commands".
 
 from typing import ClassVar, Final, Literal
 
+from sql.ast.collations import RefreshCollation
 from sql.ast.ddl import (
     AlterDatabase,
     AlterOwner,
@@ -35,7 +36,6 @@ from sql.parser.drops import DropParser
 
 _UNSUPPORTED_OBJECTS: Final = (
     ("access", "method"),
-    ("collation",),
     ("conversion",),
     ("default", "conversion"),
     ("foreign", "data", "wrapper"),
@@ -84,6 +84,7 @@ _COMMENT_KINDS: Final[dict[str, ObjectKind]] = {
     "tablespace": "tablespace",
     "language": "language",
     "statistics": "statistics",
+    "collation": "collation",
 }
 
 
@@ -362,7 +363,8 @@ class ObjectParser(DropParser):
             self.pos += 2
             return AlterOwner("database", name, self.parse_role_spec(), self.span(start))
         if kind == "refresh":
-            return self.skip_statement("ALTER DATABASE REFRESH COLLATION VERSION", start)
+            self.expect_all("refresh", "collation", "version")
+            return RefreshCollation(name, is_database=True, span=self.span(start))
         if kind == "set" and following == "tablespace":
             self.pos += 2
             at = self.pos

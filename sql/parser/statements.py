@@ -11,6 +11,7 @@ from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
 from sql.parser import (
+    collations,
     collections,
     definitions,
     enums,
@@ -42,6 +43,7 @@ class Parser(
     extensions.ExtensionParser,
     schedules.ScheduleParser,
     collections.CollectionParser,
+    collations.CollationParser,
     routines.RoutineParser,
     text_search.TextSearchDdlParser,
     triggers.TriggerParser,
@@ -198,6 +200,7 @@ _PRODUCTIONS: Final[Productions] = {
     **definitions.PRODUCTIONS,
     **triggers.PRODUCTIONS,
     **text_search.PRODUCTIONS,
+    **collations.PRODUCTIONS,
 }
 _BEGINNINGS: Final = frozenset(
     words.rsplit(" ", cut)[0] for words in _PRODUCTIONS for cut in range(words.count(" ") + 1)

@@ -19,6 +19,7 @@ from sql.planner.prefixes import PREFIXES, text_after
 from sql.planner.walk import called_functions, has_subquery, same_expression, used_columns
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BPCHAR, NUMERIC
+from sql.types.collated import is_collated
 from sql.types.compare import KeyFunction, compatible, hash_key
 from sql.types.io import text_input, text_output
 
@@ -447,6 +448,8 @@ def _bound(condition: Any) -> tuple[b.ColumnVar, str, Any] | None:
 def unlabelled(expression: Any) -> Any:
     """Return an expression without casts that only name another type."""
     while type(expression) is b.CastExpr and expression.method == "relabel":
+        if is_collated(expression.type):
+            break  # It compares otherwise than what is below.
         expression = expression.operand
     return expression
 

@@ -27,6 +27,7 @@ from sql.planner.loops import accumulate_function, key_rows_function, sums_of_av
 from sql.planner.walk import called_functions, has_subquery, is_volatile, used_columns
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BOOL, type_by_oid
+from sql.types.collated import is_collated
 from sql.types.compare import has_one_form, sort_key
 from sql.types.portable import NotPortable, pack, unpack
 
@@ -97,6 +98,8 @@ class _Writer:
 
     def write(self, expression: Any) -> list[Any]:
         """Return an expression's form. Raises NotPortable."""
+        if is_collated(expression.type):
+            raise NotPortable("its OID is that of the plain type")
         if not used_columns(expression) & self._positions.keys():
             return self._value(expression)
         writer = self._writers.get(type(expression))

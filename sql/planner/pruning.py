@@ -8,16 +8,16 @@ Source: PostgreSQL docs, "Partition Pruning", "Partitioning and Constraint Exclu
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
 
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.binder import bound as b
+from sql.catalog.collations import locale_of
 from sql.catalog.descriptor import Index
 from sql.errors import SqlError
-from sql.functions.collated import ASCII_COLLATIONS, DEFAULT
 from sql.functions.partition_bounds import bounds_of
 from sql.planner.given_values import given_value
 from sql.planner.indexes import is_key
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
 
 PRUNING, EXCLUSION = "partition_pruning", "constraint_exclusion"
 """Among the methods that a plan avoids."""
-_AS_VALUES_COMPARE: Final = frozenset(("", DEFAULT, *ASCII_COLLATIONS))
 
 
 class _Level(NamedTuple):
@@ -169,7 +168,7 @@ class Pruner:
 
 def compares_plainly(key: PartitionKey) -> bool:
     """Tell whether a key's bounds are in the order that the operators of its type have."""
-    return key.collation in _AS_VALUES_COMPARE
+    return not locale_of(key.collation).order
 
 
 def key_expressions(catalog: Catalog, scan: b.HierarchyScan, table: Table) -> list[Any]:

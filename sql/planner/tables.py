@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from sql.binder.bound import ColumnVar
-from sql.binder.collation import assign_to_target
+from sql.binder.collation import assign_to_expression, assign_to_target
 from sql.binder.inlining import Inliner
 from sql.binder.statement import new_state
 from sql.binder.table_target import default_value, target_table
@@ -156,7 +156,7 @@ def bind_target(table: Table, catalog: Catalog, role_id: int = 0) -> b.TargetTab
         check_execute(catalog, state.routines, role_id)
     if state.routines:
         target = Inliner(state).rewrite(target)
-    return assign_to_target(target) if state.collated else target
+    return assign_to_target(state, target) if state.collated else target
 
 
 def bind_defaults(
@@ -167,4 +167,6 @@ def bind_defaults(
     values = tuple(default_value(state, table.columns[position]) for position in columns)
     if role_id:
         check_execute(catalog, state.routines, role_id)
+    if state.collated:
+        return tuple(assign_to_expression(state, each, (), ()) for each in values)
     return values

@@ -5,11 +5,11 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sql.binder.expression import COLLATIONS
+from sql.catalog.collation_names import collation_named
 from sql.catalog.row_types import RowRelation, attributes_of, row_type
 from sql.catalog.type_names import resolve_type
 from sql.catalog.types import find_user_type
-from sql.errors import InvalidSchemaName, SqlError, UndefinedObject, UndefinedTable, WrongObjectType
+from sql.errors import InvalidSchemaName, SqlError, UndefinedTable, WrongObjectType
 from sql.parser.cursor import qualified
 from sql.span import NO_SPAN
 from sql.types.base import NO_TYPMOD, SqlType
@@ -59,11 +59,8 @@ class DeclaredTypes:
         return found
 
     def collation(self, parts: list[str]) -> str:
-        """Return a collation's plain name; 42704."""
-        if parts[:-1] not in ([], ["pg_catalog"]) or parts[-1] not in COLLATIONS:
-            shown = ".".join(parts)
-            raise UndefinedObject(f'collation "{shown}" for encoding "UTF8" does not exist')
-        return parts[-1]
+        """Return a collation's reference; 42704."""
+        return collation_named(self.catalog, parts).reference
 
     def have_changed(self) -> bool:
         """Tell whether a name means another type now, or its type is gone.

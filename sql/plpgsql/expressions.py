@@ -102,7 +102,7 @@ class ExpressionWriter:
             if self.state.routines:
                 expression = Inliner(self.state).rewrite(expression)
             if self.state.collated:
-                expression = assign_to_expression(expression, (), ())
+                expression = assign_to_expression(self.state, expression, (), ())
             return folded(expression, self._host.context)
 
     def emit(self, expression: b.BoundExpr) -> Value:

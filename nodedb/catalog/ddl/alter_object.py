@@ -33,6 +33,8 @@ from nodedb.catalog.ddl.routine_names import shown_types
 from sql.ast.ddl import AlterOwner, Comment, Rename, SetSchema
 from sql.ast.query import QualifiedName
 from sql.catalog.base import TypeDescriptor
+from sql.catalog.collation_names import collation_in
+from sql.catalog.collations import Collation
 from sql.catalog.descriptor import AnyDescriptor, Table, View
 from sql.catalog.routines import EventTrigger, Routine, UserOperator
 from sql.catalog.text_search import TextSearchObject
@@ -66,7 +68,7 @@ async def alter_object(
     match statement:
         case Rename():
             require_owner(env, found)
-            if isinstance(found, Routine | TextSearchObject):
+            if isinstance(found, Routine | TextSearchObject | Collation):
                 require_create(env, found.schema_id, found.name)
             _put_as(env, replace(found, name=statement.new_name), is_moved=False)
         case SetSchema():
@@ -98,6 +100,9 @@ def _put_as(env: DdlEnvironment, new: AnyDescriptor, *, is_moved: bool) -> None:
     if isinstance(new, Routine | UserOperator) and holder is not None:
         shown = f"{new.NAMES} {new.name}({shown_types(env, *new.signature)})"
         raise DuplicateFunction(f"{shown} already exists{where}")
+    if isinstance(new, Collation) and collation_in(env.catalog, new.schema_id, new.name):
+        encoding = ' for encoding "UTF8"' * (new.provider == "c")
+        raise DuplicateObject(f'collation "{new.name}"{encoding} already exists{where}')
     relation = find_in(env, new.parent_id, new.name) if isinstance(new, TypeDescriptor) else None
     taken = f'"{new.name}" already exists{where * (is_moved or isinstance(new, TextSearchObject))}'
     is_taken = holder is not None or isinstance(relation, Table | View)

@@ -1,4 +1,4 @@
-"""DROP of what nodedb never has: collations, servers, operator classes....
+"""DROP of what nodedb never has: conversions, servers, operator classes....
 
 All that exists of these kinds is built in, and stays. The rest is missing, which IF EXISTS turns
 into a notice: migrations and dumps begin with such statements.
@@ -35,14 +35,12 @@ if TYPE_CHECKING:
 
 _BUILT_IN: Final[dict[str, frozenset[str]]] = {
     "access method": frozenset(("heap", "btree", "hash", "gist", "gin", "spgist", "brin")),
-    "collation": frozenset(("default", "C", "POSIX", "ucs_basic")),
     "language": frozenset(("internal", "c", "sql")),
 }
 _TABLESPACES: Final = frozenset(("pg_default", "pg_global"))
 _NOUNS: Final = {"foreign data wrapper": "foreign-data wrapper", "statistics": "statistics object"}
 _IN_SCHEMAS: Final = frozenset(
     (
-        "collation",
         "conversion",
         "foreign table",
         "operator class",
@@ -93,9 +91,6 @@ def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDe
             raise UndefinedObject(f'access method "{detail.method}" does not exist')
         text = f'{shown} does not exist for access method "{detail.method}"'
         return _Missing(UndefinedObject(text), text)
-    if kind == "collation":
-        error = UndefinedObject(f'{shown} for encoding "UTF8" does not exist')
-        return _Missing(error, f"{shown} does not exist")
     return _object(shown)
 
 

@@ -12,6 +12,7 @@ from nodedb.catalog.ddl import (
     alter_extension,
     attach,
     casts,
+    collations,
     collections,
     composites,
     domains,
@@ -117,6 +118,7 @@ _HANDLERS: Final[Handlers] = {
     **collections.HANDLERS,
     **partition_indexes.HANDLERS,
     **text_search.HANDLERS,
+    **collations.HANDLERS,
 }
 
 

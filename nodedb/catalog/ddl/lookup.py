@@ -22,6 +22,7 @@ from nodedb.catalog.ddl.routine_names import (
 )
 from sql.ast.query import QualifiedName, TypeName
 from sql.catalog.base import Descriptor, TypeDescriptor
+from sql.catalog.collation_names import collation_named
 from sql.catalog.descriptor import AnyDescriptor, Table, View, is_materialized
 from sql.catalog.routines import EventTrigger, UserCast
 from sql.catalog.snapshot import IndexPlace
@@ -42,7 +43,9 @@ ROUTINE_KINDS: Final = frozenset(("function", "procedure", "routine", "aggregate
 TYPE_KINDS: Final = frozenset(("type", "domain"))
 PART_KINDS: Final = frozenset(("trigger", "rule"))
 OBJECT_KINDS: Final = (
-    ROUTINE_KINDS | TYPE_KINDS | {"operator", "cast", "event trigger", "language", *KINDS}
+    ROUTINE_KINDS
+    | TYPE_KINDS
+    | {"operator", "cast", "collation", "event trigger", "language", *KINDS}
 )
 """What ``find_object`` finds."""
 
@@ -57,6 +60,8 @@ def find_object(
         return _own_descriptor(env, find_sql_type(env, kind, name, detail))
     if kind in KINDS:
         return object_named(env.catalog, KINDS[kind], name_parts(name))
+    if kind == "collation":
+        return collation_named(env.catalog, name_parts(name))
     if kind == "operator":
         return operator_for(env, name, operand_oids(env, detail))
     if kind == "language":

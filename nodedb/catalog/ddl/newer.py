@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.descriptor import Database, Enum, Role, Schema, Sequence, Table, View
+import msgspec
+
+from sql.ast.query import Collate
+from sql.catalog.collations import DEFAULT_LOCALE, Collation
+from sql.catalog.descriptor import Database, Enum, IndexKey, Role, Schema, Sequence, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.routines import Routine
 from sql.catalog.text_search import TextSearchObject
@@ -24,6 +28,7 @@ SEARCH_VERSION: Final = 9
 """The one of extensions' modules, text search, geometry, and indexes other than btree and hash."""
 TABLES_VERSION: Final = 9
 """The one of partitions, inheritance, row security, collations of one's own, and xml."""
+_OLDER_COLLATIONS: Final = ("", "default", "C", "POSIX", "C.UTF-8", "C.utf8", "ucs_basic", "en_US")
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
 _NEW_TYPES: Final = (
     types.BIT,
@@ -92,7 +97,27 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
         return "a partitioned table"
     if isinstance(descriptor, Table) and descriptor.parent_ids:
         return "table inheritance"
-    return ""
+    return "a collation other than C" if _has_locale(descriptor) else ""
+
+
+def _has_locale(part: object) -> bool:
+    """Tell whether a definition, or a part of one, has a collation that older nodes lack."""
+    match part:
+        case Collation():
+            return True
+        case Database():
+            return (part.collate, part.ctype, part.icu_name) != (*[DEFAULT_LOCALE] * 2, None)
+        case Collate() if part.collation_id or part.collation[-1].endswith("-x-icu"):
+            return True
+        case msgspec.Struct():
+            own = getattr(part, "collation", "")
+            is_new = isinstance(own, str) and own not in _OLDER_COLLATIONS
+            is_new |= isinstance(part, IndexKey) and bool(part.ordering)
+            return is_new or any(map(_has_locale, msgspec.structs.astuple(part)))
+        case tuple():
+            return any(map(_has_locale, part))
+        case _:
+            return False
 
 
 def program_feature(descriptor: AnyDescriptor | None) -> str:

@@ -15,6 +15,8 @@ from sql.ast.query import QualifiedName
 from sql.catalog import text_search_names
 from sql.catalog.base import FIRST_USER_ID, TypeDescriptor
 from sql.catalog.catalog import BindableRelation, VirtualTable
+from sql.catalog.collation_names import shown_collation
+from sql.catalog.collations import Collation
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     INTERNAL_SCHEMA_ID,
@@ -162,6 +164,8 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
         return f"extension {descriptor.name}"
     if isinstance(descriptor, TextSearchObject):
         return f"{descriptor.NAMES} {text_search_names.shown_name(env.catalog, descriptor)}"
+    if isinstance(descriptor, Collation):
+        return f"collation {shown_collation(env.catalog, descriptor.id)}"
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.base import TypeDescriptor
+from sql.catalog.collation_names import collation_named
 from sql.catalog.types import find_built_in_type, find_user_type
 from sql.errors import (
     DatatypeMismatch,
@@ -18,7 +19,7 @@ from sql.errors import (
     SqlError,
     UndefinedObject,
 )
-from sql.functions.collated import collatable
+from sql.functions.collated import collatable, collation_of_type
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import (
     INT2,
@@ -28,7 +29,6 @@ from sql.types.catalog import (
     array_of,
 )
 from sql.types.compare import is_comparable
-from sql.types.domains import type_collation
 from sql.types.typmod import typmod_in
 
 if TYPE_CHECKING:
@@ -117,24 +117,10 @@ def no_default_class(sql_type: SqlType, method: str, noun: str = "index") -> Und
 
 
 def check_collation(env: DdlEnvironment, collation: tuple[str, ...], sql_type: SqlType) -> str:
-    """Return a COLLATE clause's name; UndefinedObject (42704) for one that does not exist."""
+    """Return a COLLATE clause's reference; UndefinedObject (42704) if there is no such."""
     if not collation:
         return ""
-    name = collation[-1]
+    reference = collation_named(env.catalog, collation).reference
     if not collatable(sql_type):
         raise DatatypeMismatch(f"collations are not supported by type {sql_type.display_name}")
-    if name not in (
-        "default",
-        "C",
-        "POSIX",
-        "C.UTF-8",
-        "C.utf8",
-        "ucs_basic",
-        "en_US",
-        "und-x-icu",
-    ):
-        raise UndefinedObject(
-            f'collation "{".".join(collation)}" for encoding "UTF8" does not exist'
-        )
-    assert env is not None
-    return name if name != "default" or type_collation(sql_type) else ""
+    return "" if reference == collation_of_type(sql_type) == "default" else reference

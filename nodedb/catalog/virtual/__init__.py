@@ -12,6 +12,7 @@ def virtual_tables() -> VirtualTables:
     """Return all system tables: of pg_catalog, information_schema, nodedb_internal."""
     from nodedb.catalog.virtual import (  # noqa: PLC0415 - importing them registers their producers
         cluster_views,
+        collations,
         dependencies,
         extensions,
         index_classes,
@@ -34,5 +35,5 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
-    assert all((index_classes, partitions, text_search))
+    assert all((collations, index_classes, partitions, text_search))
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

@@ -14,6 +14,7 @@ from nodedb.catalog.virtual.references import (
     distinct,
     routine_references,
     tree_references,
+    users_collations,
     users_objects,
 )
 from nodedb.catalog.virtual.registry import Record, system_table
@@ -135,8 +136,11 @@ def _columns_in(relation: Table | View, *trees: Expression | None) -> list[Refer
 def _type(snapshot: CatalogSnapshot, subject: TypeDescriptor) -> Edges:
     own = Reference(PG_TYPE, subject.id)
     yield Reference(PG_TYPE, subject.array_id), "i", [own]
+    if isinstance(subject, Domain | Range):
+        yield own, "n", users_collations(subject.collation)
     if isinstance(subject, Composite):
         yield Reference(PG_CLASS, subject.id), "i", [own]
+        yield from _collated_columns(subject)
     elif isinstance(subject, Domain):
         yield (
             own,
@@ -165,9 +169,16 @@ def _type(snapshot: CatalogSnapshot, subject: TypeDescriptor) -> Edges:
         yield from ((dependent, "i", on) for dependent, _, on in _edges(snapshot, cast))
 
 
+def _collated_columns(owner: Table | View | Composite) -> Edges:
+    for position, attribute in enumerate(attributes_in(owner) or ()):
+        if used := users_collations(attribute.collation):
+            yield _columns(owner, [position])[0], "n", used
+
+
 def _relation(snapshot: CatalogSnapshot, relation: Table | View) -> Edges:
     own, row = Reference(PG_CLASS, relation.id), Reference(PG_TYPE, relation.id)
     yield row, "i", [own]
+    yield from _collated_columns(relation)
     yield Reference(PG_TYPE, relation.id + ROW_ARRAY_OFFSET), "i", [row]
     if isinstance(relation, Table):
         yield from _table(snapshot, relation)
@@ -254,6 +265,7 @@ def _index(snapshot: CatalogSnapshot, table: Table, index: Index) -> Edges:
     columns = _columns(table, (key.position for key in index.keys if key.position >= 0))
     classes = filter(None, (extension_class_oid(key, index.method) for key in index.keys))
     yield own, "n", [Reference(PG_OPCLASS, oid) for oid in classes]
+    yield own, "n", users_collations(*(key.collation for key in index.keys))
     if (whole := find_index(snapshot, index.parent_oid)) is not None:
         parts = [(own, index.parent_oid)]
         if whole[1].constraint:

@@ -10,8 +10,11 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
+from nodedb.catalog.virtual.collations import all_collations
 from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, role_table
-from sql.catalog.descriptor import PG_CATALOG_ID, Column, Relation, Sequence, Table, View
+from sql.catalog.collation_names import collation_by_id
+from sql.catalog.collations import collation_oid
+from sql.catalog.descriptor import Column, Relation, Sequence, Table, View
 from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.user_types import Domain
 from sql.functions.builtin import REGISTRY
@@ -133,7 +136,8 @@ class RoleView:
 
     def collation_named(self, name: str) -> Record:
         """Return the three columns that name a collation, none for the default one."""
-        return {} if name in ("", "default") else self.named("collation", PG_CATALOG_ID, name)
+        found = collation_by_id(self.session.snapshot, collation_oid(name))
+        return {} if found is None or found.provider == "d" else self.place("collation", found)
 
     def place(self, prefix: str, target: SchemaObject) -> Record:
         """Return the three columns that name an object."""
@@ -592,10 +596,5 @@ def _character_sets(view: RoleView) -> Iterator[Record]:
 
 @information_table("collations")
 def _collations(view: RoleView) -> Iterator[Record]:
-    for name in ("default", "C", "POSIX", "ucs_basic"):
-        yield {
-            "collation_catalog": view.database,
-            "collation_schema": "pg_catalog",
-            "collation_name": name,
-            "pad_attribute": "NO PAD",
-        }
+    for each in all_collations(view):
+        yield {**view.place("collation", each), "pad_attribute": "NO PAD"}

@@ -8,11 +8,21 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.catalog.virtual.relations import attribute_numbers
-from sql.ast.query import FieldSelect, FunctionCall, OperatorName, StringLiteral, TypeCast, TypeName
+from sql.ast.query import (
+    Collate,
+    FieldSelect,
+    FunctionCall,
+    OperatorName,
+    StringLiteral,
+    TypeCast,
+    TypeName,
+)
 from sql.ast.walk import walk
+from sql.catalog.collations import user_collation_id
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_KEY_PLACE, Table
 from sql.catalog.system_oids import (
     PG_CLASS,
+    PG_COLLATION,
     PG_CONSTRAINT,
     PG_OPERATOR,
     PG_PROC,
@@ -55,6 +65,11 @@ def users_objects(class_id: int, *oids: int) -> list[Reference]:
     return [Reference(class_id, oid) for oid in oids if oid >= FIRST_USER_ID]
 
 
+def users_collations(*references: str) -> list[Reference]:
+    """Do the like for collations."""
+    return users_objects(PG_COLLATION, *map(user_collation_id, references))
+
+
 def distinct(references: Iterable[Reference]) -> list[Reference]:
     """Return each once, and a relation only where none of its columns is among them."""
     found = dict.fromkeys(references)
@@ -73,6 +88,8 @@ def tree_references(snapshot: CatalogSnapshot, *trees: Node | None) -> Iterator[
                 yield from users_objects(PG_PROC, _called(snapshot, node))
             case FieldSelect() if node.type_id >= FIRST_USER_ID:
                 yield from column_references(snapshot, [(node.type_id, node.place)])
+            case Collate():
+                yield from users_objects(PG_COLLATION, node.collation_id)
             case OperatorName():
                 yield from users_objects(PG_OPERATOR, node.operator_id)
             case TypeCast(StringLiteral(text), TypeName(name)) if (

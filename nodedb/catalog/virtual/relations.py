@@ -17,6 +17,7 @@ from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.static import static_rows
 from nodedb.catalog.virtual.system_columns import system_tables
 from sql.binder.exclusion import operator_oid
+from sql.catalog.collations import collation_oid
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     PG_CATALOG_ID,
@@ -71,7 +72,6 @@ _ACTIONS: Final = {
     "set null": "n",
     "set default": "d",
 }
-_COLLATION_OIDS: Final = {"C": 950, "POSIX": 951, "ucs_basic": 12342}
 _SYSTEM_COLUMNS: Final = (
     ("tableoid", 26, -6),
     ("cmax", 29, -5),
@@ -92,11 +92,17 @@ def attribute_numbers(owner: object, positions: Iterable[int]) -> tuple[int, ...
 def collation_of(sql_type: SqlType, name: str = "") -> int:
     """Return pg_attribute.attcollation."""
     if name := name or type_collation(sql_type):
-        return _COLLATION_OIDS.get(name, DEFAULT_COLLATION)
+        return collation_oid(name)
     base = (sql_type.element or sql_type).base
     if base is NAME:
         return C_COLLATION
     return DEFAULT_COLLATION if base in (TEXT, VARCHAR, BPCHAR) or is_text_like(base) else 0
+
+
+def key_collation_of(table: Table, key: IndexKey) -> int:
+    """Return the OID of the collation that a key has, by a clause or by itself."""
+    own = table.columns[key.position].collation if key.position >= 0 else key.own_collation
+    return collation_of(key_type(table, key), key.collation or own)
 
 
 def key_type(table: Table, key: IndexKey) -> SqlType:
@@ -308,6 +314,7 @@ def pg_attribute(view: CatalogView) -> Iterator[Record]:
             yield {
                 **_attribute(item.id, out.name, sql_type, number),
                 "atttypmod": out.typmod,
+                "attcollation": collation_of(sql_type, out.collation),
                 "atthasdef": out.default is not None,
                 "attacl": view.acl(out.acl),
             }
@@ -438,9 +445,7 @@ def pg_index(view: CatalogView) -> Iterator[Record]:
                 "indislive": True,
                 "indisreplident": index.id == table.replica_index,
                 "indkey": vector(numbers),
-                "indcollation": vector(
-                    tuple(collation_of(key_type(table, key)) for key in index.keys)
-                ),
+                "indcollation": vector(tuple(key_collation_of(table, key) for key in index.keys)),
                 "indclass": vector(
                     tuple(
                         class_oid(view, key, key_type(table, key), index.method)

@@ -1,4 +1,4 @@
-"""System tables about what is built in: operators of classes, collations, tablespaces.
+"""System tables about what is built in: operators of classes, tablespaces.
 
 Source: PostgreSQL docs, "System Catalogs"; the rows come from generated tables.
 """
@@ -62,8 +62,7 @@ def _register(table: str) -> None:
         return static_rows(table)
 
 
-for _table in ("pg_amop", "pg_collation"):
-    _register(_table)
+_register("pg_amop")
 
 
 @cache

@@ -1,0 +1,121 @@
+"""Collations: those of CREATE COLLATION and the predefined ones.
+
+Columns, domains, keys and bound expressions hold a *reference*, a text. That of a predefined
+collation is its name. That of a user's has the OID and all that the collation does, which no DDL
+changes: so a table alone tells how its values compare.
+
+Source: PostgreSQL docs, "Collation Support", "pg_collation".
+"""
+
+from __future__ import annotations
+
+from functools import cache, cached_property
+from typing import TYPE_CHECKING, ClassVar, Final, Literal
+
+from sql.catalog.base import SchemaObject
+from sql.types.locale_table import ICU_LOCALES
+from sql.types.locales import PLAIN, Locale, icu_locale, libc_locale
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+DEFAULT: Final = "default"
+DEFAULT_ID: Final = 100
+DEFAULT_LOCALE: Final = "C.UTF-8"
+_PG_CATALOG_ID: Final = 11
+_FIRST_ICU_ID: Final = 12342
+_MARK: Final = "#"
+_LIBC: Final = (
+    (950, "C", "C", "standard C collation"),
+    (951, "POSIX", "POSIX", "standard POSIX collation"),
+    (12340, "ucs_basic", "C", ""),
+    (12341, "C.utf8", "C.utf8", ""),
+    (12338, "en_US.utf8", "en_US.utf8", ""),
+    (12339, "en_US", "en_US.utf8", ""),
+)
+
+
+class Collation(SchemaObject, frozen=True, kw_only=True):
+    """A collation; ``provider`` is the letter of pg_collation: default, libc or ICU."""
+
+    NAMES: ClassVar[str] = "collation"
+
+    provider: Literal["d", "c", "i"]
+    collate: str = ""
+    ctype: str = ""
+    icu_name: str = ""
+    is_deterministic: bool = True
+    recorded_version: str = ""
+
+    @cached_property
+    def locale(self) -> Locale:
+        """What it does; for the default one the database knows."""
+        if self.provider == "i":
+            return icu_locale(self.icu_name, is_deterministic=self.is_deterministic)
+        return libc_locale(self.collate, self.ctype) or PLAIN
+
+    @property
+    def reference(self) -> str:
+        """What those hold that use it."""
+        if predefined().get(self.name) is self:
+            return self.name
+        order, case, is_deterministic = self.locale
+        return f"{_MARK}{self.id}/{order}/{case}/{is_deterministic:d}"
+
+
+@cache
+def predefined() -> dict[str, Collation]:
+    """Return those of pg_catalog, by name."""
+    home = _PG_CATALOG_ID
+    comment = "database's default collation"
+    found = [Collation(id=DEFAULT_ID, name=DEFAULT, schema_id=home, provider="d", comment=comment)]
+    found += (
+        Collation(id=oid, name=name, schema_id=home, provider="c", collate=c, ctype=c, comment=text)
+        for oid, name, c, text in _LIBC
+    )
+    found += (
+        Collation(id=oid, name=f"{name}-x-icu", schema_id=home, provider="i", icu_name=name)
+        for oid, name in enumerate(ICU_LOCALES.split(), _FIRST_ICU_ID)
+        if "-u-" not in name
+    )
+    return {each.name: each for each in found}
+
+
+@cache
+def predefined_by_id() -> dict[int, Collation]:
+    """Return the same by OID."""
+    return {each.id: each for each in predefined().values()}
+
+
+def predefined_named(name: str) -> Collation | None:
+    """Find one by its name, or by the other spelling that stored definitions may have."""
+    return predefined().get("C.utf8" if name == DEFAULT_LOCALE else name)
+
+
+def user_collation_id(reference: str) -> int:
+    """Return the OID in a reference; 0 for a predefined collation, or none."""
+    return int(reference[1 : reference.index("/")]) if reference.startswith(_MARK) else 0
+
+
+def collation_oid(reference: str) -> int:
+    """Return the OID of any collation."""
+    found = predefined_named(reference)
+    return user_collation_id(reference) if found is None else found.id
+
+
+def renumbered_reference(reference: str, id_of: Callable[[int], int]) -> str:
+    """Return a reference with another OID."""
+    oid = user_collation_id(reference)
+    return reference.replace(str(oid), str(id_of(oid)), 1) if oid else reference
+
+
+def locale_of(reference: str, default: Locale = PLAIN) -> Locale:
+    """Return what a collation does; ``default`` is the database's locale."""
+    if reference in ("", DEFAULT):
+        return default
+    if reference.startswith(_MARK):
+        _, order, case, is_deterministic = reference.split("/")
+        return Locale(order, case, is_deterministic == "1")
+    found = predefined_named(reference)
+    assert found is not None, reference
+    return found.locale

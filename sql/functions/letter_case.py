@@ -1,0 +1,79 @@
+"""Upper and lower case by locale: ICU's, and the C library's for Turkish.
+
+Source: The Unicode Standard, "Default Case Algorithms" and SpecialCasing.txt; Unicode Standard
+Annex 29, "Word Boundaries".
+"""
+
+import re
+import unicodedata
+from collections.abc import Callable
+from functools import cache
+from typing import Final
+
+from sql.functions import strings
+from sql.types.locales import SIMPLE
+
+Change = Callable[[str], str]
+_MARKS: Final = "\u0300-\u036f"
+_IDEOGRAPHS: Final = "\u3040-\u309f\u3400-\u9fff"
+_LETTER: Final = rf"[^\W\d_{_IDEOGRAPHS}]"
+_WORD: Final = re.compile(
+    rf"(?:[^\W{_IDEOGRAPHS}]|[{_MARKS}]|(?<={_LETTER})[.'\u2019\xb7](?={_LETTER})"
+    r"|(?<=\d)[.,;'](?=\d))+"
+)
+_SIMPLE_WORD: Final = re.compile(r"[^\W_]+")
+_ACCENTED_GREEK: Final = re.compile(f"([\u0391-\u03a9])([{_MARKS}]+)")
+_DOTTED_BELOW_ACCENT: Final = re.compile("([IJ\u012e])(?=[\u0300-\u0314])")
+_LITHUANIAN: Final = str.maketrans(
+    {"\xcc": "i\u0307\u0300", "\xcd": "i\u0307\u0301", "\u0128": "i\u0307\u0303"}
+)
+
+
+def _turkish(lower: Change, upper: Change) -> tuple[Change, Change]:
+    return (
+        lambda text: lower(text.replace("\u0130", "i").replace("I", "\u0131")),
+        lambda text: upper(text.replace("i", "\u0130")),
+    )
+
+
+def _greek_upper(text: str) -> str:
+    """Capitals have no accents, but keep the diaeresis."""
+
+    def bare(letter: re.Match[str]) -> str:
+        return letter[1] + "\u0308" * ("\u0308" in letter[2])
+
+    spelled = unicodedata.normalize("NFD", text.upper())
+    plain = _ACCENTED_GREEK.sub(bare, spelled)
+    return text.upper() if plain == spelled else unicodedata.normalize("NFC", plain)
+
+
+def _lithuanian_lower(text: str) -> str:
+    """Keep the dot of an i below an accent."""
+    return _DOTTED_BELOW_ACCENT.sub("\\1\u0307", text).translate(_LITHUANIAN).lower()
+
+
+@cache
+def case_functions(case: str) -> dict[str, Change]:
+    """Return lower, upper and initcap for a ``Locale.case`` other than ASCII and the plain one."""
+    language, is_simple = case.rpartition(" ")[2], case.startswith(SIMPLE)
+    lower: Change = strings.lower if is_simple else str.lower
+    upper: Change = strings.upper if is_simple else str.upper
+    title: Change = upper if is_simple else str.title
+    if language in ("tr", "az"):
+        lower, upper = _turkish(lower, upper)
+        title = _turkish(lower, title)[1]
+    elif language == "el":
+        upper = _greek_upper
+    elif language == "lt":
+        lower = _lithuanian_lower
+
+    def capitalized(found: re.Match[str]) -> str:
+        word = found[0].lstrip("_")
+        head = found[0][: len(found[0]) - len(word)]
+        if language == "nl" and word[:2].lower() == "ij":
+            return f"{head}IJ{lower(word[2:])}"
+        # The whole word tells whether its last letter is a final one.
+        return head + title(word[:1]) + lower(word)[len(lower(word[:1])) :]
+
+    words = _SIMPLE_WORD if is_simple else _WORD
+    return {"lower": lower, "upper": upper, "initcap": lambda text: words.sub(capitalized, text)}

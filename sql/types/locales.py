@@ -1,0 +1,143 @@
+"""Names of locales, ICU's and the C library's, and what they mean for texts.
+
+Source: Unicode Technical Standard 35, part 5, "Setting Options"; PostgreSQL docs, "Collation
+Support".
+"""
+
+import re
+from functools import cache
+from typing import Final, NamedTuple
+
+from sql.errors import FeatureNotSupported, InternalError
+from sql.types.locale_table import ICU_LOCALES
+
+ASCII: Final = "C"
+SIMPLE: Final = "simple"
+
+
+class Locale(NamedTuple):
+    """All that a collation does.
+
+    ``order`` is a tag of ``icu_order``, "" for the order of code points. ``case`` is ``ASCII``,
+    ``SIMPLE`` (one letter for one), that with a language behind a blank, or ICU's of a language.
+    """
+
+    order: str = ""
+    case: str = SIMPLE
+    is_deterministic: bool = True
+
+
+PLAIN: Final = Locale()
+"""That of C.UTF-8."""
+_TRUTHS: Final = {"": "true", "true": "true", "yes": "true", "false": "", "no": ""}
+_STRENGTHS: Final = ("primary", "secondary", "tertiary", "quaternary", "identical")
+_LEVELS: Final = ("level1", "level2", "", "level4", "identic")
+_OPTIONS: Final[dict[str, dict[str, str]]] = {
+    "ka": {"noignore": "noignore", "non-ignorable": "noignore", "shifted": "shifted"},
+    "kb": _TRUTHS | {"false": "false", "no": "false"},
+    "kc": _TRUTHS,
+    "kf": {"upper": "upper", "lower": "lower", "false": "false", "no": "false"},
+    "kk": _TRUTHS,
+    "kn": _TRUTHS,
+    "ks": dict(zip(_STRENGTHS, _LEVELS, strict=True)) | {v or "level3": v for v in _LEVELS},
+    "kv": {each: each for each in ("space", "punct", "symbol", "currency")},
+}
+"""The values of each option; "" where it is as without."""
+_OLD_KEYS: Final = {
+    "colalternate": "ka",
+    "colbackwards": "kb",
+    "colcaselevel": "kc",
+    "colcasefirst": "kf",
+    "colnormalization": "kk",
+    "colnumeric": "kn",
+    "colstrength": "ks",
+    "colreorder": "kr",
+    "collation": "co",
+    "maxvariable": "kv",
+    "variabletop": "vt",
+}
+_REFUSED: Final = {
+    "co": "collation type",
+    "kr": "reordering",
+    "va": "variant",
+    "vt": "variable top",
+}
+_VARIETIES: Final = {
+    "bs-cyrl": "sr",
+    "fa-af": "fa-AF",
+    "fr-ca": "fr-CA",
+    "sr-latn": "hr",
+    "sr-me": "hr",
+    "yue": "zh-TW",
+    "yue-hans": "zh",
+    "zh-hant": "zh-TW",
+    "zh-hk": "zh-TW",
+    "zh-mo": "zh-TW",
+    "zh-tw": "zh-TW",
+}
+"""Scripts and regions that order otherwise than their language, as the library calls that order."""
+_LIBC_NAME: Final = re.compile(r"([a-z]{2,3})_([A-Z]{2})(?:\.(?i:utf-?8))?(@latin|@euro)?")
+_LIBC_UNICODE: Final = re.compile(r"C\.(?i:utf-?8)")
+
+
+def _parts(name: str) -> tuple[list[str], dict[str, str]]:
+    """Split a locale, a language tag or one with ``@key=value``, into its subtags and options."""
+    head, _, keywords = name.lower().partition("@")
+    head, _, extension = head.partition(".")[0].replace("_", "-").partition("-u-")
+    options = {
+        key: value.lstrip("-")
+        for key, value in re.findall(r"\b(\w\w)\b((?:-\w{3,})*)", extension.partition("-x-")[0])
+    }
+    for pair in filter(None, keywords.split(";")):
+        key, _, value = pair.partition("=")
+        options[_OLD_KEYS.get(key.strip(), "")] = value.strip()
+    is_language = re.match(r"[a-z]{2,3}(-|$)", head) is not None
+    return head.split("-") if is_language else ["und"], options
+
+
+def icu_order(name: str) -> str:
+    """Return a locale's order as a tag of one spelling; 0A000 for what cannot be honoured."""
+    subtags, options = _parts(name)
+    for key, noun in _REFUSED.items():
+        if options.get(key, "standard") != "standard":
+            raise FeatureNotSupported(
+                f'the {noun} "{options[key]}" of ICU locale "{name}" is not supported'
+            )
+    kept = []
+    for key in sorted(options.keys() & _OPTIONS.keys()):
+        value = _OPTIONS[key].get(options[key])
+        if value is None:
+            raise InternalError(
+                f'could not open collator for locale "{name}": U_ILLEGAL_ARGUMENT_ERROR'
+            )
+        kept += (key, value) if value else ()
+    language = subtags[0]
+    base = _VARIETIES.get("-".join(subtags[:2])) or _VARIETIES.get(language, language)
+    return "-".join((base, "u", *kept)) if kept else base
+
+
+def icu_locale(name: str, *, is_deterministic: bool = True) -> Locale:
+    """Return what an ICU locale does; one that ICU does not know is the root's."""
+    return Locale(icu_order(name), _parts(name)[0][0], is_deterministic)
+
+
+@cache
+def libc_locale(collate: str, ctype: str) -> Locale | None:
+    """Return what a pair of the C library's locales does; None if one is unknown.
+
+    No node's own library is asked, for all must agree: a language orders by ICU's rules for it.
+    """
+    found = []
+    for name in (collate, ctype):
+        match = _LIBC_NAME.fullmatch(name)
+        if name in ("C", "POSIX"):
+            found.append(Locale("", ASCII))
+        elif _LIBC_UNICODE.fullmatch(name):
+            found.append(PLAIN)
+        elif match and match[1] in ICU_LOCALES.split():
+            script = "Latn" if match[3] == "@latin" else match[2]
+            case = f"{SIMPLE} {match[1]}" if match[1] in ("tr", "az") else SIMPLE
+            found.append(Locale(icu_order(f"{match[1]}-{script}"), case))
+        else:
+            return None
+    return Locale(found[0].order, found[1].case)
