@@ -310,9 +310,13 @@ async def _copy_out(session: SessionContext, statement: u.Copy) -> Result:
         targets = tuple(
             q.Target(q.ColumnRef((column.name,))) for column in _columns(table, statement.columns)
         )
-        portal = await _open(
-            session, q.Select(targets=targets, from_items=(q.TableRef(statement.table),))
-        )
+        if table.partitioning is not None:
+            raise WrongObjectType(
+                f'cannot copy from partitioned table "{table.name}"',
+                hint="Try the COPY (SELECT ...) TO variant.",
+            )
+        source = q.TableRef(statement.table, only=True)
+        portal = await _open(session, q.Select(targets=targets, from_items=(source,)))
         parsed = _options(session, statement)
     assert portal.prepared.columns is not None
     parsed = parsed.for_columns([c.name for c in portal.prepared.columns], relation, known)

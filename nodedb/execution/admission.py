@@ -234,7 +234,9 @@ async def has_waited_for(session: SessionContext, plan: PreparedPlan) -> bool:
     """
     mode = table_mode(plan)
     is_free = session.node.transactions.locks.is_free
-    if all(is_free(relation_id, mode) for relation_id in plan.lock_relations):
+    route = plan.plan.route  # The columns are those of the table that it names.
+    described = plan.lock_relations if route is None else (route.table_id,)
+    if all(is_free(relation_id, mode) for relation_id in described):
         return False
     session.block.ensure_transaction(session.query_start)
     return await lock_relations(session, plan)

@@ -26,13 +26,15 @@ if TYPE_CHECKING:
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.txn.store import StatementStore
     from nodedb.txn.transaction import Transaction
+    from sql.planner.physical import PointPlan
     from sql.types.base import Datum, Row
 
 
 async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...]) -> Result | None:
     """Run a point plan; None when it has to be planned again or to take the general path."""
-    point = plan.plan.point
-    assert point is not None
+    point = plan.plan.point or _point_of_partition(session, plan, parameters)
+    if point is None:
+        return None
     if not session.block.is_placed and not session.leadership.may_serve:
         await admission.wait_until_served(session)
         # Definitions may have changed, and who changed them waits for no newcomer.
@@ -43,6 +45,8 @@ async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...
         admission.check_definitions(session, plan)
     if not plan.checked_privileges:
         plan.check_privileges(session.catalog())
+    if plan.plan.route is not None and not _lock_named_table(session, plan):
+        return None
     if point.kind == "get":
         return await _get(session, plan, point, parameters)
     if point.needs_foreign_keys or point.make_row_async is not None:
@@ -51,6 +55,25 @@ async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...
     if session.settings.is_read_only and not point.table.temporary_session:
         session.check_writable(point.kind.upper())
     return await _write(session, plan, point, parameters)
+
+
+def _point_of_partition(
+    session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...]
+) -> PointPlan | None:
+    route = plan.plan.route
+    assert route is not None
+    try:
+        return route.plan_of(route.find(parameters), session.catalog())
+    except SqlError:
+        return None  # It is for operators to fail, if it comes to that.
+
+
+def _lock_named_table(session: Session, plan: PreparedPlan) -> bool:
+    """Lock the partitioned table above a point plan's; False if that has to be waited for."""
+    assert plan.plan.route is not None
+    transaction = session.block.ensure_transaction(session.query_start)
+    table_id, mode = plan.plan.route.table_id, admission.table_mode(plan)
+    return session.node.transactions.locks.try_acquire(transaction, table_id, mode)
 
 
 def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any:

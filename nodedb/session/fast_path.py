@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.execution import as_of
 from nodedb.session.fast_path_base import FastBegin, FastCommit, FastRollback, FastStatement
+from nodedb.session.fast_path_partitions import FastPartitionRead, RoutedPartitionRead
 from nodedb.session.fast_path_routed import RoutedChange, RoutedInsert, RoutedRead
 from nodedb.session.fast_path_rows import FastChange, FastInsert, FastPoint, FastRead
 from sql.ast.utility import Begin, CommitStatement, Rollback
@@ -60,7 +61,10 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         if isinstance(statement, Rollback) and not statement.chain:
             return FastRollback(session, prepared, "ROLLBACK")
         return None
-    point = plan.plan.point
+    point, route = plan.plan.point, plan.plan.route
+    if route is not None and plan.is_read_only and plan.checked_privileges:
+        read = RoutedPartitionRead if node.transactions.has_lives else FastPartitionRead
+        return read(session, prepared, plan, route.sample)
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
     if point.kind == "get" and not plan.is_point_read:

@@ -25,6 +25,7 @@ from sql.errors import (
 )
 from sql.executor.analyze import gather_statistics
 from sql.executor.combinations import analyzed_object
+from sql.executor.pooled_sample import PooledSample
 from sql.functions.reg import is_index_name
 from sql.planner.tables import statistics_makers
 
@@ -69,7 +70,9 @@ def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Ta
             for table in catalog.snapshot.all(Table)
             if catalog.relation_by_id(table.id) is not None and _may_maintain(session, table)
         ]
-        return [table for table in found if not table.temporary_session]
+        ids = {table.id for table in found}  # A partition is done with its parent.
+        own = [t for t in found if not (t.is_partition and ids.issuperset(t.parent_ids))]
+        return [table for table in own if not table.temporary_session]
     tables: list[tuple[Table, tuple[str, ...]]] = []
     for name, columns in statement.tables:
         relation = catalog.find_relation(name)
@@ -165,25 +168,41 @@ async def analyze(session: SessionContext, statement: u.Analyze) -> Result:
     return Result("ANALYZE")
 
 
-async def _analyze_table(session: SessionContext, table: Table) -> None:
-    """Gather one table's statistics, unless it is dropped meanwhile."""
+async def _analyze_table(
+    session: SessionContext, table: Table, pools: tuple[PooledSample, ...] = ()
+) -> None:
+    """Gather one table's statistics and its partitions', unless it is dropped meanwhile.
+
+    ``pools`` are the samples of the partitioned tables above it.
+    """
     current = await locked_table(session, table)
     if current is None:
         return
+    pool = None if current.partitioning is None else PooledSample(current)
+    if pool is not None:
+        for partition_id in current.child_ids:
+            partition = session.catalog().snapshot.table(partition_id)
+            if partition is not None:
+                await _analyze_table(session, partition, (*pools, pool))
     context = await admission.new_context(session, (), None)
     written = session.node.transactions.written
     before = written.total(table.id)
     objects: list[StatisticsObject] = []
 
-    async def look_together(sample: list[Row], count: int) -> None:
-        makers = statistics_makers(session.catalog(), current)
+    async def look_further(sample: list[Row], count: int) -> None:
+        for above in pools if pool is None else ():
+            await above.add(current, sample, count, context)
+        makers = statistics_makers(session.catalog(), current) if current.statistics_objects else []
         for each, make in zip(current.statistics_objects, makers, strict=True):
             found = await analyzed_object(current, each, make, sample, count, context.checkpoint)
             objects.append(found)
 
-    wants_more = look_together if current.statistics_objects else None
     with acting_as(session, current.owner):
-        statistics = await gather_statistics(current, context, wants_more)
+        if pool is None:
+            statistics = await gather_statistics(current, context, look_further)
+        else:
+            statistics = await pool.statistics(context)
+            await look_further(pool.rows, pool.count)
     statistics = msgspec.structs.replace(statistics, analyzed_at=session.now())
     overlay = session.block.ensure_overlay()
     overlay.put(

@@ -150,6 +150,17 @@ class Bounds:
                 return found
         return 0
 
+    def finder_of_one(self) -> Callable[[Datum], int]:
+        """Return ``find`` for the value of an only key, quicker where that is a plain range."""
+        (key,), default_id = self.keys, self.default_id
+        if self.strategy != "range" or key.order is not None or not self.ranges:
+            return lambda value: self.find((value,))
+        ends = [end for each in self.ranges for end in (each.lower[0], each.upper[0])]
+        starts = [end[1] for end in ends if len(end) > 1]
+        ids = [default_id, *(n for each in self.ranges for n in (each.table_id, default_id))]
+        ids = ids[ends[0] == BELOW_ALL :]
+        return lambda value: default_id if value is None else ids[bisect_right(starts, value)]
+
     def hash_of(self, values: Sequence[Datum]) -> int:
         """Return the number whose remainder chooses a hash partition; NULLs add nothing."""
         result = 0

@@ -19,14 +19,15 @@ from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode
 from sql.executor.pace import Pace, paced
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Sequence
 
     from sql.binder.bound import OutputColumn
+    from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
     from sql.executor.store import TableAccess
     from sql.functions.context import ExecutionContext, MemoryBudget
     from sql.planner.estimate import Guess, GuessKey
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row
 
 PointKind = Literal["get", "insert", "update", "delete"]
 
@@ -95,6 +96,37 @@ class PointPlan:
         self.changed_positions = changed_positions
 
 
+class PointRoute:
+    """A statement on one row of a partitioned table: a point plan for each partition.
+
+    ``find(parameters)`` gives the partition's id, 0 if there is none, and may raise. Whoever runs
+    the plan locks the table that the statement names as well as the partition; ``prepared`` is for
+    what they keep of each. ``sample`` is the plan of some partition.
+    """
+
+    __slots__ = ("_make", "_plans", "find", "prepared", "sample", "table_id")
+
+    def __init__(
+        self,
+        table_id: int,
+        find: Callable[[Sequence[Datum]], int],
+        make: Callable[[int, Catalog], PointPlan | None],
+        sample: PointPlan,
+    ) -> None:
+        self.table_id = table_id
+        self.find = find
+        self.sample = sample
+        self.prepared: dict[int, Any] = {}
+        self._make = make
+        self._plans: dict[int, PointPlan | None] = {0: None, sample.table.id: sample}
+
+    def plan_of(self, partition_id: int, catalog: Catalog) -> PointPlan | None:
+        """Return a partition's plan; None: the statement takes operators there."""
+        if partition_id not in self._plans:
+            self._plans[partition_id] = self._make(partition_id, catalog)
+        return self._plans[partition_id]
+
+
 class PhysicalPlan:
     """A planned statement. ``names`` are EXPLAIN's names of column ids.
 
@@ -103,7 +135,8 @@ class PhysicalPlan:
 
     ``point`` runs a single-row statement without operators; ``awaiting_point`` is the same for
     an INSERT whose row must be awaited (``make_row_async``), and ``point`` then is None.
-    ``columnar`` is the plan to take instead where there is an engine for columns.
+    ``columnar`` is the plan to take instead where there is an engine for columns. ``route`` stands
+    for ``point`` where the table is partitioned.
     """
 
     __slots__ = (
@@ -116,6 +149,7 @@ class PhysicalPlan:
         "names",
         "point",
         "root",
+        "route",
     )
 
     def __init__(
@@ -135,6 +169,7 @@ class PhysicalPlan:
         awaits = point is not None and point.make_row_async is not None
         self.point = None if awaits else point
         self.awaiting_point = point if awaits else None
+        self.route: PointRoute | None = None
         self.names = names
 
     def open(self, context: ExecutionContext, pace: Pace | None = None) -> Execution:

@@ -8,6 +8,8 @@ Of triggers it may fire BEFORE ROW ones only, and gives up where these do more t
 
 from __future__ import annotations
 
+from dataclasses import replace
+from itertools import count
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
@@ -19,8 +21,10 @@ from sql.executor.triggers import NO_COLUMNS, decide
 from sql.functions.long_calls import TakesLong
 from sql.planner.access import Sargable, sargables
 from sql.planner.codegen import Compiled, Writer, condition_function, positions, row_function, seal
+from sql.planner.members import member_plan
 from sql.planner.modify import assigned_keys, new_row, verify_function
-from sql.planner.physical import PointPlan
+from sql.planner.physical import PointPlan, PointRoute
+from sql.planner.point_route import partition_finder
 from sql.planner.routing import Routers
 from sql.planner.spans import INT_BOUNDS
 from sql.planner.tables import table_access, target_access
@@ -75,6 +79,32 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
     return None
 
 
+def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
+    """Return the point plans of a query of a partitioned table, or None."""
+    plan = bound.plan
+    if type(plan) is not b.ProjectPlan:
+        return None
+    scan, conditions = _filtered(plan.input)
+    if type(scan) is not b.HierarchyScan or not scan.hierarchy.members or has_subquery(plan):
+        return None
+    find = partition_finder(scan, conditions, catalog)
+    if find is None:
+        return None
+
+    def make(partition_id: int, catalog: Catalog) -> PointPlan | None:
+        partition = scan.hierarchy.tables[partition_id]
+        member = member_plan(scan, partition, scan.alias, count(-2, -1).__next__)
+        mapping = {c.id: e for c, e in zip(member.columns, member.expressions, strict=True)}
+        source = member.input
+        for condition in reversed(conditions):
+            source = b.FilterPlan(source, substitute(condition, mapping))
+        query = replace(plan, input=source, expressions=substitute(plan.expressions, mapping))
+        return point_plan(replace(bound, plan=query), catalog)
+
+    sample = make(scan.hierarchy.members[0].id, catalog)
+    return None if sample is None else PointRoute(scan.table.id, find, make, sample)
+
+
 def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: Catalog) -> bool:
     """Tell whether a statement has triggers or checks that cannot be part of making its row."""
     table, event = plan.target.table, _EVENTS[type(plan)]
@@ -96,11 +126,16 @@ def _awaits(node: Any) -> bool:
 
 
 def _single_table(plan: Any) -> tuple[b.TableScan, list[Any]] | None:
+    source, conditions = _filtered(plan)
+    return (source, conditions) if isinstance(source, b.TableScan) else None
+
+
+def _filtered(plan: Any) -> tuple[Any, list[Any]]:
     conditions: list[Any] = []
     while isinstance(plan, b.FilterPlan):
         conditions += conjuncts(plan.condition)
         plan = plan.input
-    return (plan, conditions) if isinstance(plan, b.TableScan) else None
+    return plan, conditions
 
 
 def _split(scan: b.TableScan, conditions: list[Any]) -> tuple[list[Sargable], list[Any]] | None:

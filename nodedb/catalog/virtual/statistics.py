@@ -74,7 +74,7 @@ def _found(
                 "statistics_schemaname": schema,
                 "statistics_name": each.name,
                 "statistics_owner": owner.name,
-                "inherited": False,
+                "inherited": table.partitioning is not None,
             }
             yield shown, table, each
 

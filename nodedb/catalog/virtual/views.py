@@ -250,7 +250,7 @@ def pg_stats(context: ExecutionContext, view: CatalogView) -> Iterator[Record]:
                 "schemaname": view.schema_names[table.schema_id],
                 "tablename": table.name,
                 "attname": table.columns[item.position].name,
-                "inherited": False,
+                "inherited": table.partitioning is not None,
                 "null_frac": item.null_fraction,
                 "avg_width": item.average_width,
                 "n_distinct": item.distinct,

@@ -1,0 +1,64 @@
+"""From a statement's parameters to the one partition that can have its row."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from sql.functions.partition_bounds import bounds_of
+from sql.planner.access import sargables
+from sql.planner.given_values import given_value
+from sql.planner.pruning import compares_plainly
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sql.binder import bound as b
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import Table
+    from sql.planner.given_values import Given
+    from sql.types.base import Datum
+
+    Finder = Callable[[Sequence[Datum]], int]
+
+
+def partition_finder(
+    scan: b.HierarchyScan, conditions: list[Any], catalog: Catalog
+) -> Finder | None:
+    """Return what gives the id of that partition, or 0; None unless equalities fix every key."""
+    names = {column.id: column.name for column in scan.columns[: len(scan.table.columns)]}
+    fixed: dict[str, Given] = {}
+    for found in sargables(conditions, set(names)):
+        if found.comparison == "=" and (value := given_value(found.values[0])) is not None:
+            fixed[names[found.column]] = value
+    finders: dict[int, Finder] = {}
+    for table in scan.hierarchy.tables.values():
+        if table.partitioning is not None:
+            finder = _finder_in(table, fixed, catalog)
+            if finder is None:
+                return None
+            finders[table.id] = finder
+    first = finders.get(scan.table.id)
+    if first is None or len(finders) == 1:
+        return first
+
+    def descend(parameters: Sequence[Datum]) -> int:
+        table_id = first(parameters)
+        while table_id in finders:
+            table_id = finders[table_id](parameters)
+        return table_id
+
+    return descend
+
+
+def _finder_in(table: Table, fixed: dict[str, Given], catalog: Catalog) -> Finder | None:
+    bounds = bounds_of(catalog, table)
+    names = [table.columns[key.position].name for key in bounds.keys if key.position >= 0]
+    values = [fixed[name] for name in names if name in fixed]
+    if len(values) < len(bounds.keys) or not all(map(compares_plainly, bounds.keys)):
+        return None
+    find = bounds.find
+    if len(values) > 1:
+        return lambda parameters: find([value(parameters) for value in values])
+    (only,) = values
+    find_one = bounds.finder_of_one()
+    return lambda parameters: find_one(only(parameters))
