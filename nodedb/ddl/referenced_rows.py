@@ -1,4 +1,4 @@
-"""Whether a foreign key still needs the rows of a partition that is to be detached."""
+"""Foreign keys checked by looking keys up, which needs no privilege and heeds no policy."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from nodedb.execution import admission
 from sql.catalog.derived_keys import same_columns
 from sql.catalog.hierarchy import members
 from sql.errors import ForeignKeyViolation
-from sql.executor.foreign_keys import referenced_key
+from sql.executor.foreign_keys import check_parents, needs_parent, referenced_key
 from sql.executor.key_lookups import Constraint, constraint_of, pick
 from sql.executor.violations import describe_key
 
@@ -22,6 +22,19 @@ if TYPE_CHECKING:
 
 _KEYS_AT_ONCE_MAX: Final = 200_000
 """Without an index the referencing table is read once for so many keys."""
+
+
+async def validate_by_lookups(session: SessionContext, table: Table, key: ForeignKey) -> None:
+    """Raise ForeignKeyViolation (23503) if a row refers to nothing."""
+    session.end_command()
+    context = await admission.new_context(session, (), None)
+    constraint = constraint_of(context.catalog, table, key)
+    assert constraint is not None, key
+    cursor = context.store.scan(table)
+    while batch := await cursor.next_batch():
+        keys = {pick(row, key.columns): None for row in batch}
+        asked = [each for each in keys if needs_parent(key, each)]
+        await check_parents(constraint, asked, context, only_present=True)
 
 
 async def validate_unreferenced(session: SessionContext, table: Table, key: ForeignKey) -> None:

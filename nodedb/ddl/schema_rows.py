@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from nodedb.ddl.referenced_rows import validate_by_lookups
 from nodedb.execution import admission, planned, preparing
 from nodedb.schema_change.backfill import is_duplicated
 from nodedb.schema_change.progress import SCANNING_TABLE, BuildCounters
@@ -33,6 +34,7 @@ from sql.types.base import Row
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
+    from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.txn.store import StatementStore
@@ -296,6 +298,10 @@ def _refers(catalog: Catalog, referenced: Column, own: str) -> q.Expression:
     return q.BinaryOp(equals, key, q.ColumnRef(("c", own)))
 
 
+def _may_read_all(catalog: SessionCatalog, table: Table) -> bool:
+    return catalog.has_privilege(table, "r")
+
+
 async def validate_foreign_key(
     session: SessionContext, table: Table, foreign_key: ForeignKey
 ) -> None:
@@ -306,6 +312,9 @@ async def validate_foreign_key(
     catalog = session.catalog()
     parent = catalog.snapshot.table(foreign_key.referenced_table_id)
     assert parent is not None
+    if not all(_may_read_all(catalog, each) for each in (table, parent)):
+        await validate_by_lookups(session, table, foreign_key)
+        return
     pairs = [
         (table.columns[own].name, parent.columns[other].name)
         for own, other in zip(foreign_key.columns, foreign_key.referenced_columns, strict=True)

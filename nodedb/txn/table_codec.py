@@ -37,6 +37,7 @@ from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
 from nodedb.txn.token_entries import TokenEntries
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
+from sql.errors import SqlError
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import BOOL, LONG_TYPES, type_by_oid
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
 Values = tuple[Datum, ...]
 KeyedRow = tuple[bytes, Row]
 _KEYS_MIN: Final = 2
+_DATA_EXCEPTION: Final = "22"
 _NUMBERS: Final = (["int2"], ["int4"], ["int8"])
 _CACHE_KEY: Final = "_nodedb_codec"
 
@@ -432,7 +434,13 @@ def index_values(index: IndexCodec, makers: dict[int, Any], row: Row) -> Values 
     """Return the index's key values for a row, None when a partial index leaves it out."""
     if index.columns is not None:
         return index.columns(row)
-    values: Values | None = makers[index.index_id](row)
+    try:
+        values: Values | None = makers[index.index_id](row)
+    except SqlError as error:
+        # Nobody has made an entry of such a row, and it may be why the build has failed.
+        if index.is_filled or not error.sqlstate.startswith(_DATA_EXCEPTION):
+            raise
+        return None
     return values
 
 

@@ -17,9 +17,11 @@ Source: PostgreSQL docs, "Foreign Keys", "CREATE TABLE" (REFERENCES), "SET CONST
 from __future__ import annotations
 
 import weakref
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import chain, groupby, islice
+from itertools import chain, count, groupby, islice
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.derived_keys import same_columns
@@ -39,7 +41,7 @@ from sql.executor.violations import describe_key
 from sql.functions.trigger_functions import are_identical
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Sequence
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import ForeignKey, Table
@@ -51,14 +53,22 @@ DEFERRED: Final = "deferred"
 _CHECKS_ONLY: Final = ("no action", "restrict")
 
 
+class FoundRows(NamedTuple):
+    """Locked rows of a table or of one of its partitions, and what becomes of them."""
+
+    table: Table
+    olds: list[Row]
+    news: list[Row]
+
+
+RowFinder = Callable[[], Awaitable[list[FoundRows]]]
+
+
 class CascadeTarget(Protocol):
     """A table whose rows a referential action changes."""
 
     async def cascade(
-        self,
-        find: Callable[[], Awaitable[tuple[list[Row], list[Row]]]],
-        assigned: frozenset[int],
-        context: ExecutionContext,
+        self, find: RowFinder, assigned: frozenset[int], context: ExecutionContext
     ) -> None:
         """Replace the locked rows that ``find`` returns; with nothing ``assigned`` delete them."""
 
@@ -66,8 +76,8 @@ class CascadeTarget(Protocol):
 class TargetSource(Protocol):
     """Where cascades find the compiled code of the tables they write."""
 
-    def of_table(self, table: Table, root: Table | None = None) -> CascadeTarget:
-        """Return the code of a table, whose rows may move within a partitioned ``root``."""
+    def of_table(self, table: Table) -> CascadeTarget:
+        """Return the code of a table."""
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
         """Return ``f(context) -> tuple`` of the columns' defaults."""
@@ -236,6 +246,8 @@ class StatementChanges:
     """By number of the incoming constraint: old key -> new key (None: deleted)."""
     moved_keys: dict[int, tuple[Constraint, set[Key]]] = field(default_factory=dict)
     """Those of them whose rows left for another partition, with the key that answers for that."""
+    gathered: dict[int, tuple[Constraint, dict[Key, Key]]] = field(default_factory=dict)
+    """What ``take_cascades`` has taken, by the id of the key that was declared."""
 
     def inserted(self, rows: Sequence[Row]) -> None:
         """Note inserted rows."""
@@ -289,6 +301,22 @@ class StatementChanges:
                     gone[before] = after
                     left.add(before)
 
+    def take_cascades(self, partitions: Iterable[StatementChanges]) -> None:
+        """Act for all partitions that a statement has written, where new keys cascade.
+
+        One's new key may be another's old one, whose children would get both in turn.
+        """
+        for other in partitions:
+            for number, gone in other.old_keys.items():
+                constraint = other.work.incoming[number]
+                if not constraint.above or constraint.key.on_update != "cascade":
+                    continue
+                moved = {key: new for key, new in gone.items() if new is not None}
+                whole = constraint.above[-1]
+                self.gathered.setdefault(whole.key.id, (whole, {}))[1].update(moved)
+                for key in moved:
+                    del gone[key]
+
     async def end(self, context: ExecutionContext) -> None:
         """Run actions and checks, in their turn if the statement has a queue."""
         if AFTER in context.cache:
@@ -301,8 +329,13 @@ class StatementChanges:
         columns = key.columns
         for row in rows:
             value = pick(row, columns)
-            if None not in value or (key.match_full and any(v is not None for v in value)):
+            if None not in value or needs_parent(key, value):
                 wanted[value] = None
+
+
+def needs_parent(key: ForeignKey, value: Key) -> bool:
+    """Tell whether a child's key is checked, in spite of its NULLs."""
+    return None not in value or (key.match_full and any(v is not None for v in value))
 
 
 class ForeignKeyWork:
@@ -368,9 +401,9 @@ class ForeignKeyWork:
             constraint = self.incoming[number]
             deleted: dict[Key, Key | None] = {}
             moved: dict[Key, Key | None] = {}
-            for count, (key, new) in enumerate(gone.items(), 1):
+            for seen, (key, new) in enumerate(gone.items(), 1):
                 (deleted if new is None else moved)[key] = new
-                if not count % BATCH_ROWS:
+                if not seen % BATCH_ROWS:
                     await context.checkpoint()
             if deleted:
                 await self._act_on(constraint, constraint.key.on_delete, deleted, context)
@@ -380,6 +413,9 @@ class ForeignKeyWork:
                     await self._act_on(whole, whole.key.on_update, far, context)
             if moved:
                 await self._act_on(constraint, constraint.key.on_update, moved, context)
+        for whole, gathered in changes.gathered.values():
+            if gathered:
+                await self._act_on(whole, "cascade", gathered, context)
 
     async def _act_on(
         self, constraint: Constraint, action: str, keys: dict[Key, Any], context: ExecutionContext
@@ -394,54 +430,45 @@ class ForeignKeyWork:
         columns = constraint.key.columns
         if next(iter(keys.values())) is None:
             columns = () if action == "cascade" else constraint.key.on_delete_columns or columns
-        child = constraint.child
-        if child.partitioning is None:
-            find = partial(self._changed_rows, constraint, action, keys, columns, context)
-            await self._targets.of_table(child).cascade(find, frozenset(columns), context)
-        else:
-            await self._act_on_partitions(constraint, action, keys, columns, context)
+        find = partial(self._children, constraint, action, keys, columns, context)
+        await self._targets.of_table(constraint.child).cascade(find, frozenset(columns), context)
         if action == "set default":
             # A default equal to the vanished key changed nothing above, and is missing its parent.
             await check_children(constraint, keys, context)
 
-    async def _changed_rows(
+    async def _children(
         self,
         constraint: Constraint,
         action: str,
         keys: dict[Key, Any],
         columns: tuple[int, ...],
         context: ExecutionContext,
-    ) -> tuple[list[Row], list[Row]]:
-        """Lock the children of keys; returns them, and what an action makes of ``columns``."""
-        await context.store.catch_up()
-        rows = await _lock_children(constraint, keys, context)
-        if not rows or not columns:
-            return rows, []
-        values = await self._values(constraint.child, action, columns, context)
-        return rows, await _with_values(constraint, rows, columns, values or keys, context)
+    ) -> list[FoundRows]:
+        """Lock the children of keys; returns them, and what an action makes of ``columns``.
 
-    async def _act_on_partitions(
-        self,
-        constraint: Constraint,
-        action: str,
-        keys: dict[Key, Any],
-        columns: tuple[int, ...],
-        context: ExecutionContext,
-    ) -> None:
-        """Find the children in all partitions first: one that moves must not be met again."""
-        root = constraint.child
+        All are found before any is changed: one that has a new key must not be met again.
+        """
+        if constraint.cast is not None:
+            back = constraint.cast.back
+            keys = {
+                own: keys[key] and back.assigned(keys[key], context)
+                for own, key in back.equals(keys, context).items()
+            }
         await context.store.catch_up()
         found = [
             (part, rows)
             for part, share in constraint.by_child(context.catalog, keys)
             if (rows := await _lock_children(part, share, context))
         ]
-        values = await self._values(root, action, columns, context) if found and columns else ()
-        for part, rows in found:
-            own = same_columns(root, columns, part.child)
-            news = await _with_values(part, rows, own, values or keys, context) if own else []
-            target = self._targets.of_table(part.child, root)
-            await target.cascade(partial(_given, rows, news), frozenset(own), context)
+        if not found or not columns:
+            return [FoundRows(part.child, rows, []) for part, rows in found]
+        values = await self._values(constraint.child, action, columns, context)
+        result = []
+        for part, rows in found if values else _in_turns(found, keys):
+            own = same_columns(constraint.child, columns, part.child)
+            news = await _with_values(part, rows, own, values or keys, context)
+            result.append(FoundRows(part.child, rows, news))
+        return result
 
     async def _values(
         self, child: Table, action: str, columns: tuple[int, ...], context: ExecutionContext
@@ -500,8 +527,27 @@ async def _with_values(
     return news
 
 
-async def _given(olds: list[Row], news: list[Row]) -> tuple[list[Row], list[Row]]:
-    return olds, news
+def _in_turns(
+    found: list[tuple[Constraint, list[Row]]], keys: dict[Key, Any]
+) -> list[tuple[Constraint, list[Row]]]:
+    """Put rows behind those that have their new key still, which may be unique among them too."""
+    if keys.keys().isdisjoint(keys.values()):
+        return found
+    turns: dict[Key, int] = {}
+    for first in keys:
+        key, chain_of_keys = first, []
+        while key in keys and key not in turns:
+            turns[key] = 0
+            chain_of_keys.append(key)
+            key = keys[key]
+        turns.update(zip(reversed(chain_of_keys), count(turns.get(key, -1) + 1)))
+    placed = []
+    for number, (part, rows) in enumerate(found):
+        key_of = part.finder(keys)
+        placed += [(turns[key_of(row) or ()], number, row) for row in rows]
+    placed.sort(key=itemgetter(0, 1))
+    runs = groupby(placed, itemgetter(1))
+    return [(found[number][0], [each[2] for each in run]) for number, run in runs]
 
 
 def _replaced(row: Row, columns: tuple[int, ...], values: Key) -> Row:
@@ -540,7 +586,7 @@ async def check_parents(
         )
     missing: list[Key] = []
     for batch in in_batches(keys):
-        missing += await _lock_parents(constraint, batch, context)
+        missing += await _without_parent(constraint, batch, context)
         if missing and not only_present:
             break
         await context.checkpoint()
@@ -563,6 +609,19 @@ async def _present(constraint: Constraint, keys: list[Key], context: ExecutionCo
     rows = await referencing_rows(constraint, keys, context)
     present = {pick(row, constraint.key.columns) for row in rows}
     return [key for key in keys if key in present]
+
+
+async def _without_parent(
+    constraint: Constraint, keys: list[Key], context: ExecutionContext
+) -> list[Key]:
+    """As ``_lock_parents``, for keys as the child has them."""
+    if constraint.cast is None:
+        return await _lock_parents(constraint, keys, context)
+    equals = constraint.cast.equals(keys, context)
+    for key in await _lock_parents(constraint, list(equals), context):
+        del equals[key]
+    found = set(equals.values())
+    return [key for key in keys if key not in found]
 
 
 async def _lock_parents(
@@ -635,11 +694,13 @@ async def _parents_anywhere(
 async def referenced_key(
     constraint: Constraint, keys: Collection[Key], context: ExecutionContext
 ) -> Key | None:
-    """Return one of the keys that a child row has."""
+    """Return one of a parent's keys that a child row has."""
+    equals = None if constraint.cast is None else constraint.cast.back.equals(keys, context)
     await context.store.catch_up()
-    for part, share in constraint.by_child(context.catalog, keys):
+    for part, share in constraint.by_child(context.catalog, keys if equals is None else equals):
         if rows := await referencing_rows(part, share, context):
-            return part.finder(share)(rows[0]) or pick(rows[0], part.key.columns)
+            key = part.finder(share)(rows[0]) or pick(rows[0], part.key.columns)
+            return key if equals is None else equals.get(key, key)
     return None
 
 

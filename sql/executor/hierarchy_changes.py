@@ -12,7 +12,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.catalog.keys import key_positions
-from sql.executor.after_queue import after_queue
 from sql.executor.join import LoopCode
 from sql.executor.members import HierarchyNotes, MemberCode, MemberNotes, Members
 from sql.executor.merge import MergeNode
@@ -291,20 +290,3 @@ async def move_rows(
     if whole.captures:
         whole.moved([*map(member.to_named, olds)], [row[:-1] for row in done], goal.target.table)
     return done
-
-
-async def move_for_cascade(
-    goal: RoutedInsertNode,
-    source_id: int,
-    olds: Sequence[Row],
-    news: Sequence[Row],
-    context: ExecutionContext,
-) -> None:
-    """Move the rows of one partition that a referential action has changed."""
-    notes = goal.begin(context)
-    source = notes.of(goal.members.of(source_id))
-    step = 1 if goal.members.can_tell_order else len(olds)
-    for at in range(0, len(olds), step):
-        await move_rows(goal, source, olds[at : at + step], news[at : at + step], context)
-    after_queue(context)
-    await notes.end(context)

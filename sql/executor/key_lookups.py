@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import chain, islice
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,7 @@ from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
 from sql.catalog.keys import key_positions
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
 from sql.errors import FeatureNotSupported
+from sql.executor.key_casts import KeyCast
 from sql.executor.key_partitions import Key, compare_alike, converted, spread
 from sql.executor.node import BATCH_ROWS
 from sql.executor.store import KeySpan, TableAccess
@@ -30,7 +32,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Constraint:
     """One foreign key with both of its tables."""
 
@@ -42,6 +44,11 @@ class Constraint:
     """For a referenced partition: the key as it refers to each table that this is a part of."""
     _at_parents: dict[int, Constraint] = field(default_factory=dict, compare=False)
     _at_children: dict[int, Constraint] = field(default_factory=dict, compare=False)
+
+    @cached_property
+    def cast(self) -> KeyCast | None:
+        """What makes a child's keys a parent's, if they are not as they are."""
+        return KeyCast.to_parent(self.key, self.child, self.parent)
 
     def by_parent(self, catalog: Catalog, keys: Collection[Key]) -> list[Share]:
         """Return keys by the table that would have their parent; some may have no place."""

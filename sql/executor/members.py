@@ -13,6 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Protocol
 
+from sql.executor.foreign_keys import StatementChanges
 from sql.executor.join import LoopCode
 from sql.executor.routing import Conversion, Router
 from sql.executor.table_events import TableEvents
@@ -134,6 +135,10 @@ class HierarchyNotes:
     async def end(self, context: ExecutionContext) -> None:
         """Do what follows the last row, or leave it to the statement's queue."""
         members, self._by_member = self._by_member, {}
+        owns = (n.own.keys if isinstance(n.own, TableEvents) else n.own for n in members.values())
+        keys = [each for each in owns if isinstance(each, StatementChanges)]
+        if len(keys) > 1:
+            keys[-1].take_cascades(keys)
         for notes in members.values():
             await notes.end(context)
         if self._events is not None:

@@ -46,13 +46,13 @@ class TableEvents:
 
     __slots__ = (
         "_context",
-        "_keys",
         "_operations",
         "_queue",
         "_table",
         "_triggers",
         "_work",
         "captures",
+        "keys",
     )
 
     def __init__(
@@ -70,7 +70,7 @@ class TableEvents:
         self._operations = operations
         self._context = context
         self._queue = after_queue(context)
-        self._keys = None if work is None else work.begin()
+        self.keys = None if work is None else work.begin()
         """Of rows that fire no trigger: their foreign keys are seen to all at once."""
 
     def begin(self) -> None:
@@ -97,15 +97,15 @@ class TableEvents:
 
     def moved(self, olds: Sequence[Row], news: Sequence[Row], root: Table) -> None:
         """Note rows that have left for another partition: to triggers they are deleted."""
-        if self._keys is not None:
-            self._keys.moved(olds, news, root)
+        if self.keys is not None:
+            self.keys.moved(olds, news, root)
         self._note("DELETE", olds, (), has_keys=False)
 
     async def end(self, context: ExecutionContext) -> None:
         """Queue what follows the last row."""
         entries = self._queue.entries
-        if self._keys is not None:
-            entries.append(partial(self._keys.work.finish, self._keys))
+        if self.keys is not None:
+            entries.append(partial(self.keys.work.finish, self.keys))
         for operation, assigned in reversed(list(self._operations.items())):
             codes = self._triggers.of("AFTER", "STATEMENT", operation, assigned)
             if codes:
@@ -141,8 +141,8 @@ class TableEvents:
             queue.meter.add_bytes(len(events) * event_bytes)
             work = self._work if has_keys else None
             queue.entries.append(partial(self._fire_rows, events, transition, event_bytes, work))
-        elif self._keys is not None and has_keys:
-            _note_keys(self._keys, olds, news)
+        elif self.keys is not None and has_keys:
+            _note_keys(self.keys, olds, news)
 
     def _row_events(
         self, codes: Sequence[TriggerCode], olds: Sequence[Row], news: Sequence[Row]

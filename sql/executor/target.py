@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
+    from sql.executor.foreign_keys import RowFinder
     from sql.executor.triggers import TriggerCode
 
 
@@ -199,7 +200,7 @@ class TargetCode:
 
     async def cascade(
         self,
-        find: Callable[[], Awaitable[tuple[list[Row], list[Row]]]],
+        find: RowFinder,
         assigned: frozenset[int],
         context: ExecutionContext,
     ) -> None:
@@ -215,22 +216,35 @@ class TargetCode:
 
     async def _cascade(
         self,
-        find: Callable[[], Awaitable[tuple[list[Row], list[Row]]]],
+        find: RowFinder,
         assigned: frozenset[int],
         context: ExecutionContext,
     ) -> None:
         operation = "UPDATE" if assigned else "DELETE"
         changed = self.with_generated(assigned)
         changes = self.begin({operation: changed}, context)
-        codes = self.before(operation, changed)
-        olds, news = await find()
-        if not olds and self.triggers is None:
-            return
+        found = await find()
+        for _, olds, news in found:
+            await self.act(olds, news, changed, context, changes)
+        if changes is not None and (found or self.triggers is not None):
+            after_queue(context)  # Level by level, as in PostgreSQL, and so to any depth.
+            await changes.end(context)
+
+    async def act(
+        self,
+        olds: list[Row],
+        news: list[Row],
+        changed: frozenset[int],
+        context: ExecutionContext,
+        changes: ChangeNotes | None,
+    ) -> None:
+        """Replace locked rows for a referential action; without ``news`` delete them."""
+        codes = self.before("UPDATE" if news else "DELETE", changed)
         for column in self.table.columns if news else ():
-            if column.position in assigned and column.type.kind == "d":
+            if column.position in changed and column.generated is None and column.type.kind == "d":
                 for row in news:
                     check_value(context, column.type, row[column.position])
-        if assigned and codes:
+        if news and codes:
             for places, rows in self.decided(codes, olds, news, context):
                 await self._update([olds[at] for at in places], rows, changed, context, changes)
         elif codes:
@@ -245,9 +259,6 @@ class TargetCode:
                 if changes is not None:
                     changes.deleted(batch)
                 await context.checkpoint()
-        if changes is not None:
-            after_queue(context)  # Level by level, as in PostgreSQL, and so to any depth.
-            await changes.end(context)
 
     async def _update(
         self,

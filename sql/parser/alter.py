@@ -23,6 +23,7 @@ from sql.ast.ddl import (
     DdlStatement,
     DropColumn,
     DropConstraint,
+    ForeignKeyConstraint,
     OwnerTo,
     Rename,
     ResetOptions,
@@ -212,12 +213,11 @@ class AlterParser(TableParser):
 
     def _alter_constraint(self) -> AlterConstraint:
         name = self.parse_name()
-        deferrable = deferred = False
-        while self.kinds[self.pos] in ("deferrable", "initially", "not"):
-            _, may, initially = self._attribute()
-            deferrable = deferrable if may is None else may
-            deferred = deferred if initially is None else initially
-        return AlterConstraint(name, deferrable or deferred, deferred)
+        marked = self._with_attributes(ForeignKeyConstraint(QualifiedName("")), "foreign")
+        assert isinstance(marked, ForeignKeyConstraint), marked
+        if marked.not_valid:
+            raise self._cannot_mark("foreign", "NOT VALID")
+        return AlterConstraint(name, marked.deferrable, marked.initially_deferred)
 
     def _alter_column_set(self, name: str) -> AlterTableAction:
         kind = self.kinds[self.pos]

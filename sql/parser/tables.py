@@ -580,7 +580,9 @@ class TableParser(SessionParser):
                 deferrable = may if may is not None else deferrable
                 deferred = initially if initially is not None else deferred
                 if deferred and deferrable is False:
-                    raise self.error_at("conflicting constraint properties", at)
+                    raise self.error_at(
+                        "constraint declared INITIALLY DEFERRED must be DEFERRABLE", at
+                    )
                 if isinstance(constraint, CheckConstraint):
                     raise self._cannot_mark(kind, "DEFERRABLE")
             elif word == "not":

@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
 from sql.catalog.keys import key_positions
+from sql.catalog.partitioned_indexes import family_of
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Domain
 from sql.executor.foreign_keys import ForeignKeyWork
-from sql.executor.hierarchy_changes import HierarchyChange, RowOrigin, move_for_cascade
+from sql.executor.hierarchy_changes import HierarchyChange, RowOrigin
 from sql.executor.instead import InsteadNode
 from sql.executor.modify import (
     ChangeNode,
@@ -28,6 +29,7 @@ from sql.executor.modify import (
     ModifyNode,
     UpdateNode,
 )
+from sql.executor.partition_cascade import PartitionCascade
 from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.scan import EmptyNode, TableScanNode
 from sql.executor.target import TargetCode
@@ -55,13 +57,12 @@ from sql.planner.written_members import MemberCodes, changed_columns, row_faults
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
+    from sql.executor.foreign_keys import CascadeTarget
     from sql.executor.join import LoopCode
     from sql.executor.merge import MergeNode
     from sql.executor.node import PlanNode
     from sql.executor.routing import Router
     from sql.executor.store import LockStrength
-    from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
 
 
 class TargetCodes:
@@ -72,7 +73,7 @@ class TargetCodes:
         self._is_update = is_update
         self._routers = Routers(catalog)
         self._known: dict[int, TargetCode] = {}
-        self._cascaded: dict[tuple[int, int], TargetCode] = {}
+        self._cascaded: dict[int, CascadeTarget] = {}
 
     def of(self, target: b.TargetTable) -> TargetCode:
         """Return the code of a bound target."""
@@ -88,28 +89,25 @@ class TargetCodes:
         compile_member = partial(self._compiled, is_routed=True)
         return MemberCodes(named, self._catalog, self._routers, compile_member)
 
-    def of_table(self, table: Table, root: Table | None = None) -> TargetCode:
-        """Return the code of a table that a cascade writes; rows may move within ``root``."""
-        root, catalog = root or table, self._catalog
-        known = self._cascaded.get((table.id, root.id))
+    def of_table(self, table: Table) -> CascadeTarget:
+        """Return the code of a table that a cascade writes."""
+        known, catalog = self._cascaded.get(table.id), self._catalog
         if known is None:
             # Not the statement's own: that of a DELETE verifies nothing.
             target = bind_target(table, catalog, table.owner)
-            known = self._cascaded[table.id, root.id] = replace(
+            family = list(family_of(catalog.snapshot, table))
+            known = own = replace(
                 self._compiled(target, row_faults(target, catalog), is_update=True),
-                has_routines=_has_routines(table, catalog),
+                has_routines=any(_has_routines(each, catalog) for each in family),
                 with_generated=partial(changed_columns, target),
-                move=None if root.id == table.id else partial(self._move, table, root),
             )
+            if table.partitioning is not None:
+                members = self.members(target)
+                goal = RoutedInsertNode((), EmptyNode(()), own, None, None, members=members)
+                has_triggers = any(each.triggers for each in family)
+                known = PartitionCascade(goal, own.has_routines or has_triggers)
+            self._cascaded[table.id] = known
         return known
-
-    async def _move(
-        self, table: Table, root: Table, olds: list[Row], news: list[Row], context: ExecutionContext
-    ) -> None:
-        named = bind_target(root, self._catalog)
-        target = replace(self._compiled(named, row_faults(named, self._catalog)), triggers=None)
-        goal = RoutedInsertNode((), EmptyNode(()), target, None, None, members=self.members(named))
-        await move_for_cascade(goal, table.id, olds, news, context)
 
     def _compiled(
         self,

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Relation, Sequence, Table, View
 from sql.catalog.extensions import Extension
+from sql.catalog.partitioned_indexes import family_of
 from sql.catalog.routines import ProceduralLanguage, Routine
 from sql.catalog.system_oids import MADE_UP_OID_MIN
 from sql.types.catalog import ROW_ARRAY_OFFSET
@@ -115,7 +116,7 @@ class RowsByRelation:
         return len(entry.others) == len(others) and all(map(is_, entry.others, others))
 
     def _make(self, view: CatalogView, subject: Descriptor | None) -> _Entry:
-        target_ids = () if subject is None else _targets(subject)
+        target_ids = () if subject is None else _targets(view, subject)
         targets = tuple(map(view.snapshot.get, target_ids))
         rows = self._produce(view.part(subject))
         return _Entry(subject, target_ids, targets, self._others(view, subject), rows)
@@ -130,7 +131,7 @@ class RowsByRelation:
         return view.roles if subject.acl or any(column.acl for column in columns) else ()
 
 
-def _targets(subject: Descriptor) -> tuple[int, ...]:
+def _targets(view: CatalogView, subject: Descriptor) -> tuple[int, ...]:
     """Return the objects whose descriptors tell something about a subject."""
     if isinstance(subject, Sequence):
         return () if subject.owned_by is None else (subject.owned_by[0],)
@@ -140,6 +141,9 @@ def _targets(subject: Descriptor) -> tuple[int, ...]:
     found = [] if stored is None else [on for on, _ in stored.depends_on]
     if isinstance(subject, Table):
         found += [key.referenced_table_id for key in subject.foreign_keys]
+        # An index is valid by its parts, and a part shows the constraint of the whole.
+        found += subject.parent_ids if subject.is_partition else ()
+        found += [each.id for each in family_of(view.snapshot, subject)][1:]
     return tuple(dict.fromkeys(found))
 
 
