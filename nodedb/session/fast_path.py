@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.execution import as_of
 from nodedb.session.fast_path_base import FastBegin, FastCommit, FastRollback, FastStatement
+from nodedb.session.fast_path_partition_writes import PartitionWrite
 from nodedb.session.fast_path_partitions import FastPartitionRead, RoutedPartitionRead
 from nodedb.session.fast_path_routed import RoutedChange, RoutedInsert, RoutedRead
 from nodedb.session.fast_path_rows import FastChange, FastInsert, FastPoint, FastRead
@@ -65,6 +66,9 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     if route is not None and plan.is_read_only and plan.checked_privileges:
         read = RoutedPartitionRead if node.transactions.has_lives else FastPartitionRead
         return read(session, prepared, plan, route.sample)
+    if route is not None and plan.checked_privileges:
+        kind = _POINT_CLASSES[route.sample.kind][node.transactions.has_lives]
+        return PartitionWrite(session, prepared, plan, kind)
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
     if point.kind == "get" and not plan.is_point_read:

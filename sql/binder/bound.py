@@ -765,6 +765,8 @@ class TargetTable:
     written: set[int] = field(default_factory=set)
     origin: OutputColumn | None = None
     """Where partitions or heirs are written too: ``tableoid`` of the row that is written."""
+    shown: Table | None = None
+    """Of a partition that is written for its ancestor: that one, whose columns ``written`` are."""
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:

@@ -9,6 +9,7 @@ Of triggers it may fire BEFORE ROW ones only, and gives up where these do more t
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from itertools import count
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
@@ -84,7 +85,7 @@ def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
     plan = bound.plan
     if type(plan) is not b.ProjectPlan:
         return None
-    scan, conditions = _filtered(plan.input)
+    scan, conditions = filtered(plan.input)
     if type(scan) is not b.HierarchyScan or not scan.hierarchy.members or has_subquery(plan):
         return None
     find = partition_finder(scan, conditions, catalog)
@@ -126,11 +127,12 @@ def _awaits(node: Any) -> bool:
 
 
 def _single_table(plan: Any) -> tuple[b.TableScan, list[Any]] | None:
-    source, conditions = _filtered(plan)
+    source, conditions = filtered(plan)
     return (source, conditions) if isinstance(source, b.TableScan) else None
 
 
-def _filtered(plan: Any) -> tuple[Any, list[Any]]:
+def filtered(plan: Any) -> tuple[Any, list[Any]]:
+    """Return what is below filters, and their conditions."""
     conditions: list[Any] = []
     while isinstance(plan, b.FilterPlan):
         conditions += conjuncts(plan.condition)
@@ -271,15 +273,18 @@ def _row_maker(
     """Compile assignment, triggers and verification; an INSERT has no ``layout`` of an old row."""
     faults = row_faults(target, catalog)
     router = Routers(catalog).of(target.table, faults) if target.table.is_partition else None
-    verify = verify_function(target, faults, router, is_update=bool(layout))
+    is_routed = target.shown is not None
+    verify = verify_function(target, faults, None if is_routed else router, is_update=bool(layout))
     writer = Writer(None, columns=positions(layout, "row"))
     display = writer.emit_tuple(expressions)
     triggers = plan_triggers(target.table, catalog, None if router is None else router.fits)
     operation = "UPDATE" if layout else "INSERT"
     if triggers is not None and (codes := triggers.of("BEFORE", "ROW", operation, changed)):
         display = f"{writer.constant(_firing(target.table, codes))}(row, {display}, context)"
+    if is_routed and router is not None:
+        display = f"{writer.constant(partial(_within, router.fits))}({display})"
     trivial = (
-        router is None
+        (router is None or is_routed)
         and not target.generated
         and not target.checks
         and not any(c.not_null and not c.dropped and not c.hidden for c in target.table.columns)
@@ -289,6 +294,13 @@ def _row_maker(
     else:
         writer.line(f"return {writer.constant(verify.call)}({display}, context)")
     return seal(writer, "make_row(row, context)")
+
+
+def _within(fits: Callable[[Row], bool], row: Row) -> Row:
+    """Give up on a row that is of another partition: it takes operators to move or refuse it."""
+    if not fits(row):
+        raise TakesLong
+    return row
 
 
 def _firing(table: Table, codes: Sequence[TriggerCode]) -> Callable[..., Row]:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from sql.binder import bound as b
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
+    from sql.catalog.hierarchy import Hierarchy
     from sql.planner.given_values import Given
     from sql.types.base import Datum
 
@@ -30,14 +31,21 @@ def partition_finder(
     for found in sargables(conditions, set(names)):
         if found.comparison == "=" and (value := given_value(found.values[0])) is not None:
             fixed[names[found.column]] = value
+    return finder_by_values(scan.hierarchy, fixed, catalog)
+
+
+def finder_by_values(
+    hierarchy: Hierarchy, fixed: dict[str, Given], catalog: Catalog
+) -> Finder | None:
+    """Return the same for a row that has these values in some columns."""
     finders: dict[int, Finder] = {}
-    for table in scan.hierarchy.tables.values():
+    for table in hierarchy.tables.values():
         if table.partitioning is not None:
             finder = _finder_in(table, fixed, catalog)
             if finder is None:
                 return None
             finders[table.id] = finder
-    first = finders.get(scan.table.id)
+    first = finders.get(hierarchy.root.id)
     if first is None or len(finders) == 1:
         return first
 

@@ -10,7 +10,8 @@ from msgspec.structs import replace
 from sql.catalog.descriptor import Index, IndexKey
 from sql.executor.routing import Conversion, Division, Router, conversion
 from sql.executor.triggers import picker
-from sql.functions.partition_bounds import bounds_of
+from sql.functions.partition_bounds import Bounds, bounds_of
+from sql.functions.partition_constraints import partition_ancestors
 from sql.planner.tables import table_access
 
 if TYPE_CHECKING:
@@ -36,6 +37,12 @@ class Routers:
         if table.partitioning is None:
             return None
         keys, find = table.partitioning.keys, bounds_of(self._catalog, table).find
+        pending = table.partitioning.detaching
+        line = (layout, *partition_ancestors(self._catalog, layout)) if pending else ()
+        if pending and any(each.id == pending.table_id for each in line):
+            # No row is routed there any more, but its bound holds until it is detached.
+            alone = replace(table.partitioning, partitions=(pending,), detaching=None)
+            find = Bounds(self._catalog, replace(table, partitioning=alone)).find
         if all(key.expression is None for key in keys):
             names = [table.columns[key.position].name for key in keys]
             return Division(table, picker([layout.column_by_name[n].position for n in names]), find)

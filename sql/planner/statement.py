@@ -13,6 +13,7 @@ from sql.planner.effects import CallRules
 from sql.planner.physical import PhysicalPlan
 from sql.planner.plan import Planner
 from sql.planner.point import point_plan, point_route
+from sql.planner.point_writes import write_route
 from sql.planner.pruning import PRUNING
 from sql.planner.rules import HANDLERS
 from sql.planner.semijoin import apply_semi_joins
@@ -44,6 +45,8 @@ def plan_statement(
         plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
         if point is None and planner.hierarchies and not planner.avoids(PRUNING):
             plan.route = point_route(bound, catalog)
+        if point is None and bound.kind != "select" and not planner.avoids(PRUNING):
+            plan.route = write_route(bound, catalog)
         if point is None and may_gain(bound, planner, root):
             other = ColumnarPlanner(catalog, HANDLERS, apply_semi_joins, values, avoided)
             root = _plan_root(other, bound)

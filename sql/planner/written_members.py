@@ -67,8 +67,8 @@ class MemberCodes:
 
     def _compiled(self, table: Table) -> MemberCode:
         named, catalog = self._named.table, self._catalog
-        bound = bind_target(table, catalog)
-        target = self._compile(bound, member_faults(self._named, table, catalog))
+        bound = bind_member(self._named, table, catalog)
+        target = self._compile(bound, row_faults(bound, catalog))
         if target.triggers is not None:
             target = replace(target, triggers=target.triggers.for_each_row())
         return MemberCode(
@@ -82,15 +82,15 @@ class MemberCodes:
 
 
 def row_faults(target: b.TargetTable, catalog: Catalog) -> RowFaults:
-    """Return what words the errors about the rows of a table that a statement names."""
+    """Return what words the errors about rows: a member's are shown as the named table's are."""
     table = target.table
-    return RowFaults(table, catalog.schema_name(table.schema_id), target.written)
+    shown = None if target.shown is None else (target.shown, conversion(table, target.shown))
+    return RowFaults(table, catalog.schema_name(table.schema_id), target.written, shown)
 
 
-def member_faults(named: b.TargetTable, table: Table, catalog: Catalog) -> RowFaults:
-    """Return the same for a member: its rows are shown as, and as far as, the named table's are."""
-    shown = named.table, conversion(table, named.table)
-    return RowFaults(table, catalog.schema_name(table.schema_id), named.written, shown)
+def bind_member(named: b.TargetTable, table: Table, catalog: Catalog) -> b.TargetTable:
+    """Bind what is a member's own."""
+    return replace(bind_target(table, catalog), written=named.written, shown=named.table)
 
 
 def changed_columns(target: b.TargetTable, assignments: Collection[int]) -> frozenset[int]:
