@@ -30,7 +30,7 @@ from nodedb.catalog.ddl.parents import set_parent
 from nodedb.catalog.ddl.partition_keys import refuse_altering_derived, spread_keys
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row
-from nodedb.catalog.ddl.triggers import set_firing
+from nodedb.catalog.ddl.triggers import set_firing, set_firing_below
 from nodedb.catalog.ddl.view import alter_view
 from sql.ast.ddl import (
     AddColumn,
@@ -282,6 +282,8 @@ class _Alteration:
                 await drop_constraint(family, action)
             case SetFiring():
                 editor.table = set_firing(self.env, editor.table, action)
+                if not family.only:
+                    await set_firing_below(self.env, editor.table, action)
             case AlterColumnType():
                 await alter_columns.set_type(family, action)
             case AlterColumnDefault():

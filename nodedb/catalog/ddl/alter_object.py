@@ -29,6 +29,7 @@ from nodedb.catalog.ddl.objects import (
     require_owner,
 )
 from nodedb.catalog.ddl.owner import change_owner
+from nodedb.catalog.ddl.partition_triggers import rename_copies, replaced_trigger
 from nodedb.catalog.ddl.routine_names import shown_types
 from sql.ast.ddl import AlterOwner, Comment, Rename, SetSchema
 from sql.ast.query import QualifiedName
@@ -38,6 +39,7 @@ from sql.catalog.collations import Collation
 from sql.catalog.descriptor import AnyDescriptor, Table, View
 from sql.catalog.routines import EventTrigger, Routine, UserOperator
 from sql.catalog.text_search import TextSearchObject
+from sql.catalog.triggers import Trigger
 from sql.catalog.user_types import Composite, Domain
 from sql.errors import (
     DuplicateFunction,
@@ -125,6 +127,19 @@ def _commented(env: DdlEnvironment, found: AnyDescriptor, statement: Comment) ->
     return replace(found, checks=tuple(checks))
 
 
+async def _rename_below(env: DdlEnvironment, table: Table, name: str, renamed: Trigger) -> None:
+    if renamed.parent_id:
+        parent = env.overlay.snapshot.table(table.parent_ids[0])
+        assert parent is not None, table.name
+        raise FeatureNotSupported(
+            f'cannot rename trigger "{name}" on table "{table.name}"',
+            hint=f'Rename the trigger on the partitioned table "{parent.name}" instead.',
+        )
+    if renamed.name != name:
+        replaced_trigger(table, renamed.name, or_replace=False)
+    await rename_copies(env, table, renamed)
+
+
 async def _alter_part(env: DdlEnvironment, statement: Rename | Comment) -> None:
     kind, name = statement.kind, statement.name.name
     holder = find_holder(env, statement.detail)
@@ -141,6 +156,8 @@ async def _alter_part(env: DdlEnvironment, statement: Rename | Comment) -> None:
         require_owner(env, relation)
         await env.lock_table(relation.id, "access exclusive")
         new = replace(old, name=statement.new_name)
+        if isinstance(new, Trigger) and isinstance(relation, Table):
+            await _rename_below(env, relation, name, new)
         rivals = others if kind == "trigger" else (old, *others)
         if any(part.name == new.name for part in rivals) or is_view_rule(relation, kind, new.name):
             raise DuplicateObject(

@@ -22,6 +22,7 @@ from nodedb.catalog.ddl.partition_entries import NewBound
 from nodedb.catalog.ddl.partition_keys import partition_detaching
 from nodedb.catalog.ddl.partition_links import current, leave_parent, lock_default
 from nodedb.catalog.ddl.partition_rows import NEW_PARTITION, is_implied, require_rows
+from nodedb.catalog.ddl.partition_triggers import disown_triggers
 from nodedb.catalog.ddl.partitions import join_parent, require_same_lifetime
 from sql.ast.ddl import CheckConstraint
 from sql.ast.partitions import AttachPartition, DetachPartition
@@ -167,6 +168,7 @@ async def detach_partition(env: DdlEnvironment, statement: DetachPartition) -> N
     await _lock_all(env, table, "access exclusive")
     if not is_pending:
         await partition_detaching(env, table.id)
+    await disown_triggers(env, table.id)
     leave_parent(env, parent.id, table.id)
     table = current(env, table.id)
     editor = TableEditor(env, table, table)

@@ -19,6 +19,7 @@ from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
 from nodedb.catalog.ddl.inheritance import require_parents_columns, unlink_heir
 from nodedb.catalog.ddl.objects import describe, programs_of, qualified, required_by, shown_name
 from nodedb.catalog.ddl.partition_links import leave_parent, lock_for_drop
+from nodedb.catalog.ddl.partition_triggers import copies_of
 from nodedb.catalog.ddl.parts import without_parts
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.ddl.routine_names import shown_types
@@ -85,7 +86,15 @@ def dependents(snapshot: CatalogSnapshot, address: ObjectAddress) -> list[Depend
             return list(_of_column(snapshot, address))
         case "constraint" | "index":
             return [*_of_key(snapshot, address), *_parts_in_partitions(snapshot, address)]
-        case "default" | "trigger" | "rule" | "statistics":
+        case "trigger":
+            table = snapshot.table(address.id)
+            return [
+                Dependent(
+                    ObjectAddress("trigger", below.id, copy.id), automatic=True, order=copy.id
+                )
+                for below, copy in (copies_of(snapshot, table, address.part) if table else ())
+            ]
+        case "default" | "rule" | "statistics":
             return []
 
 

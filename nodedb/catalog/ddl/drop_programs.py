@@ -25,8 +25,9 @@ from nodedb.catalog.ddl.objects import describe, is_built_in, require_owner, req
 from nodedb.catalog.ddl.routine_names import shown_types, written_name, written_type
 from sql.ast.drops import DropDetail
 from sql.catalog.base import TypeDescriptor
-from sql.catalog.descriptor import Schema
+from sql.catalog.descriptor import Schema, Table
 from sql.catalog.routines import Routine
+from sql.catalog.triggers import Trigger
 from sql.catalog.user_types import Multirange
 from sql.errors import (
     InvalidSchemaName,
@@ -88,6 +89,11 @@ def _part(env: DdlEnvironment, kind: str, name: str, holder: BindableRelation) -
         raise required_by(f"rule {name} on {view}", view)
     relation, part = find_part(holder, kind, name)
     require_owner(env, relation, "relation")
+    if isinstance(part, Trigger) and isinstance(relation, Table) and part.parent_id:
+        parent = env.overlay.snapshot.table(relation.parent_ids[0])
+        assert parent is not None, relation.name
+        shown = f"trigger {name} on"
+        raise required_by(f"{shown} {describe(env, relation)}", f"{shown} {describe(env, parent)}")
     return ObjectAddress("rule" if kind == "rule" else "trigger", relation.id, part.id)
 
 

@@ -17,6 +17,7 @@ from nodedb.catalog.ddl.partition_entries import NewBound
 from nodedb.catalog.ddl.partition_keys import partition_attached
 from nodedb.catalog.ddl.partition_links import current, lock_default
 from nodedb.catalog.ddl.partition_rows import DEFAULT_PARTITION, require_rows
+from nodedb.catalog.ddl.partition_triggers import inherit_triggers
 from sql.ast.ddl import ColumnDefinition
 from sql.ast.query import Not
 from sql.catalog.descriptor import is_plain_table
@@ -138,6 +139,7 @@ async def join_parent(
         await lock_default(env, parent)
         taken = conjunction(bound_terms(env.catalog, parent, entry))
         await require_rows(env, current(env, default_id), Not(taken), DEFAULT_PARTITION)
+    await inherit_triggers(env, parent, entry.table_id)
     entries = (*parent.partitioning.partitions, entry)
     env.overlay.put(replace(parent, partitioning=replace(parent.partitioning, partitions=entries)))
     await partition_attached(env, entry.table_id, is_new=is_new)

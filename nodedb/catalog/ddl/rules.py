@@ -44,6 +44,7 @@ from sql.errors import (
     InvalidColumnReference,
     InvalidObjectDefinition,
     ObjectNotInPrerequisiteState,
+    WrongObjectType,
 )
 from sql.functions.builtin import REGISTRY
 from sql.types.base import NO_TYPMOD
@@ -254,6 +255,9 @@ async def _define_view(env: DdlEnvironment, statement: CreateRule, relation: Tab
 
 async def _check_convertible(env: DdlEnvironment, table: Table) -> None:
     refused = f'could not convert table "{table.name}" to a view because it'
+    if table.partitioning is not None or table.is_partition:
+        kind = "partition" if table.partitioning is None else "partitioned table"
+        raise WrongObjectType(f'cannot convert {kind} "{table.name}" to a view')
     env.require_unused(table, "CREATE RULE")
     no_row = Check(id=0, name="", expression=BooleanLiteral(value=False))
     try:
@@ -267,6 +271,9 @@ async def _check_convertible(env: DdlEnvironment, table: Table) -> None:
         )
     if table.indexes or table.primary_name:
         raise ObjectNotInPrerequisiteState(f"{refused} has indexes")
+    if table.heir_ids or table.parent_ids:
+        kind = "child" if table.heir_ids else "parent"
+        raise ObjectNotInPrerequisiteState(f"{refused} has {kind} tables")
     if any(column.sequence_id for column in table.columns):
         raise ObjectNotInPrerequisiteState(f"{refused} owns a sequence")
 

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from nodedb.catalog.ddl.analyzed import analyzed
 from nodedb.catalog.ddl.objects import find_any, kinds_of, system_catalog, undefined
+from nodedb.catalog.ddl.partition_triggers import hand_down, replaced_trigger, set_firing_of_copies
 from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
 from nodedb.catalog.ddl.routine_names import find_function, require_execute, written_name
 from sql.ast.query import ColumnRef, Star
@@ -104,6 +105,8 @@ async def create_trigger(env: DdlEnvironment, statement: CreateTrigger) -> None:
         comment="" if old is None else old.comment,
     )
     env.overlay.put(replace(relation, triggers=with_part(relation.triggers, trigger)))
+    if isinstance(relation, Table):
+        await hand_down(env, relation, trigger, or_replace=statement.or_replace)
 
 
 def _check_relation(statement: CreateTrigger, relation: Table | View) -> None:
@@ -112,6 +115,12 @@ def _check_relation(statement: CreateTrigger, relation: Table | View) -> None:
         if is_instead:
             raise WrongObjectType(
                 f'"{relation.name}" is a table', detail="Tables cannot have INSTEAD OF triggers."
+            )
+        if relation.partitioning is not None and statement.for_each_row and statement.transitions:
+            raise FeatureNotSupported(
+                f'"{relation.name}" is a partitioned table',
+                detail="ROW triggers with transition tables are not supported on partitioned "
+                "tables.",
             )
     elif statement.for_each_row and not is_instead:
         raise _is_view(relation, "Views cannot have row-level BEFORE or AFTER triggers.")
@@ -166,6 +175,11 @@ def _check_transition(
         )
     if isinstance(relation, View):
         raise _is_view(relation, "Triggers on views cannot have transition tables.")
+    if statement.for_each_row and relation.parent_ids:
+        kind = "partitions" if relation.is_partition else "inheritance children"
+        raise FeatureNotSupported(
+            f"ROW triggers with transition tables are not supported on {kind}"
+        )
     if statement.timing != "after":
         raise InvalidObjectDefinition(
             "transition table name can only be specified for an AFTER trigger"
@@ -231,11 +245,9 @@ def _function_id(env: DdlEnvironment, name: QualifiedName) -> int:
 def _replaced(statement: CreateTrigger, relation: Table | View) -> Trigger | None:
     """Return the trigger that OR REPLACE means; DuplicateObject (42710) for a name in use."""
     named = f'"{statement.name}" for relation "{relation.name}"'
-    old = next((each for each in relation.triggers if each.name == statement.name), None)
-    if old is not None and not statement.or_replace:
-        raise DuplicateObject(f"trigger {named} already exists")
-    if old is not None and old.constraint_id:
-        raise DuplicateObject(f"trigger {named} is a constraint trigger")
+    old = replaced_trigger(as_table(relation), statement.name, or_replace=statement.or_replace)
+    if old is not None and old.parent_id:
+        raise DuplicateObject(f"trigger {named} is an internal or a child trigger")
     if statement.is_constraint and statement.name in constraint_names(as_table(relation)):
         raise DuplicateObject(f"constraint {named} already exists")
     return old
@@ -266,6 +278,13 @@ def set_firing(env: DdlEnvironment, table: Table, action: SetFiring) -> Table:
             f'permission denied: "RI_ConstraintTrigger_{min(keys)}" is a system trigger'
         )
     return replace(table, disabled_keys=tuple(sorted(keys)) if action.firing == "D" else ())
+
+
+async def set_firing_below(env: DdlEnvironment, table: Table, action: SetFiring) -> None:
+    """Do the same to the copies that partitions have of the triggers."""
+    for trigger in table.triggers if action.kind == "trigger" else ():
+        if action.group or trigger.name == action.name:
+            await set_firing_of_copies(env, table, trigger)
 
 
 def _with_firing(parts: tuple[PartT, ...], action: SetFiring, owner: str) -> tuple[PartT, ...]:

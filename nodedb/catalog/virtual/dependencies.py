@@ -209,6 +209,9 @@ def _triggers(snapshot: CatalogSnapshot, relation: Table | View) -> Edges:
             "n",
             (*_columns_in(relation, each.condition), *tree_references(snapshot, each.condition)),
         )
+        if each.parent_id:
+            yield trigger, "P", [Reference(PG_TRIGGER, each.parent_id)]
+            yield trigger, "S", [Reference(PG_CLASS, relation.id)]
         if each.constraint_id:
             constraint = Reference(PG_CONSTRAINT, each.constraint_id)
             yield constraint, "i", [trigger]

@@ -53,7 +53,7 @@ def _trigger(relation: Table | View, trigger: Trigger) -> Record:
     return {
         "oid": trigger.id,
         "tgrelid": relation.id,
-        "tgparentid": 0,
+        "tgparentid": trigger.parent_id,
         "tgname": trigger.name,
         "tgfoid": trigger.function_id,
         "tgtype": trigger.type_bits,
