@@ -4,7 +4,8 @@ Both servers get the same generated documents, whose words are as unevenly frequ
 Each index is built, measured and dropped in turn, so that no query has another to choose. Its
 queries ask for a rare term, which one document in some thousands has, and a common one, which one
 in ten or twenty has. The figures are the client's time and the servers' own CPU time per execution;
-PostgreSQL's backend may not use others.
+PostgreSQL's backend may not use others. "first" is the ratio of the first executions, which
+plan the statement and find nothing kept of its tokens.
 
 A line is marked where the answers differ, or where it takes over ``RATIO_MAX`` times PostgreSQL's
 time. Only the former makes the exit code 1.
@@ -33,6 +34,7 @@ from bench.servers import Server, nodedb, postgresql
 from bench.side_by_side import ROOT
 
 RATIO_MAX: Final = 3.0
+RUNS_MIN: Final = 5
 SEED: Final = 23
 WORDS: Final = 30_000
 TITLE_WORDS: Final = 3
@@ -151,6 +153,7 @@ class Run(NamedTuple):
     ms: float
     cpu_ms: float
     rows: list[Any]
+    first_ms: float
 
 
 def vocabulary() -> list[str]:
@@ -194,18 +197,19 @@ def run_once(side: Side, statement: Any) -> Run:
     cursor = side.connection.execute(statement, prepare=False)
     rows = cursor.fetchall() if cursor.description else []
     seconds = time.perf_counter() - started
-    return Run(seconds * 1e3, (cpu_ns(side.process_id) - before_ns) / 1e6, rows)
+    return Run(seconds * 1e3, (cpu_ns(side.process_id) - before_ns) / 1e6, rows, seconds * 1e3)
 
 
 def measure(side: Side, query: str, seconds: float) -> Run:
-    """Return the median time and the mean CPU time of a query; its first run does not count."""
-    rows = run_once(side, query).rows
+    """Return the median time and the mean CPU time of a query; its first run stands apart."""
+    first = run_once(side, query)
     runs: list[Run] = []
     until = time.perf_counter() + seconds
-    while not runs or time.perf_counter() < until:
+    while len(runs) < RUNS_MIN or time.perf_counter() < until:
         runs.append(run_once(side, query))
-    return Run(
-        statistics.median(run.ms for run in runs), statistics.mean(run.cpu_ms for run in runs), rows
+    return first._replace(
+        ms=statistics.median(run.ms for run in runs),
+        cpu_ms=statistics.mean(run.cpu_ms for run in runs),
     )
 
 
@@ -214,7 +218,8 @@ def show(name: str, ours: Run, theirs: Run, note: str) -> None:
     print(
         f"  {name:18} {ours.ms:10.2f} {theirs.ms:9.2f} {ours.ms / theirs.ms:6.1f}"
         f" {ours.cpu_ms:10.2f} {theirs.cpu_ms:9.2f}"
-        f" {ours.cpu_ms / max(theirs.cpu_ms, 0.001):6.1f}  {note}",
+        f" {ours.cpu_ms / max(theirs.cpu_ms, 0.001):6.1f}"
+        f" {ours.first_ms / theirs.first_ms:6.1f}  {note}",
         flush=True,
     )
 
@@ -285,7 +290,7 @@ def main() -> int:
             fill(side, lines)
         print(
             f"{arguments.rows:<10} documents {'nodedb ms':>10} {'PG ms':>9} {'ratio':>6}"
-            f" {'CPU ms':>10} {'PG CPU':>9} {'ratio':>6}"
+            f" {'CPU ms':>10} {'PG CPU':>9} {'ratio':>6} {'first':>6}"
         )
         differing = sum(
             compare(sides, subject, words, arguments.seconds)

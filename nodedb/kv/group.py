@@ -412,6 +412,8 @@ class DataGroup:
         is_fresh = not self.has_keys(first, last)
         if self.kept.ranges:
             self.kept.forget_written(map(_write_key, writes))
+        if self.kept.postings.indexes:
+            self.kept.postings.forget_written(map(_write_key, writes))
         if self.changes.logs:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
@@ -427,6 +429,8 @@ class DataGroup:
     def _apply_writes(self, timestamp: int, writes: list[Write]) -> int:
         if self.kept.ranges:
             self.kept.forget_written(map(_write_key, writes))
+        if self.kept.postings.indexes:
+            self.kept.postings.forget_written(map(_write_key, writes))
         if self.changes.logs:
             self.changes.note(timestamp, writes)
         if self.notes is not None:

@@ -16,6 +16,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.kv.disposal import emptying
+from nodedb.kv.kept_postings import KeptPostings
 from nodedb.kv.keys import PREFIX
 from sql.executor.node import row_bytes
 
@@ -33,6 +34,11 @@ _KINDS_MAX: Final = 8
 _IDLE_LOOKS: Final = 16
 """The node looks every second at first, later once a minute."""
 _PREFIX_BYTES: Final = PREFIX.size
+
+
+def kept_bytes_max(memory: NodeMemory) -> int:
+    """Return how much a node may keep."""
+    return min(KEPT_BYTES_MAX, memory.limit_bytes // KEPT_SHARE)
 
 
 class KeptBatch(NamedTuple):
@@ -77,6 +83,9 @@ class KeptRows:
     def __init__(self) -> None:
         self.ranges: dict[bytes, dict[object, KeptScan]] = {}
         self.byte_count = 0
+        self.postings = KeptPostings()
+        """As much again may be kept of inverted indexes."""
+        self._searches_at_looks = deque([0], maxlen=_IDLE_LOOKS)
         self.run_later: Callable[[Iterator[None]], object] = list
         """Is given the steps in which many forgotten rows are freed."""
         self._bytes_max = 0
@@ -89,7 +98,7 @@ class KeptRows:
         ``form`` tells how the rows were made: those of another one do not suit.
         """
         self._uses += 1
-        self._bytes_max = min(KEPT_BYTES_MAX, memory.limit_bytes // KEPT_SHARE)
+        self._bytes_max = kept_bytes_max(memory)
         scans = self.ranges.get(prefix)
         if scans is None:
             if len(self.ranges) >= _RANGES_MAX:
@@ -118,13 +127,13 @@ class KeptRows:
 
     def forget_storage(self, prefix: bytes) -> None:
         """Forget all ranges with a prefix: a table's, or one index's."""
+        self.postings.forget_storage(prefix)
         for found in [each for each in self.ranges if each.startswith(prefix)]:
             self.forget(found)
 
     def clear(self) -> None:
         """Forget everything: somebody needs the memory, or the rows are others."""
-        for prefix in list(self.ranges):
-            self.forget(prefix)
+        self.forget_storage(b"")
 
     def forget_idle(self) -> None:
         """Forget what nobody has begun to read in the time of ``_IDLE_LOOKS`` calls."""
@@ -133,7 +142,10 @@ class KeptRows:
             for prefix, scans in list(self.ranges.items()):
                 if all(scan.last_use <= before for scan in scans.values()):
                     self.forget(prefix)
+            if self._searches_at_looks[0] == self.postings.use_count:
+                self.postings.forget_storage(b"")
         self._uses_at_looks.append(self._uses)
+        self._searches_at_looks.append(self.postings.use_count)
 
     def idle_first(self, release: Callable[[], None]) -> Callable[[], None]:
         """Return what gives back memory that nobody uses, rows that nobody reads among it."""

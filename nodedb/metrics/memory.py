@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 
 def collect_memory(transactions: TransactionManager) -> Iterator[Metric]:
     """Yield the families of the node's memory."""
-    memory, kept_bytes = transactions.memory, transactions.group.kept.byte_count
+    memory, kept = transactions.memory, transactions.group.kept
+    kept_bytes = kept.byte_count + kept.postings.byte_count
     yield GaugeMetricFamily(
         "nodedb_memory_limit_bytes", "Memory the process may have", value=memory.limit_bytes
     )

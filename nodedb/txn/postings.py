@@ -15,6 +15,7 @@ from nodedb.txn.token_entries import token_in, token_key
 from sql.indexes.classes import TAG_BYTES
 
 if TYPE_CHECKING:
+    from nodedb.kv.kept_postings import KeptToken
     from nodedb.txn.scan import BufferedScan
     from sql.catalog.tokens import Sifted
 
@@ -38,14 +39,24 @@ class KeyReader(Protocol):
     ) -> BufferedScan:
         """Scan ranges of keys."""
 
+    def kept_token(self, start: bytes, end: bytes) -> KeptToken | None:
+        """Return what earlier searches have kept of a token's range."""
+
+    def keep_pointers(
+        self, token: KeptToken, pointers: list[bytes], following: bytes | None
+    ) -> None:
+        """Add to that."""
+
 
 class Postings:
     """What has been read of some ranges of entries. One token's come in the order of the rows."""
 
-    __slots__ = ("_ranges", "_reader", "_scan", "is_done", "pointers", "read_count")
+    __slots__ = ("_ranges", "_reader", "_scan", "is_done", "members", "pointers", "read_count")
 
     def __init__(self, reader: KeyReader, ranges: list[tuple[bytes, bytes]]) -> None:
         self.pointers: list[bytes] = []
+        self.members: set[bytes] | None = None
+        """All pointers, once somebody has made the set."""
         self.read_count = 0
         self.is_done = False
         self._reader = reader
@@ -67,8 +78,17 @@ class Postings:
         else:
             self.pointers += map(_WITHOUT_HEADER, values)
         self.is_done = scan.is_done
-        self.read_count = len(self.pointers)
-        return self.read_count - count
+        self.read_count += len(self.pointers) - count
+        return len(self.pointers) - count
+
+    @property
+    def is_kept(self) -> bool:
+        """Tell whether later searches get what is read next."""
+        return False
+
+    def take_members(self, members: set[bytes]) -> None:
+        """Remember the set of all pointers."""
+        self.members = members
 
     async def _inhabited(self, ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
         """Leave out ranges without entries: the first key from one on passes over many."""
@@ -82,6 +102,48 @@ class Postings:
             if following < end:
                 found.append((start, end))
         return found
+
+
+class SharedPostings(Postings):
+    """Those of one token, beginning with what earlier searches have kept, and adding to it."""
+
+    __slots__ = ("_kept",)
+
+    def __init__(self, reader: KeyReader, kept: KeptToken, end: bytes) -> None:
+        super().__init__(reader, [(kept.following or end, end)])
+        self._kept = kept
+        self.is_done = kept.following is None
+        self.pointers = kept.pointers if self.is_done else kept.pointers.copy()
+        self.members = kept.members
+
+    @property
+    def is_kept(self) -> bool:
+        """Tell whether later searches get what is read next: not if another one is ahead."""
+        kept = self._kept
+        return kept.is_open and kept.following == self._ranges[0][0]
+
+    async def read_some(self) -> int:
+        """Read on, and keep it."""
+        before = len(self.pointers)
+        work = await super().read_some()
+        assert self._scan is not None
+        place = self._scan.place()
+        if self.is_kept and (self.is_done or place is not None):
+            self._reader.keep_pointers(self._kept, self.pointers[before:], place and place[0])
+        self._ranges = [place or (b"", b"")]
+        return work
+
+    def take_members(self, members: set[bytes]) -> None:
+        """Remember the set of all pointers, for later searches too."""
+        self.members = members
+        if self._kept.following is None:
+            self._kept.members = members
+
+
+def token_postings(reader: KeyReader, start: bytes, end: bytes) -> Postings:
+    """Return the postings of one token's range."""
+    kept = reader.kept_token(start, end)
+    return Postings(reader, [(start, end)]) if kept is None else SharedPostings(reader, kept, end)
 
 
 class SiftedPostings(Postings):

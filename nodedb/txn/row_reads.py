@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from msgspec.msgpack import Ext
 
+from nodedb.kv.kept_rows import kept_bytes_max
 from nodedb.storage.key_codec import prefix_end
 from nodedb.storage.long_values import MARK, HasLongValues, ValueReference, chunks_prefix
 from nodedb.storage.row_codec import decode_stored, encode_stored
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.kv.group import Item
+    from nodedb.kv.kept_postings import KeptToken
     from nodedb.kv.kept_rows import KeptScan
     from sql.executor.store import (
         Cursor,
@@ -180,6 +182,32 @@ class RowReads(RowLocks):
         if self._routed is not None:
             return None
         return self._group.kept.open(prefix, form, self._manager.memory)
+
+    def kept_token(self, start: bytes, end: bytes) -> KeptToken | None:
+        """Return what earlier searches have kept of a token's range, which now counts as read."""
+        transaction, group, memory = self._transaction, self._group, self._manager.memory
+        if self._routed is not None or (
+            transaction.writes
+            and (
+                transaction.is_unsorted(start, self.before_command)
+                or self._has_written_in([(start, end)])
+            )
+        ):
+            return None
+        newest = max(group.last_timestamp, group.amid_timestamp)
+        token = group.kept.postings.open(start, self.timestamp, newest, kept_bytes_max(memory))
+        if token is not None:
+            group.check_range(start, self.timestamp)
+            if self._reads is not None and token.following != start:
+                self._reads.add_range(start, token.following or end)
+        return token
+
+    def keep_pointers(
+        self, token: KeptToken, pointers: list[bytes], following: bytes | None
+    ) -> None:
+        """Add to what ``kept_token`` has given, if there is room."""
+        if self._manager.memory.free_bytes > 0:
+            self._group.kept.postings.add(token, pointers, following)
 
     @property
     def is_routed(self) -> bool:

@@ -15,7 +15,14 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.kv.keys import PREFIX, storage_prefix, vshard_of
 from nodedb.storage.long_values import HasLongValues
-from nodedb.txn.postings import FIRST_POINTERS, KeyReader, Postings, SiftedPostings
+from nodedb.txn.postings import (
+    FIRST_POINTERS,
+    KeyReader,
+    Postings,
+    SharedPostings,
+    SiftedPostings,
+    token_postings,
+)
 from nodedb.txn.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
 from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
 from nodedb.txn.token_entries import (
@@ -46,10 +53,18 @@ _LOOKUP_COST: Final = 6
 """Looking one entry up takes as long as reading so many."""
 _FETCH_COST: Final = 16
 """And so does testing a row."""
+_BISECTION_COST: Final = 16
 _USELESS_MAX: Final = 2
 """After so many parts in a row that removed hardly a row, the test of the rows is left to do it."""
 _Ranking = tuple[list[bytes], Counter[bytes]]
 """Pointers by how many parts find them, and these counts."""
+
+
+def _among(rows: set[bytes], ordered: list[bytes]) -> set[bytes]:
+    """Return the rows that are in a list; by bisection where they are few."""
+    if _BISECTION_COST * len(rows) >= len(ordered):
+        return rows.intersection(ordered)
+    return {row for row in rows if ordered[bisect_right(ordered, row) - 1] == row}
 
 
 class SearchedRows(KeyReader, Protocol):
@@ -91,7 +106,8 @@ class TokenSearch:
     ) -> set[bytes] | None:
         """Return the pointers of a query's rows; without ``is_exact`` maybe others too.
 
-        None where that needs all rows, or postings longer than ``most``.
+        None where that needs all rows, or reading more than ``most`` entries of some postings.
+        Nobody may change the set.
         """
         if not is_bounded(query):
             return None
@@ -109,7 +125,7 @@ class TokenSearch:
         if (postings := self._postings_of(query)) is not None:
             while not postings.is_done and postings.read_count <= most:
                 await self._work(await postings.read_some())
-            return await self._as_set(postings.pointers) if postings.is_done else None
+            return await self._members(postings) if postings.is_done else None
         if isinstance(query, Without):
             kept = await self._find(query.kept, most, is_exact=is_exact)
             return kept and await self._without(query, kept)
@@ -129,7 +145,7 @@ class TokenSearch:
         if ranking is None:
             counts: Counter[bytes] = Counter()
             for part in parts:
-                counts.update(await self._find(part, inf, is_exact=True) or ())
+                counts.update(self._as_stored(await self._find(part, inf, is_exact=True) or set()))
                 await self._work(len(counts))
             ranking = self._counts[parts] = sorted(counts, key=counts.__getitem__), counts
         return ranking
@@ -140,6 +156,7 @@ class TokenSearch:
         """Find all rows of so many parts that each row of the answer is in one of them."""
         parts, needed = query.parts, len(query.parts) - query.count + 1
         waiting = [number for number, part in enumerate(parts) if is_bounded(part)]
+        waiting.sort(key=lambda number: self._known_size(parts[number]))
         found: dict[int, set[bytes]] = {}
         budget = most if needed == len(waiting) else min(most, FIRST_POINTERS - 1)
         while len(found) < needed:
@@ -152,9 +169,9 @@ class TokenSearch:
                     if len(found) == needed:
                         break
             waiting = [number for number in waiting if number not in found]
-            waiting.sort(key=lambda number: self._progress(parts[number]), reverse=True)
             if len(found) < needed and budget >= most:
                 return None
+            waiting.sort(key=lambda number: self._progress(parts[number]), reverse=True)
             budget = min(most, budget * 4)
         rest = [parts[number] for number in waiting] + [p for p in parts if not is_bounded(p)]
         if needed == 1:
@@ -163,14 +180,21 @@ class TokenSearch:
             return set().union(*found.values())
         counts: Counter[bytes] = Counter()
         for pointers in found.values():
-            counts.update(pointers)
+            counts.update(self._as_stored(pointers))
             await self._work(len(pointers))
         return await self._keep_counted(query.count, rest, counts, set(counts), is_exact=is_exact)
+
+    def _known_size(self, query: TokenQuery) -> int:
+        """Return how many rows a part is known to find at least."""
+        postings = self._postings_of(query) if isinstance(query, bytes) else None
+        return 0 if postings is None else len(postings.pointers)
 
     def _progress(self, query: TokenQuery) -> bytes:
         """Return how far among the rows a part has come: the farther, the rarer it is."""
         postings = self._postings.get(query) if isinstance(query, bytes) else None
-        return postings.pointers[-1] if postings and postings.pointers else b""
+        if postings is None or not postings.pointers:
+            return b""
+        return postings.pointers[-1]
 
     async def _keep(self, query: TokenQuery, rows: set[bytes], *, is_exact: bool) -> set[bytes]:
         """Return those of some rows that a query finds."""
@@ -241,10 +265,22 @@ class TokenSearch:
                 del left[: bisect_right(left, pointers[-1])]
             passed, count = before - len(left), min(len(pointers), BATCH_ROWS)
             if not left or (pointers and min(passed, len(left)) * _LOOKUP_COST < count):
-                return rows.intersection(pointers) | await self._look_up(token, left)
+                found = _among(rows, pointers) | await self._look_up(token, left)
+                if len(left) >= FIRST_POINTERS:
+                    await self._read_ahead(postings, _LOOKUP_COST * len(left))
+                return found
             await self._work(await postings.read_some())
-        await self._work(len(pointers))
-        return rows.intersection(pointers)
+        if postings.members is None and not isinstance(postings, SharedPostings):
+            await self._work(len(pointers))
+            return _among(rows, pointers)
+        await self._work(min(len(rows), len(pointers)))
+        return rows & await self._members(postings)
+
+    async def _read_ahead(self, postings: Postings, spent: int) -> None:
+        """Read as much for later searches as this one has spent: at last they look nothing up."""
+        enough = postings.read_count + spent
+        while postings.is_kept and not postings.is_done and postings.read_count < enough:
+            await self._work(await postings.read_some())
 
     async def _look_up(self, token: bytes, pointers: list[bytes]) -> set[bytes]:
         head, found = token_range(self._storage, token)[0], set[bytes]()
@@ -267,14 +303,21 @@ class TokenSearch:
     def _postings_of(self, query: TokenQuery) -> Postings | None:
         """Return the postings that answer a query by themselves, if there are such."""
         parts = query.parts if isinstance(query, AtLeast) and query.count == 1 else (query,)
-        if isinstance(query, Sifted):
-            if query not in self._postings:
-                self._postings[query] = SiftedPostings(self._store, self._storage, query)
-        elif not all(isinstance(part, bytes | TokenRange) for part in parts):
+        if isinstance(query, AtLeast | Without) and not all(
+            isinstance(part, bytes | TokenRange) for part in parts
+        ):
             return None
-        elif query not in self._postings:
-            self._postings[query] = Postings(self._store, list(map(self._range, parts)))
-        return self._postings[query]
+        postings = self._postings.get(query)
+        if postings is not None:
+            return postings
+        if isinstance(query, bytes):
+            postings = token_postings(self._store, *token_range(self._storage, query))
+        elif isinstance(query, Sifted):
+            postings = SiftedPostings(self._store, self._storage, query)
+        else:
+            postings = Postings(self._store, list(map(self._range, parts)))
+        self._postings[query] = postings
+        return postings
 
     def _range(self, query: TokenQuery) -> tuple[bytes, bytes]:
         if isinstance(query, bytes):
@@ -290,6 +333,13 @@ class TokenSearch:
             self._unpaused = 0
             await self._store.let_others_run()
 
+    async def _members(self, postings: Postings) -> set[bytes]:
+        members = postings.members
+        if members is None:
+            members = await self._as_set(postings.pointers)
+            postings.take_members(members)
+        return members
+
     async def _as_set(self, pointers: list[bytes]) -> set[bytes]:
         found = set(pointers[:POINTERS_IN_TURN])
         for at in range(POINTERS_IN_TURN, len(pointers), POINTERS_IN_TURN):
@@ -297,7 +347,16 @@ class TokenSearch:
             found.update(pointers[at : at + POINTERS_IN_TURN])
         return found
 
+    def _as_stored(self, pointers: set[bytes]) -> set[bytes] | list[bytes]:
+        """Return the list of all pointers of one token: it is in order, in memory too."""
+        for query, postings in self._postings.items() if len(pointers) > BATCH_ROWS else ():
+            if postings.members is pointers and isinstance(query, bytes):
+                return postings.pointers
+        return pointers
+
     async def _in_order(self, pointers: set[bytes]) -> list[bytes]:
+        if isinstance(stored := self._as_stored(pointers), list):
+            return stored.copy()
         if len(pointers) <= RUN_KEYS:
             return sorted(pointers)
         ordered: list[bytes] = []

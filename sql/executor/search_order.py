@@ -6,10 +6,11 @@ have one as near, so rows with equal distances meet, and further sort keys decid
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from heapq import heappop, heappush
 from itertools import count
 from math import inf, isnan
-from operator import le, lt
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.catalog.tokens import TokenRange
@@ -85,6 +86,44 @@ class _Regions:
         return await searcher.find(query)
 
 
+class _Run(NamedTuple):
+    """Rows with their sort keys, in the order of their distances."""
+
+    distances: list[Any]
+    rows: list[Row]
+    keys: list[tuple[Datum, ...]]
+
+
+class _Waiting:
+    """Rows that have been read, and may not be the nearest; each batch is a sorted run."""
+
+    def __init__(self) -> None:
+        self.runs: list[tuple[Any, int, int, _Run]] = []
+        """A heap by the first distance that is left, with its place."""
+        self._numbers = count()
+
+    def add(self, distances: list[Any], rows: list[Row], keys: list[tuple[Datum, ...]]) -> None:
+        if rows:
+            order = sorted(range(len(rows)), key=distances.__getitem__)
+            run = _Run(*(list(map(each.__getitem__, order)) for each in (distances, rows, keys)))
+            heappush(self.runs, (run.distances[0], next(self._numbers), 0, run))
+
+    def take(self, bound: float | None, bisect: Callable[[list[Any], Any, int], int]) -> _Run:
+        """Remove the rows before a bound, None: all; ``bisect`` decides about those at it."""
+        taken, runs = _Run([], [], []), self.runs
+        while runs:
+            _, number, start, run = runs[0]
+            end = len(run.rows) if bound is None else bisect(run.distances, bound, start)
+            if end == start:
+                break
+            heappop(runs)
+            taken.rows.extend(run.rows[start:end])
+            taken.keys.extend(run.keys[start:end])
+            if end < len(run.rows):
+                heappush(runs, (run.distances[end], number, end, run))
+        return taken
+
+
 class DistanceScanNode(SearchScanNode):
     """Yields a table's rows, or those that some conditions are true of, in a sort's order."""
 
@@ -108,8 +147,7 @@ class DistanceScanNode(SearchScanNode):
         if operand is not None and (found.pointers is None or len(found.pointers) > FEW_CANDIDATES):
             regions.add(order.distance(operand, order.key.facts(searcher, context)))
         seen: set[bytes] = set()
-        waiting: list[tuple[Any, int, Row, tuple[Datum, ...]]] = []
-        meter, numbers, is_last = RowMeter(context), count(), False
+        waiting, meter, is_last = _Waiting(), RowMeter(context), False
         try:
             while not is_last:
                 least = regions.bound
@@ -127,36 +165,28 @@ class DistanceScanNode(SearchScanNode):
                         rows = await self.rechecked(batch, found, context)
                         meter.add(batch)
                         sort_keys = await called(order.sort_keys, rows, context)
-                        for row, keys in zip(rows, sort_keys, strict=True):
-                            heappush(waiting, (self._number(keys[0]), next(numbers), row, keys))
+                        waiting.add(self._numbers(sort_keys), rows, sort_keys)
                         # Without further sort keys, a LIMIT need not wait for all of a tie.
                         if len(order.specs) == 1 and not is_last:
-                            rows = self._ready(waiting, least, is_within=le)
+                            rows = self._sorted(waiting.take(least, bisect_right))
                             if rows and (given := await self.staged(rows, context)):
                                 yield given
                         await context.checkpoint()
                 finally:
                     close_generator(batches)
-                for rows in chunks(self._ready(waiting, None if is_last else regions.bound)):
+                ready = waiting.take(None if is_last else regions.bound, bisect_left)
+                for rows in chunks(self._sorted(ready)):
                     if batch := await self.staged(rows, context):
                         yield batch
                     await context.checkpoint()
         finally:
-            meter.release(waiting)
+            meter.release(waiting.runs)
 
-    def _number(self, distance: Datum) -> Any:
-        number = inf if distance is None else self._order.as_number(distance)
-        return inf if isnan(number) else number
+    def _numbers(self, sort_keys: list[tuple[Datum, ...]]) -> list[Any]:
+        """Return the distances as what compares with bounds; NULL and NaN come last."""
+        as_number = self._order.as_number
+        numbers = [inf if d is None else as_number(d) for d in map(itemgetter(0), sort_keys)]
+        return [inf if isnan(each) else each for each in numbers]
 
-    def _ready(
-        self,
-        waiting: list[tuple[Any, int, Row, tuple[Datum, ...]]],
-        bound: float | None,
-        is_within: Callable[[Any, Any], bool] = lt,
-    ) -> list[Row]:
-        """Take the rows that are nearer than a bound, None: all; in their order."""
-        ready = waiting if bound is None else []
-        while bound is not None and waiting and is_within(waiting[0][0], bound):
-            ready.append(heappop(waiting))
-        positions = sorted_positions([each[3] for each in ready], self._order.specs)
-        return [ready[at][2] for at in positions]
+    def _sorted(self, ready: _Run) -> list[Row]:
+        return [ready.rows[at] for at in sorted_positions(ready.keys, self._order.specs)]

@@ -122,11 +122,20 @@ def _limit(which: str, count: re.Match[str], group: int) -> int:
 
 def matches(path: str, query: str) -> bool:
     """Tell whether a path fits a pattern."""
-    if len(path) <= _SHORT_CHARACTERS_MAX and len(query) <= _SHORT_CHARACTERS_MAX:
-        regex = _as_regex(query)
-        if regex is not None:
-            return regex.fullmatch(path and path + ".") is not None
-    return _follows(path, query)
+    return matcher(query)(path)
+
+
+def matcher(query: str) -> Callable[[str], bool]:
+    """Return what tells of many paths whether they fit a pattern."""
+    regex = _as_regex(query) if len(query) <= _SHORT_CHARACTERS_MAX else None
+    if regex is None:
+        return lambda path: _follows(path, query)
+    fits = regex.fullmatch
+    return lambda path: (
+        fits(path and path + ".") is not None
+        if len(path) <= _SHORT_CHARACTERS_MAX
+        else _follows(path, query)
+    )
 
 
 @lru_cache(maxsize=256)
@@ -140,8 +149,11 @@ def _as_regex(query: str) -> re.Pattern[str] | None:
         if any(word.modifiers not in ("", "*") for word in words):
             return None
         choice = "|".join([word.text + ("" if word.modifiers else r"\.") for word in words])
-        test = choice and f"(?{'!' if is_negated else '='}{choice})"
-        text += rf"(?:{test}[^.]++\.){{{low},{high}}}"
+        if words and not is_negated and not any(word.modifiers for word in words):
+            label = choice if len(words) == 1 else f"(?>{choice})"
+        else:
+            label = (choice and f"(?{'!' if is_negated else '='}{choice})") + r"[^.]++\."
+        text += label if low == high == 1 else f"(?:{label}){{{low},{high}}}"
     return re.compile(text)
 
 

@@ -10,9 +10,10 @@ from sql.catalog.modules import Module
 from sql.errors import InternalError, ProtocolViolation
 from sql.extensions.ltree import paths
 from sql.extensions.ltree.classes import CLASSES
-from sql.extensions.ltree.lquery import matches, read_lquery
+from sql.extensions.ltree.lquery import matcher, matches, read_lquery
 from sql.extensions.ltree.ltxtquery import read_ltxtquery, satisfies
 from sql.extensions.ltree.paths import elements_of
+from sql.functions.prepared import prepares
 from sql.types.array import ArrayValue
 from sql.types.methods import Order, TypeMethods
 from sql.types.scalar_text import decode_utf8
@@ -113,6 +114,7 @@ def _add_extraction(sign: str, right: str, function: str, test: _Test) -> None:
 
 _add_test("ltree", "@> <@", "ltree", "ltree_isparent ltree_risparent", paths.is_ancestor)
 _add_test("ltree", "~ ~", "lquery", "ltq_regex ltq_rregex", matches)
+prepares(matches, 1)(lambda _context, query: matcher(query))
 _add_test("ltree", "? ?", "lquery[]", "lt_q_regex lt_q_rregex", _matches_any)
 _add_test("ltree", "@ @", "ltxtquery", "ltxtq_exec ltxtq_rexec", satisfies)
 for _signs, _right, _functions, _test in (

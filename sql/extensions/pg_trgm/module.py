@@ -14,7 +14,7 @@ from sql.extensions.pg_trgm.similarity import (
     WORD_SIMILARITY,
     Likeness,
     distance,
-    similarity_to,
+    distance_to,
 )
 from sql.extensions.pg_trgm.trigrams import shown
 from sql.functions.context import ExecutionContext
@@ -44,11 +44,6 @@ def _set_limit(context: ExecutionContext, limit: float) -> float:
     return _show_limit(context)
 
 
-def _distance_to(_context: ExecutionContext, sought: str) -> Callable[[str], float]:
-    compare = similarity_to(sought)
-    return lambda text: distance(compare(text))
-
-
 def _add_operators(measure: Likeness, infix: str, signs: str, commutators: str) -> None:
     """Add the test and the distance; the ``_commutator`` ones have the sought text second."""
     is_swapped = bool(infix)
@@ -70,7 +65,7 @@ def _add_operators(measure: Likeness, infix: str, signs: str, commutators: str) 
 
     prepares(test, 1 if is_swapped or measure is SIMILARITY else 0)(test_for)
     if measure is SIMILARITY:
-        prepares(apart, 1)(_distance_to)
+        prepares(apart, 1)(lambda _context, sought: distance_to(sought))
     MODULE.operator("text", sign, "text", test_name, f"COMMUTATOR = {commutator}, {_MATCHING}")
     MODULE.operator(
         "text", distance_sign, "text", distance_name, f"COMMUTATOR = {distance_commutator}"

@@ -70,22 +70,34 @@ def _of_wholes(left: str, right: str) -> float:
     return share(common, len(first) + len(second) - common)
 
 
-def similarity_to(sought: str) -> Callable[[str], float]:
-    """Return what compares many texts with one, each as a whole."""
+def distance_to(sought: str) -> Callable[[str], float]:
+    """Return what tells how far many texts are from one, each as a whole."""
     wanted = kept_trigrams(sought)
     count = len(wanted)
 
     def compare(text: str) -> float:
         found = trigrams(text)
         common = len(wanted & found)
-        return share(common, count + len(found) - common)
+        return _distance_of(common, count + len(found) - common)
 
     return compare
 
 
+@lru_cache(maxsize=4096)
+def _distance_of(common: int, total: int) -> float:
+    return distance(share(common, total))
+
+
 def _test_of_wholes(sought: str, threshold: float) -> Callable[[str], bool]:
-    compare = similarity_to(sought)
-    return lambda text: compare(text) >= threshold
+    wanted = kept_trigrams(sought)
+    count = len(wanted)
+
+    def test(text: str) -> bool:
+        found = trigrams(text)
+        common = len(wanted & found)
+        return share(common, count + len(found) - common) >= threshold
+
+    return test
 
 
 def _of_stretch(sought: str, text: str) -> float:

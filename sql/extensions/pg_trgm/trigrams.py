@@ -76,6 +76,7 @@ class _Words(dict[bytes, tuple[bytes, ...]]):
 _FOLDED: Final = _Folded()
 _FOLDED_ASCII: Final = "".join([fold(chr(code)) for code in range(128)]).encode().ljust(256)
 _SHARED: Final = _Shared()
+_NONE: Final = set[bytes]()
 of_word: Final = _Words().__getitem__
 """Gives the trigrams of a word of ``words_of``, in their order."""
 
@@ -90,12 +91,11 @@ def words_of(text: str) -> list[bytes]:
 def trigrams(text: str) -> set[bytes]:
     """Return the trigrams of a text."""
     words = words_of(text)
-    found: set[bytes] = set()
     if len(words) <= _PIECE_WORDS:
-        found.update(*map(of_word, words))
-    else:
-        for start in range(0, len(words), _PIECE_WORDS):
-            found.update(*map(of_word, words[start : start + _PIECE_WORDS]))
+        return _NONE.union(*map(of_word, words))
+    found: set[bytes] = set()
+    for start in range(0, len(words), _PIECE_WORDS):
+        found.update(*map(of_word, words[start : start + _PIECE_WORDS]))
     return found
 
 
