@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.copy.copy_format import RowFault, shortened
 from nodedb.execution import admission
-from sql.ast.query import ColumnRef, Expression
+from sql.ast.query import ColumnRef, Expression, Star
 from sql.ast.walk import walk
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
@@ -453,7 +453,10 @@ def _condition(table: Table, where: Expression, catalog: Any) -> tuple[Any, bool
 
 def _refuse_generated(table: Table, expression: Expression) -> None:
     for node in walk(expression):
-        column = table.column_by_name.get(node.parts[-1]) if isinstance(node, ColumnRef) else None
+        name = node.parts[-1] if isinstance(node, ColumnRef) else ""
+        column = table.column_by_name.get(name)
+        if column is None and (name == table.name or isinstance(node, Star)):
+            column = next((c for c in table.visible_columns if c.generated is not None), None)
         if column is not None and column.generated is not None:
             raise InvalidColumnReference(
                 "generated columns are not supported in COPY FROM WHERE conditions",

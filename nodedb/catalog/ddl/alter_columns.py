@@ -244,7 +244,8 @@ async def drop_not_null(family: Family, name: str) -> None:
     if table.is_partition:
         await family.env.lock_table(table.parent_ids[0], "access share")
         parent = family.env.overlay.snapshot.table(table.parent_ids[0])
-        if parent is not None and parent.column_by_name[name].not_null:
+        above = None if parent is None else parent.column_by_name.get(name)
+        if above is not None and above.not_null:
             raise InvalidTableDefinition(f'column "{name}" is marked NOT NULL in parent table')
 
 

@@ -17,9 +17,10 @@ from nodedb.catalog.ddl.dependency import describe_address, index_uses
 from nodedb.catalog.ddl.index_classes import check_by_method, retyped
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.relabel import is_relabel
-from nodedb.catalog.ddl.rewrite import columns_in
+from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.sequence import change_sequence
 from nodedb.catalog.ddl.statistics import with_new_type
+from nodedb.catalog.ddl.system_names import columns_for
 from nodedb.catalog.ddl.types import (
     check_collation,
     check_column_type,
@@ -92,6 +93,7 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
     editor.change(statistics_objects=with_new_type(editor.env, editor.table, changed))
     editor.change(indexes=tuple(_retyped(editor, i, changed) for i in editor.table.indexes))
     _check_foreign_keys(editor, changed)
+    _analyze_checks(editor, changed)
     if column.default is not None:
         _convert_default(editor, column, changed)
     if not _keeps_values(editor, action, column, changed):
@@ -142,6 +144,16 @@ def _retyped(editor: TableEditor, index: Index, column: Column) -> Index:
     changed = msgspec.structs.replace(index, keys=tuple(keys))
     check_by_method(env, table, changed)
     return changed
+
+
+def _analyze_checks(editor: TableEditor, changed: Column) -> None:
+    """Store the checks on a column with the casts that its new type needs."""
+    env, table = editor.env, editor.table
+    for check in table.checks:
+        if changed.name in columns_in(check.expression):
+            columns = columns_for(table, check.expression)
+            bound = bind_over(env, check.expression, columns, relation=table.name, purpose="check")
+            editor.change_check(check, expression=storable(env, check.expression, bound, table))
 
 
 def _check_foreign_keys(editor: TableEditor, changed: Column) -> None:

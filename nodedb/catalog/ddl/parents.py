@@ -53,7 +53,7 @@ async def _inherit(editor: TableEditor, action: SetParent) -> None:
     below = descendant_ids(env.overlay.snapshot, table)
     for number in below:
         # Two sessions could otherwise each add one half of a circle.
-        await env.lock_table(number, "access share")
+        await env.lock_table(number, "share update exclusive")
     if parent.id in (table.id, *below):
         raise DuplicateTable(
             "circular inheritance not allowed",
