@@ -31,6 +31,7 @@ from bench.side_by_side import ROOT
 TARGET: Final = 3.0
 DIMENSIONS: Final = 384
 SEED: Final = 68
+GRAPH_POLLS_MAX: Final = 1800
 NEAREST: Final = "SELECT id FROM item {} ORDER BY v <=> %b::vector LIMIT 10"
 KINDS: Final = 10
 _CENTRES: Final = 300
@@ -136,11 +137,13 @@ def build(server: Server, connection: psycopg.Connection[Any], index: str, query
     if server.name != "nodedb":
         size = "SELECT coalesce(pg_relation_size(to_regclass('near')), 0) / 1e6::float8"
         return float(connection.execute(size).fetchall()[0][0])
-    while True:
+    for _ in range(GRAPH_POLLS_MAX):
         plan = str(connection.execute("EXPLAIN ANALYZE " + NEAREST.format(""), (query,)).fetchall())
         if not any(text in plan for text in ("Unlinked", "does not pay yet")):
             break
         time.sleep(0.5)
+    else:
+        raise TimeoutError(f"the graph is not complete: {plan}")
     started = set(with_workers(server.process_id)) - before
     sizes = [Path(f"/proc/{each}/statm").read_text().split() for each in started]
     return sum(int(each[1]) - int(each[2]) for each in sizes) * os.sysconf("SC_PAGE_SIZE") / 1e6

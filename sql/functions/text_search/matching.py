@@ -5,7 +5,8 @@ Source: PostgreSQL docs, "Basic Text Matching".
 
 from __future__ import annotations
 
-from functools import lru_cache
+from functools import lru_cache, reduce
+from operator import or_
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.types.tsquery import NOT, Connective, Item, Operand, items_of
@@ -16,10 +17,13 @@ if TYPE_CHECKING:
     from collections.abc import Set as AbstractSet
 
     Test = Callable[[bytes], bool]
+    Found = tuple[tuple[bytes, ...], ...]
+    """For each operand, the packed marks of each lexeme that it matches."""
 
 QUERIES_MAX: Final = 128
 """That are kept ready for use."""
 ALL_WEIGHTS: Final = 15
+_POSITION_SETS_MAX: Final = 2048
 _NOWHERE: Final[frozenset[int]] = frozenset()
 
 
@@ -42,6 +46,19 @@ def packed_marks(vector: bytes, needle: bytes) -> list[bytes]:
         if not vector.startswith(needle, at):
             break
     return found
+
+
+def marks_finder(operands: Sequence[Operand]) -> Callable[[bytes], Found]:
+    """Return what finds the marks of all operands in a vector."""
+    needles = [needle_of(each) for each in operands]
+    if any(each.is_prefix for each in operands):
+        return lambda vector: tuple([tuple(packed_marks(vector, each)) for each in needles])
+    return lambda vector: tuple(
+        [
+            (rest.partition(START)[0],) if is_there else ()
+            for _, is_there, rest in map(vector.partition, needles)
+        ]
+    )
 
 
 def positions_in(vector: bytes, operand: Operand) -> AbstractSet[int] | None:
@@ -210,28 +227,42 @@ def _phrase_test(phrase: Branch, items: list[Item]) -> Test:
     needles = [needle_of(part) for part in phrase.parts if isinstance(part, Operand)]
     evaluator = Evaluator(items[phrase.span])
     operands = evaluator.operands
-    steps = []
-    if len(needles) == len(phrase.parts):
-        weights = [each.weights or ALL_WEIGHTS for each in operands]
-        steps = list(zip(needles, _offsets(items[phrase.span]), weights, strict=True))
 
     def test(vector: bytes) -> bool:
         for needle in needles:
             if vector.find(needle) < 0:
                 return False
-        if not steps:
-            return evaluator.holds([positions_in(vector, operand) for operand in operands])
-        starts: set[int] | None = None
-        for needle, offset, wanted in steps:
-            packed = packed_marks(vector, needle)
-            marks = "" if b"" in packed else b"".join(packed).decode("utf-8", "surrogatepass")
-            found = {(mark >> 2) - offset for mark in map(ord, marks) if wanted >> (mark & 3) & 1}
-            starts = found if starts is None else starts & found
+        return evaluator.holds([positions_in(vector, operand) for operand in operands])
+
+    if len(needles) < len(phrase.parts):
+        return test
+    steps = [
+        (needle, offset, each.weights or ALL_WEIGHTS, each.is_prefix)
+        for needle, offset, each in zip(
+            needles, _offsets(items[phrase.span]), operands, strict=True
+        )
+    ]
+
+    def test_plain(vector: bytes) -> bool:
+        starts = -1
+        for needle, offset, weights, is_prefix in steps:
+            _, is_there, rest = vector.partition(needle)
+            if not is_there:
+                return False
+            packed = packed_marks(vector, needle) if is_prefix else rest.partition(START)[:1]
+            starts &= _position_bits(tuple(packed), weights) >> offset
             if not starts:
                 return False
         return True
 
-    return test
+    return test_plain
+
+
+@lru_cache(_POSITION_SETS_MAX)
+def _position_bits(packed: tuple[bytes, ...], weights: int) -> int:
+    """Return a bit for each position with one of some weights; none if a lexeme has no marks."""
+    marks = () if b"" in packed else unpack_marks(b"".join(packed))
+    return reduce(or_, [1 << (mark >> 2) for mark in marks if weights >> (mark & 3) & 1], 0)
 
 
 def _offsets(items: list[Item]) -> list[int]:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import math
 from array import array
 from functools import lru_cache
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
@@ -20,8 +20,7 @@ from sql.functions.text_search.matching import (
     ALL_WEIGHTS,
     QUERIES_MAX,
     Evaluator,
-    needle_of,
-    packed_marks,
+    marks_finder,
 )
 from sql.types.tsquery import Connective, Operand, items_of
 from sql.types.tsvector import POSITION_MAX, START, columns_of, unpack_marks
@@ -29,11 +28,10 @@ from sql.types.tsvector import POSITION_MAX, START, columns_of, unpack_marks
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from sql.functions.text_search.matching import Found
     from sql.types.array import ArrayValue
 
     Weights = tuple[float, ...]
-    Found = tuple[tuple[bytes, ...], ...]
-    """For each operand, the packed marks of each lexeme that it matches."""
 
 DEFAULT_WEIGHTS: Final = tuple(array("f", (0.1, 0.2, 0.4, 1.0)))
 _BY_LOG_LENGTH: Final = 1
@@ -67,27 +65,28 @@ def weights_in(given: ArrayValue) -> Weights:
     return weights
 
 
-def _finder(operands: list[Operand]) -> Callable[[bytes], Found]:
-    needles = [needle_of(each) for each in operands]
-    return lambda vector: tuple([tuple(packed_marks(vector, each)) for each in needles])
-
-
 @lru_cache(QUERIES_MAX)
 def frequency_ranker(query: str, weights: Weights, method: int) -> Callable[[bytes], float]:
     """Return ts_rank of vectors."""
     items = items_of(query)
     distinct = {item.lexeme: item for item in items if isinstance(item, Operand)}
-    find = _finder([distinct[lexeme] for lexeme in sorted(distinct)])
+    find = marks_finder([distinct[lexeme] for lexeme in sorted(distinct)])
     is_joint = len(distinct) > 1 and isinstance(items[-1], Connective) and items[-1].sign in "&<"
 
     @lru_cache(_RANKS_MAX)
-    def rank_of(found: Found) -> float:
-        return _by_nearness(found, weights) if is_joint else _by_frequency(found, weights)
+    def nearness_of(found: Found) -> float:
+        return _by_nearness(found, weights)
+
+    @lru_cache(_RANKS_MAX)
+    def frequencies_of(lexemes: tuple[bytes, ...]) -> tuple[float, ...]:
+        classes = (tuple([mark & 3 for mark in unpack_marks(packed)]) for packed in lexemes)
+        return tuple([_frequency(each, weights) for each in classes])
 
     def rank(vector: bytes) -> float:
         if not vector or not items:
             return 0.0
-        value = rank_of(find(vector))
+        found = find(vector)
+        value = nearness_of(found) if is_joint else _mean(tuple(map(frequencies_of, found)))
         if not method:
             return value
         for divisor in _divisors(vector, method, math.log(2), 0.0):
@@ -114,12 +113,12 @@ def _divisors(vector: bytes, method: int, log_unit: float, distance: float) -> I
         yield math.log(vector.count(START) + 1) / math.log(2)
 
 
-def _by_frequency(found: Found, weights: Weights) -> float:
+@lru_cache(_RANKS_MAX)
+def _mean(by_operand: tuple[tuple[float, ...], ...]) -> float:
     rank = 0.0
-    for lexemes in found:
-        for packed in lexemes:
-            rank = _single(rank + _frequency(tuple(m & 3 for m in unpack_marks(packed)), weights))
-    return _single(rank / len(found))
+    for frequency in chain.from_iterable(by_operand):
+        rank = _single(rank + frequency)
+    return _single(rank / len(by_operand))
 
 
 @lru_cache(_RANKS_MAX)
@@ -164,7 +163,7 @@ def cover_ranker(query: str, weights: Weights, method: int) -> Callable[[bytes],
     """Return ts_rank_cd of vectors."""
     evaluator = Evaluator(items_of(query))
     operands = evaluator.operands
-    find = _finder(operands)
+    find = marks_finder(operands)
     inverses = [1 / weight if weight else math.inf for weight in weights]
 
     @lru_cache(_RANKS_MAX)

@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "Text Search Functions and Operators".
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import (
@@ -16,7 +17,7 @@ from sql.errors import (
 from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
 from sql.functions.tables import SIGNATURE_BY_KEY
-from sql.functions.text_search.matching import matcher
+from sql.functions.text_search.matching import QUERIES_MAX, matcher
 from sql.functions.text_search.ranking import (
     DEFAULT_WEIGHTS,
     cover_ranker,
@@ -87,8 +88,12 @@ prepares(_is_matched, 0)(lambda _, query: matcher(query))
 def _register_rank(
     name: str, ranker: Callable[[str, Weights, int], Callable[[bytes], float]]
 ) -> None:
+    @lru_cache(QUERIES_MAX)
+    def default_ranker(query: str) -> Callable[[bytes], float]:
+        return ranker(query, DEFAULT_WEIGHTS, 0)
+
     def by_default(vector: bytes, query: str) -> float:
-        return ranker(query, DEFAULT_WEIGHTS, 0)(vector)
+        return default_ranker(query)(vector)
 
     def normalized(vector: bytes, query: str, method: int) -> float:
         return ranker(query, DEFAULT_WEIGHTS, method)(vector)
@@ -100,7 +105,7 @@ def _register_rank(
     register(f"{name}(tsvector,tsquery,int4)", normalized)
     register(f"{name}(_float4,tsvector,tsquery)", weighted)
     register(f"{name}(_float4,tsvector,tsquery,int4)", weighted)
-    prepares(by_default, 1)(lambda _, query: ranker(query, DEFAULT_WEIGHTS, 0))
+    prepares(by_default, 1)(lambda _, query: default_ranker(query))
 
 
 for _name, _ranker in _RANKERS.items():
