@@ -349,6 +349,36 @@ class FloatingPointException(SqlError):
     sqlstate = "22P01"
 
 
+class NotAnXmlDocument(SqlError):
+    """2200L: content where a document is wanted."""
+
+    sqlstate = "2200L"
+
+
+class InvalidXmlDocument(SqlError):
+    """2200M: a text is no well-formed document."""
+
+    sqlstate = "2200M"
+
+
+class InvalidXmlContent(SqlError):
+    """2200N: a text is no well-formed content."""
+
+    sqlstate = "2200N"
+
+
+class InvalidXmlComment(SqlError):
+    """2200S: a comment with two hyphens."""
+
+    sqlstate = "2200S"
+
+
+class InvalidXmlProcessingInstruction(SqlError):
+    """2200T: a processing instruction with its own end."""
+
+    sqlstate = "2200T"
+
+
 class InvalidTextRepresentation(SqlError):
     """22P02: text does not read as the type."""
 

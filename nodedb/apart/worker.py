@@ -7,7 +7,7 @@ from typing import Final
 
 from nodedb.child_life import LENGTH, become_child
 
-MESSAGE_BYTES_MAX: Final = 1 << 20
+MESSAGE_BYTES_MAX: Final = 1 << 28
 
 
 def main() -> None:

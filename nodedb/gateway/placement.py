@@ -109,6 +109,10 @@ _READS_LEADER: Final = frozenset(
         "pg_notification_queue_usage",
         "pg_safe_snapshot_blocking_pids",
         "pg_sequence_last_value",
+        "pg_current_snapshot",
+        "pg_xact_status",
+        "txid_current_snapshot",
+        "txid_status",
     )
 )
 _NUMBERS_TRANSACTION: Final = frozenset(
@@ -119,6 +123,7 @@ _NUMBERS_TRANSACTION: Final = frozenset(
         "txid_current_if_assigned",
     )
 )
+_RUN_QUERIES: Final = ("table_to_xml", "schema_to_xml", "database_to_xml")
 # System views of what the leader's sessions and sequences are doing.
 _LEADER_VIEWS: Final = frozenset(
     (
@@ -247,7 +252,7 @@ def _place_node(node: Any) -> Placement:
 def _place_function(name: str, volatility: str) -> Placement:
     if name in _READS_LEADER:
         return Placement.LEADER
-    if name in _NUMBERS_TRANSACTION:
+    if name in _NUMBERS_TRANSACTION or name.startswith(_RUN_QUERIES):
         return Placement.EFFECTS
     if volatility != "volatile" or name in _HARMLESS:
         return Placement.HERE

@@ -30,6 +30,7 @@ _TEXTS: Final = frozenset(
         catalog.REFCURSOR,
         catalog.PG_NODE_TREE,
         catalog.JSON,
+        catalog.XML,
     }
 )
 _VERSIONED: Final = frozenset({catalog.JSONB, catalog.JSONPATH})

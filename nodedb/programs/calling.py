@@ -20,6 +20,7 @@ from nodedb.programs.host import SessionHost
 from sql.errors import (
     FeatureNotSupported,
     InvalidCursorDefinition,
+    InvalidCursorName,
     InvalidCursorState,
     NullValueNotAllowed,
     QueryCanceled,
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.routines import Routine
     from sql.functions.ddl_event import DdlEvent
-    from sql.functions.programs import RoutineCall, TriggerCall
+    from sql.functions.programs import RoutineCall, RowFields, TriggerCall
     from sql.programs.host import RowReceiver
     from sql.types.base import Datum, Row
 
@@ -122,6 +123,21 @@ class SessionPrograms:
 
         host.refresh()
         host.run(Activation(context, is_volatile=False), run, ())
+
+    def fetch(self, name: str, count: int | None, context: Any) -> tuple[RowFields, Sequence[Row]]:
+        """Return a cursor's columns, and so many next rows, for a built-in function; 34000."""
+        host = self.host
+
+        def run() -> tuple[RowFields, Sequence[Row]]:
+            cursor = host.cursor(name)
+            if cursor is None:
+                raise InvalidCursorName(f'cursor "{name}" does not exist')
+            return cursor.fields, () if count is None else cursor.fetch(count)
+
+        host.refresh()
+        found: tuple[RowFields, Sequence[Row]]
+        found = host.run(Activation(context, is_volatile=True), run, ())
+        return found
 
     # Triggers
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import FIRST_LIFE
 from nodedb.admin import backends
 from nodedb.context.assignment import assign, check_examine
 from nodedb.ddl.ddl import open_sequence
@@ -247,14 +246,23 @@ class Services:
         self._before_effect()
         current = self._session.block.ensure_transaction(self._session.query_start)
         self._session.numbered_transaction = current.id
-        return _number_of(current.life, current.id)
+        return self._session.node.transactions.numbers.number(current)
 
     def assigned_transaction_id(self) -> int | None:
         """Return the transaction's number if it has needed one so far."""
         transaction = self._session.block.transaction
         if transaction is None or not has_transaction_id(self._session):
             return None
-        return _number_of(transaction.life, transaction.id)
+        return self._session.node.transactions.numbers.number(transaction)
+
+    def transaction_status(self, number: int) -> str | None:
+        """Return what has become of a transaction, if that is known."""
+        return self._session.node.transactions.status_of(number)
+
+    def snapshot_numbers(self, timestamp: int) -> tuple[int, int, list[int]]:
+        """Return xmin, xmax and the running transactions for a statement that reads at a time."""
+        current = self._session.block.ensure_transaction(self._session.query_start)
+        return self._session.node.transactions.snapshot_numbers(current, timestamp)
 
     def nearest_search(self, source: VectorSource, context: ExecutionContext) -> GraphSearch | None:
         """Return the way to a graph of vectors; None where none can serve."""
@@ -294,8 +302,3 @@ class Services:
 
 def _wake(waiter: Waiter[None]) -> None:
     waiter.set_result(None)
-
-
-def _number_of(life: int, transaction_id: int) -> int:
-    """Return a number that no other process gives: the life is what PostgreSQL calls epoch."""
-    return (max(life - FIRST_LIFE, 0) << 32) + transaction_id

@@ -20,6 +20,7 @@ from nodedb.txn import log_commit, requests, routed_commit
 from nodedb.txn.deferred import count_holders, defer_keys, waiting_check
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.numbering import TransactionNumbers
 from nodedb.txn.prepared_rows import drop_left_over
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_versions import stamp_rows
@@ -27,7 +28,7 @@ from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.store import StatementStore
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.txn.transaction import COMMAND_STEP, Mark, Transaction
-from sql.errors import StatementCompletionUnknown
+from sql.errors import FeatureNotSupported, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -53,6 +54,7 @@ class TransactionManager(RunningTransactions):
     def __init__(self, **parts: Any) -> None:
         """Take what ``RunningTransactions`` does."""
         super().__init__(**parts)
+        self.numbers = TransactionNumbers(self._clock)
         if not self.is_replicated:
             drop_left_over(self)
 
@@ -81,6 +83,19 @@ class TransactionManager(RunningTransactions):
         """
         if self.router is not None and not self.has_lives:
             await self.router.gateway_transactions.bar(transaction)
+
+    def status_of(self, number: int) -> str | None:
+        """Return what has become of the transaction with a number, if that is known."""
+        next_id = self._next_id if self.router is None else None
+        return self.numbers.status(number, self.life, self._active.values(), next_id)
+
+    def snapshot_numbers(self, own: Transaction, timestamp: int) -> tuple[int, int, list[int]]:
+        """Return xmin, xmax, and those between them whose rows are not there at a timestamp."""
+        if self.router is not None:
+            raise FeatureNotSupported(
+                "snapshots of transaction IDs are not supported with several data groups"
+            )
+        return self.numbers.snapshot(own, timestamp, self._active.values(), self._next_id)
 
     # Statements
 
@@ -400,11 +415,15 @@ class TransactionManager(RunningTransactions):
         if transaction.is_active:
             self.rollback_count += 1
         transaction.is_active = False
+        if transaction.number:
+            self.numbers.note_end(transaction, self.group.last_timestamp, is_aborted=True)
         self.locks.forget(transaction)
         self._end(transaction)
 
     def _end(self, transaction: Transaction) -> None:
         self._active.pop(transaction.id, None)
+        if transaction.number:
+            self.numbers.note_end(transaction, self.group.last_timestamp, is_aborted=False)
         if transaction.reads is not None:
             self._forget_reads(transaction)
         if self.router is not None:

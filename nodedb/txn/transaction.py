@@ -143,6 +143,7 @@ class Transaction:
         "lock_timeout_ms",
         "log_waits_ms",
         "moves",
+        "number",
         "part",
         "presumed",
         "process_id",
@@ -174,6 +175,8 @@ class Transaction:
         self.id = transaction_id
         self.life = 0
         """The life of its process that it began in: locks and reads hold in that one only."""
+        self.number = 0
+        """What SQL knows it by, once that was asked for (``nodedb.txn.numbering``)."""
         self.started = transaction_id
         self.process_id = process_id
         self.deadlock_name = str(process_id)

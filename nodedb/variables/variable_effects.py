@@ -166,6 +166,7 @@ def replace_format(settings: EffectiveSettings, **changes: object) -> None:
         "time_zone",
         "extra_float_digits",
         "bytea_output",
+        "xml_option",
         "clock",
         "reg_resolver",
     ):
@@ -318,6 +319,7 @@ EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     "intervalstyle": lambda s, v: replace_format(s, interval_style=v),
     "timezone": lambda s, v: replace_format(s, time_zone=v),
     "extra_float_digits": lambda s, v: replace_format(s, extra_float_digits=int(v)),
+    "xmloption": lambda s, v: replace_format(s, xml_option=v),
     "bytea_output": lambda s, v: replace_format(s, bytea_output=v),
     "search_path": _set_search_path,
     "statement_timeout": _set_milliseconds("statement_timeout_ms"),

@@ -501,13 +501,13 @@ WITHOUT_EFFECT: Final = (
     ),
     (
         "What they are about does not exist: row security policies, "
-        "large objects, XML, tablespaces, loadable libraries, compressed values.",
+        "large objects, tablespaces, loadable libraries, compressed values.",
         """
         allow_in_place_tablespaces default_table_access_method default_tablespace
         default_with_oids
         default_toast_compression dynamic_library_path extension_destdir
         lo_compat_privileges local_preload_libraries row_security session_preload_libraries
-        shared_preload_libraries temp_tablespaces xmlbinary xmloption
+        shared_preload_libraries temp_tablespaces
         """,
     ),
     (

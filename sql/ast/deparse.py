@@ -13,6 +13,7 @@ from typing import Any, Final
 from sql.ast import query as q
 from sql.ast.deparse_names import quote_identifier, quote_literal, type_name_text
 from sql.ast.deparse_query import QueryPrinter
+from sql.ast.deparse_xml import passing_text, xml_text
 from sql.ast.node import Node
 
 _BARE_FIELD: Final = re.compile(r"[a-z_][a-z0-9_]*\Z")
@@ -376,6 +377,8 @@ _SYNTAXES: Final[dict[str, Callable[[_Printer, q.FunctionCall], str]]] = {
     "at_time_zone": _Printer.at_time_zone,
     "overlaps": _Printer.overlaps,
     "grouping": _Printer.grouping,
+    "xml": lambda printer, node: xml_text(printer.expression, node),
+    "xmlexists": lambda printer, node: f"XMLEXISTS({passing_text(printer.expression, node.args)})",
 }
 _METHODS: Final[dict[type[Node], Callable[[_Printer, Any], str]]] = {
     q.IntegerLiteral: _Printer.integer,

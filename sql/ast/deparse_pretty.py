@@ -56,7 +56,8 @@ class _PrettyPrinter(_Printer):
 
     def expression(self, node: q.Expression) -> str:
         text = _PRETTY_METHODS[type(node)](self, node)
-        if isinstance(node, _WRAPPED) and text.startswith("(") and text.endswith(")"):
+        is_wrapped = isinstance(node, _WRAPPED) or _is_document_test(node)
+        if is_wrapped and text.startswith("(") and text.endswith(")"):
             return text[1:-1]
         return text
 
@@ -135,6 +136,13 @@ _PRETTY_METHODS: Final[dict[type, Callable[[Any, Any], str]]] = {
 }
 
 
+def _is_document_test(node: q.Expression) -> bool:
+    return isinstance(node, q.FunctionCall) and (node.syntax, node.name[-1]) == (
+        "xml",
+        "is_document",
+    )
+
+
 def _is_simple(node: q.Expression, parent: q.Expression) -> bool:
     """Tell whether a node can stand in its parent without parentheses."""
     if isinstance(node, q.BinaryOp) and isinstance(parent, q.BinaryOp):
@@ -143,7 +151,9 @@ def _is_simple(node: q.Expression, parent: q.Expression) -> bool:
         return isinstance(parent, q.And | q.Or)
     if isinstance(node, q.Or):
         return isinstance(parent, q.Or)
-    if isinstance(node, (*_OPERATORS, q.ScalarSubquery, q.ArraySubquery)):
+    if isinstance(node, (*_OPERATORS, q.ScalarSubquery, q.ArraySubquery)) or _is_document_test(
+        node
+    ):
         return isinstance(parent, _BOOLEANS)
     if isinstance(node, q.FunctionCall) and node.syntax in ("at_time_zone", "is_normalized"):
         return True

@@ -35,6 +35,7 @@ from sql.binder.state import note_bound, var_of
 from sql.binder.tree import expression_key, walk
 from sql.binder.user_calls import instantiate
 from sql.binder.windows import bind_window_function
+from sql.binder.xml import bind_xml
 from sql.catalog.routines import Routine
 from sql.errors import DatatypeMismatch, FeatureNotSupported, WrongObjectType
 from sql.functions.json_records import RECORD_READERS, record_reader
@@ -70,6 +71,8 @@ def forbid_sets(scope: Scope, construct: str) -> Iterator[None]:
 def _call(state: BindState, node: FunctionCall, scope: Scope) -> BoundExpr:
     if node.syntax == "grouping":
         return bind_grouping_call(state, node, scope)
+    if node.syntax == "xml":
+        return bind_xml(state, node, scope)
     if node.within_group or _may_aggregate(state, node):
         aggregate = bind_aggregate_or_window(state, node, scope)
         if aggregate is not None:
@@ -248,7 +251,7 @@ def _add_set(state: BindState, select: SelectContext, call: CallExpr, name: str)
 
 def bind_from_function(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
     """Bind a call at the top level of FROM, where it may return a set."""
-    if type(node) is not FunctionCall or node.syntax == "grouping":
+    if type(node) is not FunctionCall or node.syntax in ("grouping", "xml"):
         return bind(state, node, scope)
     if node.star:
         return bind(state, node, scope)

@@ -18,6 +18,7 @@ from sql.binder.row_shapes import record_shape
 from sql.binder.scope import Item, Scope, item_over, renamed_by
 from sql.binder.state import note_bound, var_of
 from sql.binder.user_routines import function_of
+from sql.binder.xml import table_shape
 from sql.catalog.type_names import resolve_type
 from sql.errors import DatatypeMismatch, DuplicateColumn, InvalidTableDefinition, SqlSyntaxError
 from sql.functions.json_records import RECORD_READERS, record_reader
@@ -160,6 +161,8 @@ def _check_definitions(node: FunctionRef, count: int, alias: Alias) -> None:
 
 def _own_shape(state: BindState, call: BoundExpr, scalar_name: str) -> RecordShape:
     """Return the columns of a call without a column definition list."""
+    if isinstance(call, CallExpr) and call.function.name == "xmltable":
+        return table_shape(call)
     if is_row(call.type):
         shape = _declared_shape(state, call)
         if shape is None:

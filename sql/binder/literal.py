@@ -39,8 +39,10 @@ from sql.types.catalog import (
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
+    XML,
 )
 from sql.types.io import FormatContext, text_input
+from sql.types.xml import document_fault
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
@@ -114,6 +116,8 @@ def read_literal(
     value = text_input(target)(text, typmod)
     if target.element is not None and "null" in text.lower():
         return _at_execution(literal, target, typmod)  # As array_nulls says, but no more faults.
+    if target is XML.array or (target is XML and document_fault(text)):
+        return _at_execution(literal, target, typmod)  # As xmloption says.
     if target is INTERVAL and "-" in text and text_input(target, _SQL_STYLE)(text, typmod) != value:
         return _at_execution(literal, target, typmod)
     return Const(value, target, typmod, literal.span)

@@ -48,7 +48,7 @@ def _figure(node: Expression | None, subquery_names: dict[int, str]) -> tuple[st
             return node.field, _STRONG
         case Subscript(operand=operand) | Collate(operand=operand):
             return _figure(operand, subquery_names)
-        case FunctionCall():
+        case FunctionCall() if node.syntax != "xml" or node.name[-1] != "is_document":
             return node.name[-1], _STRONG
         case SqlValueFunction():
             return node.name, _STRONG

@@ -15,13 +15,6 @@ if TYPE_CHECKING:
     from sql.ast.query import TypeName
     from sql.catalog.catalog import Catalog
 
-_UNSUPPORTED = frozenset(("xml",))
-
-
-def is_unsupported(name: TypeName) -> bool:
-    """Tell whether PostgreSQL has such a type, and nodedb has not."""
-    return name.name in _UNSUPPORTED and name.schema in ("", "pg_catalog")
-
 
 def missing_type(name: TypeName) -> UndefinedObject:
     """Return the 42704 for a type that does not exist."""
@@ -34,7 +27,7 @@ def _shown(name: TypeName) -> str:
 
 
 def resolve_type(catalog: Catalog, name: TypeName) -> tuple[SqlType, int]:
-    """Return (type, typmod) of a type name; 42704 when it does not exist, 0A000 when we lack it."""
+    """Return (type, typmod) of a type name; 42704 when it does not exist."""
     if name.database and name.database != catalog.database_name:
         message = f"cross-database references are not implemented: {_shown(name)}"
         raise FeatureNotSupported(message)
@@ -48,8 +41,6 @@ def resolve_type(catalog: Catalog, name: TypeName) -> tuple[SqlType, int]:
     elif base is None:
         base = find_user_type(catalog, name.name, name.schema)
     if base is None:
-        if is_unsupported(name):
-            raise FeatureNotSupported(f'type "{_shown(name)}" is not supported', span=name.span)
         raise missing_type(name)
     typmod = NO_TYPMOD
     if name.modifiers or name.fields:

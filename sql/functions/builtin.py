@@ -48,6 +48,7 @@ from sql.functions import (
     statistics_objects,
     strings,
     system,
+    transactions,
     transitions,
     trigger_definitions,
     type_functions,
@@ -74,6 +75,7 @@ from sql.functions.tables import (
 )
 from sql.functions.text_search import documents, inspection, values
 from sql.functions.updatable import register_updatability
+from sql.functions.xml import constructors, mapping, paths
 from sql.types.base import SqlType
 from sql.types.catalog import (
     INT2,
@@ -90,6 +92,7 @@ from sql.types.catalog import (
     REGPROCEDURE,
     REGROLE,
     REGTYPE,
+    SUMMARY_TYPES,
     type_by_name,
 )
 
@@ -137,7 +140,9 @@ MODULES: Final = (
     transitions,
     trigger_definitions,
     type_functions,
+    transactions,
     *(documents, inspection, values),
+    *(constructors, mapping, paths),
 )
 _VOLATILITY: Final[dict[str, Volatility]] = {"i": "immutable", "s": "stable", "v": "volatile"}
 _CONTEXT: Final[dict[str, CastContext]] = {"i": "implicit", "a": "assignment", "e": "explicit"}
@@ -285,6 +290,8 @@ def _add_casts(registry: Registry) -> None:
         target = type_by_name(row.target)
         assert source is not None
         assert target is not None
+        if source in SUMMARY_TYPES and row.method == "b":
+            continue  # PostgreSQL has bytes for these.
         function = _same_bits(source, target) or registry.by_oid.get(row.function)
         if row.method == "f" and not isinstance(function, Function):
             continue

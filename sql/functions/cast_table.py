@@ -77,6 +77,7 @@ regproc oid 0 i b
 regproc regprocedure 0 i b
 text char 944 a f
 text name 407 i f
+text xml 2896 e f
 text bpchar 0 i b
 text varchar 0 i b
 text regclass 1079 i f
@@ -93,6 +94,9 @@ oid regdictionary 0 i b
 oid regnamespace 0 i b
 oid regrole 0 i b
 json jsonb 0 a i
+xml text 0 a b
+xml bpchar 0 a b
+xml varchar 0 a b
 pg_node_tree text 0 i b
 point box 4091 a f
 lseg point 1532 e f
@@ -132,10 +136,12 @@ inet varchar 730 a f
 bpchar char 944 a f
 bpchar name 409 i f
 bpchar text 401 i f
+bpchar xml 2896 e f
 bpchar varchar 401 i f
 varchar char 944 a f
 varchar name 1400 i f
 varchar text 0 i b
+varchar xml 2896 e f
 varchar bpchar 0 i b
 varchar regclass 1079 i f
 date timestamp 2024 i f
@@ -179,6 +185,10 @@ regclass oid 0 i b
 regtype int8 1288 a f
 regtype int4 0 a b
 regtype oid 0 i b
+pg_ndistinct bytea 0 i b
+pg_ndistinct text 0 i i
+pg_dependencies bytea 0 i b
+pg_dependencies text 0 i i
 regconfig int8 1288 a f
 regconfig int4 0 a b
 regconfig oid 0 i b
@@ -205,5 +215,7 @@ regnamespace oid 0 i b
 regrole int8 1288 a f
 regrole int4 0 a b
 regrole oid 0 i b
+pg_mcv_list bytea 0 i b
+pg_mcv_list text 0 i i
 xid8 xid 5071 e f
 """

@@ -144,6 +144,12 @@ class SessionServices(Protocol):
     def assigned_transaction_id(self) -> int | None:
         """Return the transaction's number if it has one (txid_current_if_assigned)."""
 
+    def transaction_status(self, number: int) -> str | None:
+        """Return what has become of a transaction, if that is known (pg_xact_status); 22023."""
+
+    def snapshot_numbers(self, timestamp: int) -> tuple[int, int, list[int]]:
+        """Return xmin, xmax and the running transactions for a statement that reads at a time."""
+
     def nearest_search(self, source: Any, context: ExecutionContext) -> Any:
         """Return a ``sql.executor.nearest.NearestSearch``; None where no graph can serve."""
 

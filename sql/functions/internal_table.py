@@ -86,6 +86,9 @@ INTERNALS: Final = """\
 4593 brin_bloom_consistent fis-- 0 0 bool internal,internal,internal,int4 - -
 4591 brin_bloom_opcinfo fis-- 0 0 internal internal - -
 4595 brin_bloom_options fi--- 0 0 void internal - -
+4596 brin_bloom_summary_in fis-- 0 0 pg_brin_bloom_summary cstring - -
+4597 brin_bloom_summary_out fis-- 0 0 cstring pg_brin_bloom_summary - -
+4598 brin_bloom_summary_recv fss-- 0 0 pg_brin_bloom_summary internal - -
 4594 brin_bloom_union fis-- 0 0 bool internal,internal,internal - -
 4106 brin_inclusion_add_value fis-- 0 0 bool internal,internal,internal,internal - -
 4107 brin_inclusion_consistent fis-- 0 0 bool internal,internal,internal - -
@@ -114,12 +117,17 @@ INTERNALS: Final = """\
 4628 brin_minmax_multi_distance_uuid fis-- 0 0 float8 internal,internal - -
 4616 brin_minmax_multi_opcinfo fis-- 0 0 internal internal - -
 4620 brin_minmax_multi_options fi--- 0 0 void internal - -
+4638 brin_minmax_multi_summary_in fis-- 0 0 pg_brin_minmax_multi_summary cstring - -
+4639 brin_minmax_multi_summary_out fis-- 0 0 cstring pg_brin_minmax_multi_summary - -
+4640 brin_minmax_multi_summary_recv fss-- 0 0 pg_brin_minmax_multi_summary internal - -
 4619 brin_minmax_multi_union fis-- 0 0 bool internal,internal,internal - -
 3383 brin_minmax_opcinfo fis-- 0 0 internal internal - -
 3386 brin_minmax_union fis-- 0 0 bool internal,internal,internal - -
+335 brinhandler fvs-- 0 0 index_am_handler internal - -
 3333 btbpchar_pattern_sortsupport fis-- 0 0 void internal - -
 3132 btfloat4sortsupport fis-- 0 0 void internal - -
 3133 btfloat8sortsupport fis-- 0 0 void internal - -
+330 bthandler fvs-- 0 0 index_am_handler internal - -
 3129 btint2sortsupport fis-- 0 0 void internal - -
 3130 btint4sortsupport fis-- 0 0 void internal - -
 3131 btint8sortsupport fis-- 0 0 void internal - -
@@ -177,6 +185,8 @@ INTERNALS: Final = """\
 101 eqsel fss-- 0 0 float8 internal,oid,internal,int4 - -
 3594 event_trigger_in fi--- 0 0 event_trigger cstring - -
 3595 event_trigger_out fis-- 0 0 cstring event_trigger - -
+3116 fdw_handler_in fi--- 0 0 fdw_handler cstring - -
+3117 fdw_handler_out fis-- 0 0 cstring fdw_handler - -
 200 float4in fis-- 0 0 float4 cstring - -
 201 float4out fis-- 0 0 cstring float4 - -
 2424 float4recv fis-- 0 0 float4 internal - -
@@ -199,6 +209,7 @@ INTERNALS: Final = """\
 2744 ginarrayconsistent fis-- 0 0 bool internal,int2,anyarray,int4,internal,internal,internal,internal - -
 2743 ginarrayextract fis-- 0 0 internal anyarray,internal,internal - -
 3920 ginarraytriconsistent fis-- 0 0 char internal,int2,anyarray,int4,internal,internal,internal - -
+333 ginhandler fvs-- 0 0 index_am_handler internal - -
 2774 ginqueryarrayextract fis-- 0 0 internal anyarray,internal,int2,internal,internal,internal,internal - -
 2578 gist_box_consistent fis-- 0 0 bool internal,box,int2,oid,internal - -
 3998 gist_box_distance fis-- 0 0 float8 internal,box,int2,oid,internal - -
@@ -217,6 +228,7 @@ INTERNALS: Final = """\
 2586 gist_poly_compress fis-- 0 0 internal internal - -
 2585 gist_poly_consistent fis-- 0 0 bool internal,polygon,int2,oid,internal - -
 3288 gist_poly_distance fis-- 0 0 float8 internal,polygon,int2,oid,internal - -
+332 gisthandler fvs-- 0 0 index_am_handler internal - -
 3695 gtsquery_compress fis-- 0 0 internal internal - -
 3701 gtsquery_consistent fis-- 0 0 bool internal,tsquery,int2,oid,internal - -
 3700 gtsquery_penalty fis-- 0 0 internal internal,internal,internal - -
@@ -229,10 +241,16 @@ INTERNALS: Final = """\
 3434 gtsvector_options fi--- 0 0 void internal - -
 3653 gtsvector_penalty fis-- 0 0 internal internal,internal,internal - -
 3650 gtsvector_picksplit fis-- 0 0 internal internal,internal - -
+3652 gtsvector_same fis-- 0 0 internal gtsvector,gtsvector,internal - -
+3651 gtsvector_union fis-- 0 0 gtsvector internal,internal - -
+3646 gtsvectorin fis-- 0 0 gtsvector cstring - -
+3647 gtsvectorout fis-- 0 0 cstring gtsvector - -
 329 hash_aclitem fis-- 0 0 int4 aclitem - -
 777 hash_aclitem_extended fis-- 0 0 int8 aclitem,int8 - -
+331 hashhandler fvs-- 0 0 index_am_handler internal - -
 456 hashvarlena fis-- 0 0 int4 internal - -
 772 hashvarlenaextended fis-- 0 0 int8 internal,int8 - -
+3 heap_tableam_handler fvs-- 0 0 table_am_handler internal - -
 1816 iclikejoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
 1814 iclikesel fss-- 0 0 float8 internal,oid,internal,int4 - -
 1817 icnlikejoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
@@ -241,6 +259,8 @@ INTERNALS: Final = """\
 1820 icregexeqsel fss-- 0 0 float8 internal,oid,internal,int4 - -
 1829 icregexnejoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
 1823 icregexnesel fss-- 0 0 float8 internal,oid,internal,int4 - -
+326 index_am_handler_in fi--- 0 0 index_am_handler cstring - -
+327 index_am_handler_out fis-- 0 0 cstring index_am_handler - -
 3555 inet_gist_compress fis-- 0 0 internal internal - -
 3553 inet_gist_consistent fis-- 0 0 bool internal,inet,int2,oid,internal - -
 3573 inet_gist_fetch fis-- 0 0 internal internal - -
@@ -392,13 +412,25 @@ INTERNALS: Final = """\
 86 pg_ddl_command_in fis-- 0 0 pg_ddl_command cstring - -
 87 pg_ddl_command_out fis-- 0 0 cstring pg_ddl_command - -
 88 pg_ddl_command_recv fis-- 0 0 pg_ddl_command internal - -
+3404 pg_dependencies_in fis-- 0 0 pg_dependencies cstring - -
+3405 pg_dependencies_out fis-- 0 0 cstring pg_dependencies - -
+3406 pg_dependencies_recv fss-- 0 0 pg_dependencies internal - -
 3229 pg_lsn_in fis-- 0 0 pg_lsn cstring - -
 3230 pg_lsn_out fis-- 0 0 cstring pg_lsn - -
 3238 pg_lsn_recv fis-- 0 0 pg_lsn internal - -
+5018 pg_mcv_list_in fis-- 0 0 pg_mcv_list cstring - -
+5019 pg_mcv_list_out fis-- 0 0 cstring pg_mcv_list - -
+5020 pg_mcv_list_recv fss-- 0 0 pg_mcv_list internal - -
+3355 pg_ndistinct_in fis-- 0 0 pg_ndistinct cstring - -
+3356 pg_ndistinct_out fis-- 0 0 cstring pg_ndistinct - -
+3357 pg_ndistinct_recv fss-- 0 0 pg_ndistinct internal - -
 195 pg_node_tree_in fis-- 0 0 pg_node_tree cstring - -
 196 pg_node_tree_out fis-- 0 0 cstring pg_node_tree - -
 197 pg_node_tree_recv fss-- 0 0 pg_node_tree internal - -
 198 pg_node_tree_send fss-- 0 0 bytea pg_node_tree - -
+5055 pg_snapshot_in fis-- 0 0 pg_snapshot cstring - -
+5056 pg_snapshot_out fis-- 0 0 cstring pg_snapshot - -
+5057 pg_snapshot_recv fis-- 0 0 pg_snapshot internal - -
 13561 plpgsql_inline_handler fvs-- 0 0 void internal - -
 117 point_in fis-- 0 0 point cstring - -
 118 point_out fis-- 0 0 cstring point - -
@@ -499,8 +531,11 @@ INTERNALS: Final = """\
 4030 spg_text_inner_consistent fis-- 0 0 void internal,internal - -
 4031 spg_text_leaf_consistent fis-- 0 0 bool internal,internal - -
 4029 spg_text_picksplit fis-- 0 0 void internal,internal - -
+334 spghandler fvs-- 0 0 index_am_handler internal - -
 3536 string_agg_finalfn fi--- 0 0 text internal - -
 3535 string_agg_transfn fi--- 0 0 internal internal,text,text - -
+267 table_am_handler_in fi--- 0 0 table_am_handler cstring - -
+268 table_am_handler_out fis-- 0 0 cstring table_am_handler - -
 46 textin fis-- 0 0 text cstring - -
 47 textout fis-- 0 0 cstring text - -
 2414 textrecv fss-- 0 0 text internal - -
@@ -529,6 +564,8 @@ INTERNALS: Final = """\
 2300 trigger_in fi--- 0 0 trigger cstring - -
 2301 trigger_out fis-- 0 0 cstring trigger - -
 3688 ts_typanalyze fss-- 0 0 bool internal - -
+3311 tsm_handler_in fi--- 0 0 tsm_handler cstring - -
+3312 tsm_handler_out fis-- 0 0 cstring tsm_handler - -
 3687 tsmatchjoinsel fss-- 0 0 float8 internal,oid,internal,int2,internal - -
 3686 tsmatchsel fss-- 0 0 float8 internal,oid,internal,int4 - -
 3612 tsqueryin fis-- 0 0 tsquery cstring - -
@@ -539,6 +576,9 @@ INTERNALS: Final = """\
 3610 tsvectorin fis-- 0 0 tsvector cstring - -
 3611 tsvectorout fis-- 0 0 cstring tsvector - -
 3639 tsvectorrecv fis-- 0 0 tsvector internal - -
+2939 txid_snapshot_in fis-- 0 0 txid_snapshot cstring - -
+2940 txid_snapshot_out fis-- 0 0 cstring txid_snapshot - -
+2941 txid_snapshot_recv fis-- 0 0 txid_snapshot internal - -
 1250 unique_key_recheck fvs-- 0 0 trigger - - -
 109 unknownin fis-- 0 0 unknown cstring - -
 110 unknownout fis-- 0 0 cstring unknown - -
@@ -564,6 +604,9 @@ INTERNALS: Final = """\
 50 xidin fis-- 0 0 xid cstring - -
 51 xidout fis-- 0 0 cstring xid - -
 2440 xidrecv fis-- 0 0 xid internal - -
+2893 xml_in fss-- 0 0 xml cstring - -
+2894 xml_out fis-- 0 0 cstring xml - -
+2898 xml_recv fss-- 0 0 xml internal - -
 """
 
 REFERENCED_SIGNATURE_OIDS: Final = """\
@@ -608,20 +651,21 @@ REFERENCED_SIGNATURE_OIDS: Final = """\
 2495 2497 2499 2503 2512 2513 2515 2516 2520 2521 2522 2523 2524 2525 2526 2527 2528 2529 2530 2531
 2532 2533 2546 2547 2548 2549 2550 2557 2558 2562 2563 2564 2565 2566 2567 2568 2569 2580 2587 2588
 2627 2628 2629 2630 2631 2632 2633 2747 2748 2749 2790 2791 2792 2793 2794 2795 2796 2804 2805 2806
-2807 2808 2809 2810 2811 2812 2813 2814 2815 2816 2817 2954 2955 2956 2957 2958 2959 2960 2962 2963
-2971 2981 2982 2983 2984 2985 2986 2987 3121 3144 3145 3146 3181 3182 3183 3184 3185 3186 3187 3214
-3215 3216 3217 3231 3232 3233 3234 3235 3236 3237 3239 3251 3252 3275 3290 3292 3301 3302 3303 3304
-3308 3309 3324 3325 3342 3343 3344 3345 3399 3409 3410 3411 3412 3413 3414 3416 3417 3418 3447 3449
-3450 3451 3452 3453 3478 3480 3508 3509 3510 3511 3512 3513 3514 3515 3524 3525 3533 3546 3547 3549
-3551 3556 3562 3563 3570 3571 3572 3616 3617 3618 3619 3620 3621 3622 3625 3634 3635 3638 3640 3662
-3663 3664 3665 3666 3667 3668 3669 3670 3671 3691 3692 3696 3724 3739 3760 3761 3774 3803 3811 3812
-3822 3823 3824 3837 3850 3855 3856 3857 3858 3859 3860 3861 3862 3863 3864 3865 3866 3867 3868 3869
-3870 3871 3872 3873 3874 3902 3914 3915 3922 3923 3924 3925 3928 3929 3930 3940 3947 3948 3949 3950
-3951 3953 4004 4010 4011 4038 4039 4040 4041 4042 4043 4044 4045 4046 4047 4048 4049 4050 4057 4063
-4067 4071 4088 4091 4095 4113 4114 4115 4116 4117 4118 4119 4120 4121 4122 4123 4124 4126 4127 4128
-4129 4130 4131 4132 4133 4134 4135 4136 4137 4138 4139 4140 4141 4187 4188 4234 4244 4245 4246 4247
-4248 4249 4250 4251 4252 4253 4254 4255 4256 4257 4258 4259 4260 4261 4262 4263 4264 4265 4266 4267
-4268 4269 4270 4271 4272 4273 4274 4275 4276 4277 4278 4279 4281 4284 4287 4290 4293 4296 4388 4401
-4541 4542 5003 5011 5022 5023 5024 5034 5035 5036 5037 5050 5051 5071 5083 5084 5085 5091 5096 5097
+2807 2808 2809 2810 2811 2812 2813 2814 2815 2816 2817 2896 2899 2900 2902 2903 2905 2907 2909 2911
+2913 2915 2917 2919 2942 2954 2955 2956 2957 2958 2959 2960 2962 2963 2971 2981 2982 2983 2984 2985
+2986 2987 3121 3144 3145 3146 3181 3182 3183 3184 3185 3186 3187 3214 3215 3216 3217 3231 3232 3233
+3234 3235 3236 3237 3239 3251 3252 3275 3290 3292 3301 3302 3303 3304 3308 3309 3324 3325 3342 3343
+3344 3345 3358 3399 3407 3409 3410 3411 3412 3413 3414 3416 3417 3418 3447 3449 3450 3451 3452 3453
+3478 3480 3508 3509 3510 3511 3512 3513 3514 3515 3524 3525 3533 3546 3547 3549 3551 3556 3562 3563
+3570 3571 3572 3616 3617 3618 3619 3620 3621 3622 3625 3634 3635 3638 3640 3662 3663 3664 3665 3666
+3667 3668 3669 3670 3671 3691 3692 3696 3724 3739 3760 3761 3774 3803 3811 3812 3822 3823 3824 3837
+3850 3855 3856 3857 3858 3859 3860 3861 3862 3863 3864 3865 3866 3867 3868 3869 3870 3871 3872 3873
+3874 3902 3914 3915 3922 3923 3924 3925 3928 3929 3930 3940 3947 3948 3949 3950 3951 3953 4004 4010
+4011 4038 4039 4040 4041 4042 4043 4044 4045 4046 4047 4048 4049 4050 4057 4063 4067 4071 4088 4091
+4095 4113 4114 4115 4116 4117 4118 4119 4120 4121 4122 4123 4124 4126 4127 4128 4129 4130 4131 4132
+4133 4134 4135 4136 4137 4138 4139 4140 4141 4187 4188 4234 4244 4245 4246 4247 4248 4249 4250 4251
+4252 4253 4254 4255 4256 4257 4258 4259 4260 4261 4262 4263 4264 4265 4266 4267 4268 4269 4270 4271
+4272 4273 4274 4275 4276 4277 4278 4279 4281 4284 4287 4290 4293 4296 4388 4401 4541 4542 4599 4641
+5003 5011 5021 5022 5023 5024 5034 5035 5036 5037 5050 5051 5058 5071 5083 5084 5085 5091 5096 5097
 5098 6192 6193 13560 13562
 """

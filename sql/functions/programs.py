@@ -127,6 +127,9 @@ class Programs(RoutineCaller, Protocol):
     ) -> None:
         """Run a query that changes nothing for a built-in function, which gets each batch."""
 
+    def fetch(self, name: str, count: int | None, context: Any) -> tuple[RowFields, Sequence[Row]]:
+        """Return a cursor's columns, and so many next rows, for a built-in function; 34000."""
+
     def fire_event(self, routine_id: int, event: str, tag: str) -> None:
         """Run an event trigger's function."""
 

@@ -20,7 +20,7 @@ from sql.catalog.row_types import fields_of
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary, TextSearchObject
 from sql.catalog.text_search_names import object_by_oid, object_named, shown_name
-from sql.catalog.type_names import is_unsupported, missing_type, resolve_type
+from sql.catalog.type_names import resolve_type
 from sql.catalog.user_types import Composite
 from sql.errors import (
     AmbiguousFunction,
@@ -199,8 +199,6 @@ class RegResolver:
         except SqlError as error:  # Its position is in the text: who reads a literal knows better.
             error.where = f'invalid type name "{text}"'
             raise
-        if is_unsupported(name):
-            raise missing_type(name)
         try:
             return resolve_type(self._catalog, name)[0].oid
         except SqlError as error:

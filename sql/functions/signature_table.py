@@ -132,6 +132,7 @@ SIGNATURES: Final = """\
 1674 bitor fis-- 0 0 bit bit,bit - -
 1677 bitshiftleft fis-- 0 0 bit bit,int4 - -
 1678 bitshiftright fis-- 0 0 bit bit,int4 - -
+2919 bittypmodin fis-- 0 0 int4 _cstring - -
 1675 bitxor fis-- 0 0 bit bit,bit - -
 2557 bool fis-- 0 0 bool int4 - -
 3556 bool fis-- 0 0 bool jsonb - -
@@ -204,7 +205,10 @@ SIGNATURES: Final = """\
 1658 bpcharregexeq fis-- 0 0 bool bpchar,text - -
 1659 bpcharregexne fis-- 0 0 bool bpchar,text - -
 2431 bpcharsend fss-- 0 0 bytea bpchar - -
+2913 bpchartypmodin fis-- 0 0 int4 _cstring - -
+4599 brin_bloom_summary_send fss-- 0 0 bytea pg_brin_bloom_summary - -
 4014 brin_desummarize_range fvs-- 0 0 void regclass,int8 - -
+4641 brin_minmax_multi_summary_send fss-- 0 0 bytea pg_brin_minmax_multi_summary - -
 3952 brin_summarize_new_values fvs-- 0 0 int4 regclass - -
 3999 brin_summarize_range fvs-- 0 0 int4 regclass,int8 - -
 698 broadcast fis-- 0 0 inet inet - -
@@ -364,6 +368,11 @@ SIGNATURES: Final = """\
 745 current_user fss-- 0 0 name - - -
 1294 currtid2 fvs-- 0 0 tid text,tid - -
 1575 currval fvs-- 0 0 int8 regclass - -
+2925 cursor_to_xml fvs-- 0 0 xml refcursor,int4,bool,bool,text cursor,count,nulls,tableforest,targetns -
+2928 cursor_to_xmlschema fvs-- 0 0 xml refcursor,bool,bool,text cursor,nulls,tableforest,targetns -
+2936 database_to_xml fss-- 0 0 xml bool,bool,text nulls,tableforest,targetns -
+2938 database_to_xml_and_xmlschema fss-- 0 0 xml bool,bool,text nulls,tableforest,targetns -
+2937 database_to_xmlschema fss-- 0 0 xml bool,bool,text nulls,tableforest,targetns -
 1178 date fss-- 0 0 date timestamptz - -
 2029 date fis-- 0 0 date timestamp - -
 6177 date_bin fis-- 0 0 timestamp interval,timestamp,timestamp - -
@@ -971,6 +980,7 @@ SIGNATURES: Final = """\
 2479 interval_send fis-- 0 0 bytea interval - -
 1197 interval_smaller fis-- 0 0 interval interval,interval - -
 1168 interval_um fis-- 0 0 interval interval - -
+2903 intervaltypmodin fis-- 0 0 int4 _cstring - -
 4351 is_normalized fis-- 1 0 bool text,text - -
 1430 isclosed fis-- 0 0 bool path - -
 3850 isempty fis-- 0 0 bool anyrange - -
@@ -1386,6 +1396,7 @@ SIGNATURES: Final = """\
 1725 numeric_sub fis-- 0 0 numeric numeric,numeric - -
 1771 numeric_uminus fis-- 0 0 numeric numeric - -
 1915 numeric_uplus fis-- 0 0 numeric numeric - -
+2917 numerictypmodin fis-- 0 0 int4 _cstring - -
 4283 nummultirange fis-- 0 0 nummultirange - - -
 4284 nummultirange fis-- 0 0 nummultirange numrange - -
 4285 nummultirange fis-v 0 0 nummultirange _numrange - -
@@ -1514,6 +1525,7 @@ SIGNATURES: Final = """\
 3098 pg_create_restore_point fvs-- 0 0 pg_lsn text - -
 3800 pg_current_logfile fv--- 0 0 text - - -
 3801 pg_current_logfile fv--- 0 0 text text - -
+5061 pg_current_snapshot fss-- 0 0 pg_snapshot - - -
 3330 pg_current_wal_flush_lsn fvs-- 0 0 pg_lsn - - -
 2852 pg_current_wal_insert_lsn fvs-- 0 0 pg_lsn - - -
 2849 pg_current_wal_lsn fvs-- 0 0 pg_lsn - - -
@@ -1524,6 +1536,7 @@ SIGNATURES: Final = """\
 2168 pg_database_size fvs-- 0 0 int8 name - -
 2324 pg_database_size fvs-- 0 0 int8 oid - -
 90 pg_ddl_command_send fis-- 0 0 bytea pg_ddl_command - -
+3407 pg_dependencies_send fss-- 0 0 bytea pg_dependencies - -
 3537 pg_describe_object fss-- 0 0 text oid,oid,int4 - -
 3780 pg_drop_replication_slot fvs-- 0 0 void name - -
 2319 pg_encoding_max_length fis-- 0 0 int4 int4 - -
@@ -1635,7 +1648,10 @@ SIGNATURES: Final = """\
 5022 pg_lsn_pli fis-- 0 0 pg_lsn pg_lsn,numeric - -
 3239 pg_lsn_send fis-- 0 0 bytea pg_lsn - -
 4188 pg_lsn_smaller fis-- 0 0 pg_lsn pg_lsn,pg_lsn - -
+3427 pg_mcv_list_items fssr- 0 0 record pg_mcv_list mcv_list index:int4,values:_text,nulls:_bool,frequency:float8,base_frequency:float8
+5021 pg_mcv_list_send fss-- 0 0 bytea pg_mcv_list - -
 2854 pg_my_temp_schema fss-- 0 0 oid - - -
+3358 pg_ndistinct_send fss-- 0 0 bytea pg_ndistinct - -
 275 pg_nextoid fvs-- 0 0 oid regclass,name,regclass - -
 3296 pg_notification_queue_usage fvs-- 0 0 float8 - - -
 3036 pg_notify fv--- 0 0 void text,text - -
@@ -1691,6 +1707,10 @@ SIGNATURES: Final = """\
 2626 pg_sleep fvs-- 0 0 void float8 - -
 3935 pg_sleep_for fvs-- 0 0 void interval - -
 3936 pg_sleep_until fvs-- 0 0 void timestamptz - -
+5058 pg_snapshot_send fis-- 0 0 bytea pg_snapshot - -
+5064 pg_snapshot_xip fisr- 0 0 xid8 pg_snapshot - -
+5063 pg_snapshot_xmax fis-- 0 0 xid8 pg_snapshot - -
+5062 pg_snapshot_xmin fis-- 0 0 xid8 pg_snapshot - -
 2230 pg_stat_clear_snapshot fv--- 0 0 void - - -
 2623 pg_stat_file fvs-- 0 0 record text filename size:int8,access:timestamptz,modification:timestamptz,change:timestamptz,creation:timestamptz,isdir:bool
 3307 pg_stat_file fvs-- 0 0 record text,bool filename,missing_ok size:int8,access:timestamptz,modification:timestamptz,change:timestamptz,creation:timestamptz,isdir:bool
@@ -1833,6 +1853,7 @@ SIGNATURES: Final = """\
 3768 pg_ts_template_is_visible fss-- 0 0 bool oid - -
 2080 pg_type_is_visible fss-- 0 0 bool oid - -
 1619 pg_typeof fs--- 0 0 regtype any - -
+5065 pg_visible_in_snapshot fis-- 0 0 bool xid8,pg_snapshot - -
 3165 pg_wal_lsn_diff fis-- 0 0 numeric pg_lsn,pg_lsn - -
 3071 pg_wal_replay_pause fvs-- 0 0 void - - -
 3072 pg_wal_replay_resume fvs-- 0 0 void - - -
@@ -1899,6 +1920,9 @@ SIGNATURES: Final = """\
 2169 power fis-- 0 0 numeric numeric,numeric - -
 1478 pt_contained_circle fis-- 0 0 bool point,circle - -
 1429 pt_contained_poly fis-- 0 0 bool point,polygon - -
+2924 query_to_xml fvs-- 0 0 xml text,bool,bool,text query,nulls,tableforest,targetns -
+2930 query_to_xml_and_xmlschema fvs-- 0 0 xml text,bool,bool,text query,nulls,tableforest,targetns -
+2927 query_to_xmlschema fvs-- 0 0 xml text,bool,bool,text query,nulls,tableforest,targetns -
 3673 querytree fis-- 0 0 text tsquery - -
 1282 quote_ident fis-- 0 0 text text - -
 1283 quote_literal fis-- 0 0 text text - -
@@ -2026,6 +2050,9 @@ SIGNATURES: Final = """\
 6196 rtrim fis-- 0 0 bytea bytea,bytea - -
 5028 satisfies_hash_partition fi--v 0 0 bool oid,int4,int4,any - -
 3281 scale fis-- 0 0 int4 numeric - -
+2933 schema_to_xml fss-- 0 0 xml name,bool,bool,text schema,nulls,tableforest,targetns -
+2935 schema_to_xml_and_xmlschema fss-- 0 0 xml name,bool,bool,text schema,nulls,tableforest,targetns -
+2934 schema_to_xmlschema fss-- 0 0 xml name,bool,bool,text schema,nulls,tableforest,targetns -
 746 session_user fss-- 0 0 name - - -
 724 set_bit fis-- 0 0 bytea bytea,int8,int4 - -
 3033 set_bit fis-- 0 0 bit bit,int4,int4 - -
@@ -2105,6 +2132,9 @@ SIGNATURES: Final = """\
 2113 sum ai--- 0 0 interval interval - -
 2114 sum ai--- 0 0 numeric numeric - -
 1291 suppress_redundant_updates_trigger fvs-- 0 0 trigger - - -
+2923 table_to_xml fss-- 0 0 xml regclass,bool,bool,text tbl,nulls,tableforest,targetns -
+2929 table_to_xml_and_xmlschema fss-- 0 0 xml regclass,bool,bool,text tbl,nulls,tableforest,targetns -
+2926 table_to_xmlschema fss-- 0 0 xml regclass,bool,bool,text tbl,nulls,tableforest,targetns -
 1606 tan fis-- 0 0 float8 float8 - -
 2737 tand fis-- 0 0 float8 float8 - -
 2464 tanh fis-- 0 0 float8 float8 - -
@@ -2112,6 +2142,7 @@ SIGNATURES: Final = """\
 406 text fis-- 0 0 text name - -
 730 text fis-- 0 0 text inet - -
 946 text fis-- 0 0 text char - -
+2922 text fis-- 0 0 text xml - -
 2971 text fis-- 0 0 text bool - -
 743 text_ge fis-- 0 0 bool text,text - -
 742 text_gt fis-- 0 0 bool text,text - -
@@ -2207,6 +2238,7 @@ SIGNATURES: Final = """\
 2032 timestamp_pl_interval fis-- 0 0 timestamp timestamp,interval - -
 2475 timestamp_send fis-- 0 0 bytea timestamp - -
 2035 timestamp_smaller fis-- 0 0 timestamp timestamp,timestamp - -
+2905 timestamptypmodin fis-- 0 0 int4 _cstring - -
 1174 timestamptz fss-- 0 0 timestamptz date - -
 1176 timestamptz fss-- 0 0 timestamptz date,time - -
 1359 timestamptz fis-- 0 0 timestamptz date,timetz - -
@@ -2239,6 +2271,8 @@ SIGNATURES: Final = """\
 1189 timestamptz_pl_interval fss-- 0 0 timestamptz timestamptz,interval - -
 2477 timestamptz_send fis-- 0 0 bytea timestamptz - -
 1195 timestamptz_smaller fis-- 0 0 timestamptz timestamptz,timestamptz - -
+2907 timestamptztypmodin fis-- 0 0 int4 _cstring - -
+2909 timetypmodin fis-- 0 0 int4 _cstring - -
 1388 timetz fss-- 0 0 timetz timestamptz - -
 1969 timetz fis-- 0 0 timetz timetz,int4 - -
 2047 timetz fss-- 0 0 timetz time - -
@@ -2257,6 +2291,7 @@ SIGNATURES: Final = """\
 2473 timetz_send fis-- 0 0 bytea timetz - -
 1380 timetz_smaller fis-- 0 0 timetz timetz,timetz - -
 1298 timetzdate_pl fis-- 0 0 timestamptz timetz,date - -
+2911 timetztypmodin fis-- 0 0 int4 _cstring - -
 1026 timezone fis-- 0 0 timestamp interval,timestamptz - -
 1159 timezone fis-- 0 0 timestamp text,timestamptz - -
 2037 timezone fss-- 0 0 timetz text,timetz - -
@@ -2384,7 +2419,13 @@ SIGNATURES: Final = """\
 3638 tsvectorsend fis-- 0 0 bytea tsvector - -
 2943 txid_current fss-- 0 0 int8 - - -
 3348 txid_current_if_assigned fss-- 0 0 int8 - - -
+2944 txid_current_snapshot fss-- 0 0 txid_snapshot - - -
+2942 txid_snapshot_send fis-- 0 0 bytea txid_snapshot - -
+2947 txid_snapshot_xip fisr- 0 0 int8 txid_snapshot - -
+2946 txid_snapshot_xmax fis-- 0 0 int8 txid_snapshot - -
+2945 txid_snapshot_xmin fis-- 0 0 int8 txid_snapshot - -
 3360 txid_status fvs-- 0 0 text int8 - -
+2948 txid_visible_in_snapshot fis-- 0 0 bool int8,txid_snapshot - -
 6198 unistr fis-- 0 0 text text - -
 2417 unknownsend fis-- 0 0 bytea unknown - -
 1293 unnest fisr- 0 0 anyrange anymultirange - -
@@ -2428,9 +2469,11 @@ SIGNATURES: Final = """\
 1670 varbitle fis-- 0 0 bool varbit,varbit - -
 1671 varbitlt fis-- 0 0 bool varbit,varbit - -
 1667 varbitne fis-- 0 0 bool varbit,varbit - -
+2902 varbittypmodin fis-- 0 0 int4 _cstring - -
 669 varchar fis-- 0 0 varchar varchar,int4,bool - -
 1401 varchar fis-- 0 0 varchar name - -
 2433 varcharsend fss-- 0 0 bytea varchar - -
+2915 varchartypmodin fis-- 0 0 int4 _cstring - -
 2148 variance ai--- 0 0 numeric int8 - -
 2149 variance ai--- 0 0 numeric int4 - -
 2150 variance ai--- 0 0 numeric int2 - -
@@ -2461,7 +2504,18 @@ SIGNATURES: Final = """\
 3308 xidneq fis-- 0 0 bool xid,xid - -
 3309 xidneqint4 fis-- 0 0 bool xid,int4 - -
 2441 xidsend fis-- 0 0 bytea xid - -
+2896 xml fss-- 0 0 xml text - -
 3051 xml_is_well_formed fss-- 0 0 bool text - -
 3053 xml_is_well_formed_content fis-- 0 0 bool text - -
 3052 xml_is_well_formed_document fis-- 0 0 bool text - -
+2899 xml_send fss-- 0 0 bytea xml - -
+2901 xmlagg ai--- 0 0 xml xml - -
+2895 xmlcomment fis-- 0 0 xml text - -
+2900 xmlconcat2 fi--- 0 0 xml xml,xml - -
+2614 xmlexists fis-- 0 0 bool text,xml - -
+2897 xmlvalidate fis-- 0 0 bool xml,text - -
+2931 xpath fis-- 0 0 _xml text,xml,_text - -
+2932 xpath fis-- 0 0 _xml text,xml - -
+3049 xpath_exists fis-- 0 0 bool text,xml,_text - -
+3050 xpath_exists fis-- 0 0 bool text,xml - -
 """

@@ -619,16 +619,6 @@ def _notification_usage(context: ExecutionContext) -> float:
     return context.session.notification_usage()
 
 
-@implements("txid_current()", "pg_current_xact_id()", context=True)
-def _transaction_id(context: ExecutionContext) -> int:
-    return context.session.current_transaction_id()
-
-
-@implements("txid_current_if_assigned()", "pg_current_xact_id_if_assigned()", context=True)
-def _assigned_transaction_id(context: ExecutionContext) -> int | None:
-    return context.session.assigned_transaction_id()
-
-
 @implements("num_nulls(any)")
 def _num_nulls(*values: Datum) -> int:
     return sum(value is None for value in values)

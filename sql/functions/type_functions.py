@@ -18,7 +18,8 @@ _SENT_TYPES: Final = (
     "bool", "bytea", "char", "date", "float4", "float8", "int2", "int4", "int8", "interval",
     "numeric", "oid", "text", "time", "timestamp", "timestamptz", "timetz", "uuid", "varchar",
     "bpchar", "name", "pg_lsn", "xid", "xid8", "jsonb", "json", "bit", "varbit",
-    "point", "lseg", "path", "box", "poly", "line", "circle",
+    "point", "lseg", "path", "box", "poly", "line", "circle", "xml", "tid", "cid",
+    "txid_snapshot", "pg_snapshot",
 )  # fmt: skip
 
 

@@ -17,8 +17,8 @@ from sql.ast.query import (
     TypeCast,
 )
 from sql.errors import SqlSyntaxError
-from sql.parser.expressions import ExpressionParser
 from sql.parser.rules import STANDARD, Rules
+from sql.parser.xml import XmlParser
 
 if TYPE_CHECKING:
     from sql.span import Span
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _AS_OF: Final = ("as", "of", "system", "time")
 
 
-class AsOfParser(ExpressionParser):
+class AsOfParser(XmlParser):
     """The clause, of queries and of transactions."""
 
     __slots__ = ("as_ofs", "intos")

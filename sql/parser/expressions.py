@@ -210,7 +210,8 @@ class ExpressionParser(FunctionParser):
             self._forbid(IS_POWER)
             return IsDistinctFrom(left, right, negated, span)
         if kind == "document":
-            raise self.not_supported("IS DOCUMENT", at)
+            test = FunctionCall((SYSTEM, "is_document"), (left,), syntax="xml", span=span)
+            return Not(test, span) if negated else test
         args: tuple[Expression, ...] = (left,)
         if kind in _NORMAL_FORMS:
             args = (left, StringLiteral(kind.upper(), self.token_span(self.pos - 1)))

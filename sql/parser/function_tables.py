@@ -44,6 +44,12 @@ class FunctionTableParser(AsOfParser):
 
     def parse_function_table(self, start: int, *, lateral: bool) -> FromItem:
         """func_table, with its alias."""
+        if self.accept_all("xmltable", "("):
+            table = self.parse_xml(self.pos - 2)
+            named = self._function_alias()
+            if named is not None and named.column_types:
+                raise self.unexpected(self.pos - 1)
+            return FunctionRef((table,), named, lateral=lateral, span=self.span(start))
         rows_from = self.accept_all("rows", "from")
         definitions: tuple[Alias | None, ...] = ()
         if rows_from:
@@ -77,8 +83,6 @@ class FunctionTableParser(AsOfParser):
             call = self.parse_special_function()
             assert call is not None, "these words are special functions"
             return call
-        if kind == "xmltable":
-            return self._xml(start)
         if kind not in _CALL_STARTS:
             raise self.unexpected()
         parts = [self.parse_label()]

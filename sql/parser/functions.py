@@ -25,7 +25,7 @@ from sql.ast.query import (
     WindowDefinition,
     WindowFrame,
 )
-from sql.errors import FeatureNotSupported, SqlSyntaxError, WindowingError
+from sql.errors import SqlSyntaxError, WindowingError
 from sql.parser.cursor import COL_ID, TYPE_FUNCTION_NAME
 from sql.parser.type_names import TypeNameParser
 
@@ -408,12 +408,12 @@ class FunctionParser(TypeNameParser):
             args.append(StringLiteral(self.values[at].upper(), self.token_span(at)))
         return self._system_call("normalize", tuple(args), "normalize", start)
 
+    def parse_xml(self, start: int) -> Expression:
+        """Parse a form of SQL/XML, behind its opening parenthesis."""
+        raise NotImplementedError
+
     def _xml(self, start: int) -> Expression:
-        raise FeatureNotSupported(
-            "unsupported XML feature",
-            detail="This functionality requires the server to be built with libxml support.",
-            position=self.starts[start] + 1,
-        )
+        return self.parse_xml(start)
 
     def _treat(self, start: int) -> Expression:
         raise self.not_supported("TREAT", start)

@@ -110,7 +110,8 @@ _FORBIDDEN: Final = frozenset(
         "ICONST",
         "FCONST",
         "BCONST",
-        "xmlparse",
+        *("xmlconcat", "xmlelement", "xmlexists", "xmlforest", "xmlparse", "xmlpi", "xmlroot"),
+        *("xmlserialize", "xmltable"),
     )
 )
 _ONLY_BEFORE: Final = {"array": "(", "with_la": "ordinality"}

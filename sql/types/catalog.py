@@ -87,6 +87,25 @@ INTERNAL: Final = SqlType(2281, "internal", 8, "P", kind="p")
 ACLITEM: Final = SqlType(1033, "aclitem", 12, "U")
 XID8: Final = SqlType(5069, "xid8", 8, "U")
 PG_LSN: Final = SqlType(3220, "pg_lsn", 8, "U")
+XML: Final = SqlType(142, "xml", -1, "U")
+TXID_SNAPSHOT: Final = SqlType(2970, "txid_snapshot", -1, "U")
+PG_SNAPSHOT: Final = SqlType(5038, "pg_snapshot", -1, "U")
+GTSVECTOR: Final = SqlType(3642, "gtsvector", -1, "U")
+SUMMARY_TYPES: Final = (
+    GTSVECTOR,
+    SqlType(3361, "pg_ndistinct", -1, "Z"),
+    SqlType(3402, "pg_dependencies", -1, "Z"),
+    SqlType(5017, "pg_mcv_list", -1, "Z"),
+    SqlType(4600, "pg_brin_bloom_summary", -1, "Z"),
+    SqlType(4601, "pg_brin_minmax_multi_summary", -1, "Z"),
+)
+"""Only the server makes their values, which are texts."""
+_HANDLER_TYPES: Final = (
+    SqlType(269, "table_am_handler", 4, "P", kind="p"),
+    SqlType(325, "index_am_handler", 4, "P", kind="p"),
+    SqlType(3115, "fdw_handler", 4, "P", kind="p"),
+    SqlType(3310, "tsm_handler", 4, "P", kind="p"),
+)
 BIT: Final = SqlType(1560, "bit", -1, "V")
 VARBIT: Final = SqlType(1562, "varbit", -1, "V", display_name="bit varying", preferred=True)
 INT2VECTOR: Final = SqlType(22, "int2vector", -1, "A", element=INT2)
@@ -191,6 +210,11 @@ _ARRAY_OIDS: Final = (
     (ACLITEM, 1034),
     (XID8, 271),
     (PG_LSN, 3221),
+    (XML, 143),
+    (TXID_SNAPSHOT, 2949),
+    (PG_SNAPSHOT, 5039),
+    (GTSVECTOR, 3644),
+    (CSTRING, 1263),
     (BIT, 1561),
     (VARBIT, 1563),
     (RECORD, 2287),
@@ -289,6 +313,11 @@ BASE_TYPES: Final = (
     ACLITEM,
     XID8,
     PG_LSN,
+    XML,
+    TXID_SNAPSHOT,
+    PG_SNAPSHOT,
+    *SUMMARY_TYPES,
+    *_HANDLER_TYPES,
     BIT,
     VARBIT,
     ANYRANGE,

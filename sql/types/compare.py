@@ -22,6 +22,7 @@ from sql.types.catalog import (
     JSONB,
     NUMERIC,
     RECORD,
+    SUMMARY_TYPES,
     TIMETZ,
     TSQUERY,
     TSVECTOR,
@@ -215,7 +216,10 @@ def compatible(left: SqlType, right: SqlType) -> bool:
 
 
 _WITHOUT_EQUALITY: Final = frozenset(
-    ("json", "jsonpath", "refcursor", *(shape.name for shape in GEOMETRIC_TYPES))
+    (
+        *("json", "jsonpath", "refcursor", "xml", "txid_snapshot", "pg_snapshot"),
+        *(each.name for each in (*GEOMETRIC_TYPES, *SUMMARY_TYPES)),
+    )
 )
 _WITHOUT_ORDER: Final = _WITHOUT_EQUALITY | {"xid", "cid", "aclitem", "pg_node_tree"}
 

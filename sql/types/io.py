@@ -9,6 +9,7 @@ Source: PostgreSQL docs, "Data Types", "Client Connection Defaults" (DateStyle, 
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final, Protocol
 
 from sql.errors import UndefinedFunction, UndefinedObject
@@ -36,6 +37,7 @@ from sql.types.catalog import (
     TIMESTAMP,
     TIMESTAMPTZ,
     TIMETZ,
+    XML,
 )
 from sql.types.datetime_input import (
     DateSettings,
@@ -78,6 +80,7 @@ from sql.types.record import Fields, RecordValue, record_out, record_types, row_
 from sql.types.record_literal import record_fields
 from sql.types.timezone import ABBREVIATION_SETS, session_zone
 from sql.types.typmod import apply_typmod
+from sql.types.xml import check_xml
 
 TextInput = Callable[[str, int], Datum]
 TextOutput = Callable[[Datum], str]
@@ -118,6 +121,7 @@ class FormatContext:
         "now",
         "reg_resolver",
         "time_zone",
+        "xml_option",
     )
 
     _cache: dict[tuple[str, SqlType], Any]
@@ -131,6 +135,7 @@ class FormatContext:
     now: int | None
     reg_resolver: RegNames | None
     time_zone: str
+    xml_option: str
 
     def __init__(
         self,
@@ -151,6 +156,7 @@ class FormatContext:
         self.clock = None
         self.reg_resolver = reg_resolver
         self.array_nulls = True
+        self.xml_option = "content"
         self.abbreviations = "Default"
 
     def __setattr__(self, name: str, value: object) -> None:
@@ -277,6 +283,8 @@ def _make_text_input(sql_type: SqlType, context: FormatContext) -> TextInput:
         return _make_enum_input(sql_type, context)
     if isinstance(sql_type, ExtensionType):
         return with_typmod(sql_type, sql_type.methods.read)
+    if sql_type is XML:
+        return ignoring_typmod(partial(check_xml, is_document=context.xml_option == "document"))
     settings = _DynamicSettings(context)
     match sql_type.name:
         case "date":
@@ -445,6 +453,8 @@ def _make_binary_input(sql_type: SqlType, context: FormatContext) -> BinaryInput
         return lambda data: _receive_row(data, _fields(sql_type, context), context)
     if isinstance(sql_type, ExtensionType) and sql_type.methods.receive is not None:
         return sql_type.methods.receive
+    if sql_type is XML:
+        return lambda data: text_input(XML, context)(text_recv(data), NO_TYPMOD)
     element = sql_type.element
     if isinstance(sql_type, EnumType):
         read = _make_enum_input(sql_type, context)

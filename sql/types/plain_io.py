@@ -43,6 +43,7 @@ from sql.types.catalog import (
     OIDVECTOR,
     PG_LSN,
     PG_NODE_TREE,
+    PG_SNAPSHOT,
     RECORD,
     REFCURSOR,
     REGCLASS,
@@ -55,6 +56,7 @@ from sql.types.catalog import (
     REGPROCEDURE,
     REGROLE,
     REGTYPE,
+    SUMMARY_TYPES,
     TEXT,
     TID,
     TIME,
@@ -63,6 +65,7 @@ from sql.types.catalog import (
     TIMETZ,
     TSQUERY,
     TSVECTOR,
+    TXID_SNAPSHOT,
     UNKNOWN,
     UUID,
     VARBIT,
@@ -70,6 +73,7 @@ from sql.types.catalog import (
     VOID,
     XID,
     XID8,
+    XML,
 )
 from sql.types.datetime_output import (
     clock_text,
@@ -80,9 +84,11 @@ from sql.types.json import jsonb_in, validate_json
 from sql.types.jsonpath import jsonpath_in, jsonpath_recv, jsonpath_send
 from sql.types.money import money_in, money_out
 from sql.types.numeric import numeric_in, numeric_out
+from sql.types.snapshots import snapshot_in, snapshot_recv, snapshot_send
 from sql.types.tsquery import tsquery_in, tsquery_out, tsquery_recv, tsquery_send
 from sql.types.tsvector import tsvector_in, tsvector_out, tsvector_recv, tsvector_send
 from sql.types.typmod import apply_typmod
+from sql.types.xml import xml_out
 
 
 def ignoring_typmod(read: Callable[[str], Datum]) -> Callable[[str, int], Datum]:
@@ -209,6 +215,8 @@ PLAIN_OUTPUT: Final[dict[SqlType, Callable[[Datum], str]]] = {
     MACADDR: _network.macaddr_out,
     MACADDR8: _network.macaddr_out,
     TID: _scalar.tid_out,
+    XML: xml_out,
+    **dict.fromkeys((TXID_SNAPSHOT, PG_SNAPSHOT, *SUMMARY_TYPES), identity),
     PG_LSN: _scalar.pg_lsn_out,
     TIME: clock_text,
     TIMETZ: timetz_text,
@@ -310,6 +318,8 @@ BINARY_OUTPUT: Final[dict[SqlType, Callable[[Datum], bytes]]] = {
     TIMESTAMPTZ: _binary.fixed_writer("q"),
     INTERVAL: _binary.interval_send,
     TID: _binary.tid_send,
+    XML: lambda value: xml_out(value).encode(),
+    **dict.fromkeys(SUMMARY_TYPES, _encode),
     PG_LSN: _binary.fixed_writer("Q"),
     BIT: bits_send,
     VARBIT: bits_send,
@@ -333,6 +343,9 @@ for _oid_like in (
 ):
     BINARY_INPUT[_oid_like] = _oid_recv
     BINARY_OUTPUT[_oid_like] = _oid_send
+for _snapshot in (TXID_SNAPSHOT, PG_SNAPSHOT):
+    PLAIN_INPUT[_snapshot] = ignoring_typmod(snapshot_in)
+    BINARY_INPUT[_snapshot], BINARY_OUTPUT[_snapshot] = snapshot_recv, snapshot_send
 for _shape, _forms in GEOMETRIC_FORMS.items():
     PLAIN_INPUT[_shape] = ignoring_typmod(_forms.read)
     BINARY_INPUT[_shape], BINARY_OUTPUT[_shape] = _forms.receive, _forms.send

@@ -140,3 +140,19 @@ def test_pages_by_ctid_meet_each_row_once_without_a_sort(node: NodeProcess) -> N
         assert seen == [i * 70000 for i in range(-999, 1001)]
         with pytest.raises(psycopg.errors.NumericValueOutOfRange):
             connection.execute("SELECT ctid FROM paged", binary=True)
+
+
+def test_a_snapshot_lists_whose_rows_it_does_not_see(node: NodeProcess) -> None:
+    sees = (
+        "SELECT pg_visible_in_snapshot(%s::xid8, pg_current_snapshot()), pg_xact_status(%s::xid8)"
+    )
+    make_counter(node)
+    with node.connect() as writer, node.connect() as reader:
+        writer.execute("BEGIN; UPDATE counter SET n = 1")
+        numbers = one(writer, "SELECT txid_current()::text") * 2
+        reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        assert one(reader, sees, *numbers) == (False, "in progress")
+        writer.execute("COMMIT")
+        assert one(reader, sees, *numbers) == (False, "committed")
+        reader.execute("COMMIT")
+        assert one(reader, sees, *numbers) == (True, "committed")

@@ -58,6 +58,12 @@ _SEARCH_TYPE_NAMES: Final = {
     for one in (sql_type, sql_type.array)
     if one is not None
 }
+_TABLE_TYPE_NAMES: Final = {
+    one.oid: one.display_name
+    for sql_type in (types.XML, types.TXID_SNAPSHOT, types.PG_SNAPSHOT, *types.SUMMARY_TYPES)
+    for one in (sql_type, sql_type.array)
+    if one is not None
+}
 
 
 def newer_feature(descriptor: AnyDescriptor | None) -> str:
@@ -97,6 +103,9 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
         return "a partitioned table"
     if isinstance(descriptor, Table) and descriptor.parent_ids:
         return "table inheritance"
+    for need in () if descriptor is None else descriptor.needs():
+        if need.on in _TABLE_TYPE_NAMES:
+            return f"type {_TABLE_TYPE_NAMES[need.on]}"
     return "a collation other than C" if _has_locale(descriptor) else ""
 
 

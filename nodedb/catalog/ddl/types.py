@@ -22,6 +22,7 @@ from sql.errors import (
 from sql.functions.collated import collatable, collation_of_type
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import (
+    CSTRING,
     INT2,
     INT4,
     INT8,
@@ -95,9 +96,8 @@ def _require_usage(catalog: SessionCatalog, sql_type: SqlType) -> None:
 def check_column_type(column_name: str, sql_type: SqlType) -> None:
     """InvalidTableDefinition (42P16) for a type that cannot be stored."""
     if (sql_type.element or sql_type).kind == "p" or sql_type is UNKNOWN:
-        raise InvalidTableDefinition(
-            f'column "{column_name}" has pseudo-type {sql_type.display_name}'
-        )
+        shown = CSTRING if sql_type is CSTRING.array else sql_type
+        raise InvalidTableDefinition(f'column "{column_name}" has pseudo-type {shown.display_name}')
 
 
 def check_indexable(sql_type: SqlType, method: str = "btree", *, noun: str = "index") -> None:

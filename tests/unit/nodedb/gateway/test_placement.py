@@ -91,6 +91,8 @@ def test_every_volatile_function_was_thought_of() -> None:
         if function.volatility == "volatile" and function.name not in known
     }
     assert with_effects == {
+        "cursor_to_xml",
+        "cursor_to_xmlschema",
         "nextval",
         "pg_advisory_lock",
         "pg_advisory_lock_shared",
@@ -107,6 +109,9 @@ def test_every_volatile_function_was_thought_of() -> None:
         "pg_try_advisory_xact_lock",
         "pg_try_advisory_xact_lock_shared",
         "pg_xact_commit_timestamp",
+        "query_to_xml",
+        "query_to_xml_and_xmlschema",
+        "query_to_xmlschema",
         "setval",
         "ts_rewrite",
         "ts_stat",

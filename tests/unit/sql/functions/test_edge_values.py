@@ -48,6 +48,7 @@ VALUES: Final = {
     "path": ("[(0,0)]", "((0,0),(1,1),(2,0))", "[(NaN,1),(Infinity,1e308)]"),
     "polygon": ("((0,0))", "((0,0),(1,1),(2,0))", "((NaN,1),(Infinity,1e308),(0,0))"),
     "circle": ("<(0,0),0>", "<(1,1),2>", "<(1e308,NaN),Infinity>"),
+    "xml": ("", "a", "<a b='1'>é<a/></a>", '<?xml version="1.1" standalone="no"?><!DOCTYPE a><a/>'),
     "_int4": ("{}", "{1,2}", "{{1,2},{3,4}}", "{NULL}", "[0:1]={5,6}"),
     "_text": ("{}", "{a,b}", "{NULL}", "{{a,b},{c,d}}"),
     "_float8": ("{}", "{1.5,NaN}"),
@@ -59,7 +60,7 @@ STAND_INS: Final = {
 ENDLESS: Final = frozenset(("repeat", "lpad", "rpad", "array_fill", "generate_series", "factorial"))
 NEED_A_SESSION: Final = (
     *("pg_", "has_", "to_reg", "txid", "set_config", "current_", "row_security"),
-    *("ts_stat", "ts_rewrite"),  # They run queries.
+    *("ts_stat", "ts_rewrite", "query_to_xml", "database_to_xml"),  # They run queries.
 )
 CALLS: Final = 12
 

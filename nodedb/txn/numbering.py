@@ -1,0 +1,89 @@
+"""The numbers that SQL knows transactions by (``txid_current``), and what became of those asked.
+
+A number is ``epoch << 32`` plus the transaction's id, whose low 32 bits are its xid. The epoch is
+the second in which a life first gave one, so numbers grow over restarts and changes of leader.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import TYPE_CHECKING, Final
+
+from sql.errors import FeatureNotSupported, InvalidParameterValue
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.clock import Clock
+    from nodedb.txn.transaction import Transaction
+
+ENDED_MAX: Final = 100_000
+_EPOCH_SECONDS: Final = 1_700_000_000
+_FROZEN: Final = (1, 2)
+"""PostgreSQL's numbers of what is committed for everybody."""
+
+
+class TransactionNumbers:
+    """Those of one process."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._life = -1
+        self._base = 0
+        self._ended: OrderedDict[int, tuple[str | None, int]] = OrderedDict()
+        """By number in the order of their ends: the status, and the newest timestamp then."""
+
+    def _base_in(self, life: int) -> int:
+        if life != self._life:
+            seconds = self._clock.wall_us() // 1_000_000 - _EPOCH_SECONDS
+            self._life, self._base = life, max(seconds << 32, self._base + (1 << 32))
+        return self._base
+
+    def number(self, transaction: Transaction) -> int:
+        """Return a transaction's; from now on its end will be remembered."""
+        if not transaction.number:
+            transaction.number = self._base_in(transaction.life) + transaction.id
+        return transaction.number
+
+    def note_end(self, transaction: Transaction, timestamp: int, *, is_aborted: bool) -> None:
+        """Take it down; once aborted, a transaction stays so."""
+        if is_aborted or transaction.number not in self._ended:
+            status = "aborted" if is_aborted else "committed"
+            self._ended[transaction.number] = None if transaction.is_unknown else status, timestamp
+            if len(self._ended) > ENDED_MAX:
+                self._ended.popitem(last=False)
+
+    def status(
+        self, number: int, life: int, running: Iterable[Transaction], next_id: int | None
+    ) -> str | None:
+        """Return what ``pg_xact_status`` says; ``next_id`` None: others give numbers too."""
+        if number in self._ended:
+            return self._ended[number][0]
+        if number in _FROZEN:
+            return "committed"
+        base = self._base_in(life)
+        if any(number == (each.number or base + each.id) for each in running):
+            return "in progress"
+        if next_id is None:
+            raise FeatureNotSupported(
+                "the status of other processes' transactions is not supported "
+                "with several data groups"
+            )
+        if number >= base + next_id:
+            raise InvalidParameterValue(f"transaction ID {number} is in the future")
+        return None
+
+    def snapshot(
+        self, own: Transaction, timestamp: int, running: Iterable[Transaction], next_id: int
+    ) -> tuple[int, int, list[int]]:
+        """Return xmin, xmax, and those between them whose rows are not there at a timestamp."""
+        base = self._base_in(own.life)
+        unseen = {each.number or base + each.id for each in running}
+        for number, (_, ended_at) in reversed(self._ended.items()):
+            if ended_at <= timestamp:
+                break
+            unseen.add(number)
+        # As in PostgreSQL a transaction is not listed in its own snapshot, and does not see itself.
+        own_number = own.number or base + own.id
+        xmax = own_number if own.id + 1 == next_id else base + next_id
+        return min((xmax, *unseen)), xmax, sorted(unseen - {own_number})

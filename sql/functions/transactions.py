@@ -1,0 +1,58 @@
+"""Numbers of transactions, what has become of them, and snapshots.
+
+Source: PostgreSQL docs, "Transaction ID and Snapshot Information Functions".
+"""
+
+from collections.abc import Sequence
+
+from sql.functions.context import ExecutionContext
+from sql.functions.implementation import implements
+from sql.types.snapshots import SnapshotParts, snapshot_parts
+
+
+@implements("txid_current()", "pg_current_xact_id()", context=True)
+def _transaction_id(context: ExecutionContext) -> int:
+    return context.session.current_transaction_id()
+
+
+@implements("txid_current_if_assigned()", "pg_current_xact_id_if_assigned()", context=True)
+def _assigned_transaction_id(context: ExecutionContext) -> int | None:
+    return context.session.assigned_transaction_id()
+
+
+@implements("txid_status(int8)", "pg_xact_status(xid8)", context=True)
+def _status(context: ExecutionContext, number: int) -> str | None:
+    return context.session.transaction_status(number)
+
+
+@implements("txid_current_snapshot()", "pg_current_snapshot()", context=True)
+async def _current_snapshot(context: ExecutionContext) -> str:
+    """Be a coroutine: short ways, which have no snapshot, leave those alone."""
+    found: str | None = context.cache.get(_current_snapshot)
+    if found is None:
+        xmin, xmax, running = context.session.snapshot_numbers(context.store.timestamp)
+        found = context.cache[_current_snapshot] = SnapshotParts(xmin, xmax, running).text()
+    return found
+
+
+@implements("txid_snapshot_xmin(txid_snapshot)", "pg_snapshot_xmin(pg_snapshot)")
+def _xmin(snapshot: str) -> int:
+    return snapshot_parts(snapshot).xmin
+
+
+@implements("txid_snapshot_xmax(txid_snapshot)", "pg_snapshot_xmax(pg_snapshot)")
+def _xmax(snapshot: str) -> int:
+    return snapshot_parts(snapshot).xmax
+
+
+@implements("txid_snapshot_xip(txid_snapshot)", "pg_snapshot_xip(pg_snapshot)")
+def _running(snapshot: str) -> Sequence[int]:
+    return snapshot_parts(snapshot).running
+
+
+@implements(
+    "txid_visible_in_snapshot(int8,txid_snapshot)", "pg_visible_in_snapshot(xid8,pg_snapshot)"
+)
+def _is_visible(number: int, snapshot: str) -> bool:
+    _, xmax, running = snapshot_parts(snapshot)
+    return 0 <= number < xmax and number not in running

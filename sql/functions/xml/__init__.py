@@ -1,0 +1,1 @@
+"""SQL/XML: values made of others, XPath, and tables mapped to documents."""

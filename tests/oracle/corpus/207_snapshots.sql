@@ -1,0 +1,25 @@
+-- Snapshots, numbers of transactions, and the types that only catalogs name.
+select '5:9:5,7,7'::pg_snapshot, '5:5:'::txid_snapshot, '{"5:9:6"}'::pg_snapshot[];
+select '9:5:'::pg_snapshot;
+select '5:9:9'::txid_snapshot;
+select '5:9'::pg_snapshot;
+create table seen (id int primary key, at pg_snapshot, old txid_snapshot);
+insert into seen values (1, '20:30:22,27', '20:30:21');
+select pg_snapshot_xmin(at), pg_snapshot_xmax(at), pg_snapshot_xip(at), txid_snapshot_xip(old), pg_snapshot_send(at) from seen;
+select n, pg_visible_in_snapshot(n::text::xid8, at), txid_visible_in_snapshot(n, old) from seen, unnest(array[19, 21, 22, 29, 30]) n;
+select at = at from seen;
+create table outbox (number xid8 default pg_current_xact_id(), note text);
+insert into outbox (note) values ('done');
+begin;
+insert into outbox (note) values ('own');
+select note, pg_xact_status(number) from outbox where note = 'own';
+select xmin = number::xid from outbox where note = 'own';
+select set_config('my.number', txid_current()::text, false) is null;
+commit;
+select txid_status(current_setting('my.number')::int8), txid_status(2);
+select '{a,b}'::cstring[], pg_typeof(array['a'::cstring]);
+create table bad (c cstring[]);
+select '{}'::pg_ndistinct;
+select 'x'::fdw_handler;
+select typname, typtype, typlen, typarray::regtype from pg_type where oid in (142, 269, 325, 1263, 2970, 3115, 3310, 3361, 3402, 3642, 4600, 4601, 5017, 5038) order by oid;
+select min(t), max(t), count(distinct t) from unnest('{"(1,2)","(0,9)","(1,2)"}'::tid[]) t;
