@@ -579,7 +579,7 @@ def scan_target(
         scan = TableScan(table, rows.columns, item.alias)
     else:
         scan, item = scan_table(state, table, alias, privilege="", whole=not destination.only)
-        rows = scan
+        rows = destination.scan = scan
     if state.recorder is not None:
         state.recorder.relations[id(node)] = destination.relation_id
     if destination.is_view:

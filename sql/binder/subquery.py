@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Literal
 
 from sql.ast.query import (
     ArraySubquery,
+    ColumnRef,
     Exists,
     Expression,
     InSubquery,
@@ -16,6 +17,7 @@ from sql.ast.query import (
     QuantifiedSubquery,
     Query,
     ScalarSubquery,
+    Star,
 )
 from sql.binder.bound import (
     BoolExpr,
@@ -101,7 +103,8 @@ def _quantify(
 ) -> BoundExpr:
     bound = _bind_query(state, query, scope, span)  # First, for the order of errors.
     left = bind(state, operand, scope)
-    lefts = left.items if isinstance(left, RowExpr) else (left,)
+    is_one_value = isinstance(operand, ColumnRef | Star)  # A table's row is no list of values.
+    lefts = left.items if not is_one_value and isinstance(left, RowExpr) else (left,)
     if len(lefts) < len(bound.columns):
         raise SqlSyntaxError("subquery has too many columns", span=span)
     if len(lefts) > len(bound.columns):

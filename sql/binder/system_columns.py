@@ -115,8 +115,7 @@ def _of_written(level: Scope, item: Item, name: str, span: Span) -> BoundExpr:
         if name == "xmax" and not item.may_conflict:
             return Const(0, XID, span=span)
         function = calls.UPSERTED_XMAX if name == "xmax" else function
-    is_update = level.clause == "returning" and not item.is_inserted
-    if table.partitioning is not None or (table.heir_ids and is_update):
+    if len(columns) > len(table.columns):  # The row's key is that of some member.
         raise FeatureNotSupported("cannot retrieve a system column in this context", span=span)
     return _call(function, table, columns, item.alias, name, span)
 

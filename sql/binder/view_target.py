@@ -23,6 +23,7 @@ from sql.binder.bound import (
     ColumnVar,
     Const,
     OutputColumn,
+    Scan,
     TargetTable,
     ViewCheck,
 )
@@ -112,6 +113,8 @@ class Destination:
     defaults: dict[int, Expression] = field(default_factory=dict)
     only: bool = False
     """Whether the rows of the table's partitions or heirs are left alone."""
+    scan: Scan | None = None
+    """Of an UPDATE or DELETE, once it is bound: views may show its system columns."""
 
     @property
     def is_hierarchy(self) -> bool:
@@ -203,7 +206,9 @@ class Destination:
         innermost = self.layers[-1]
         base = table_item(self.table, innermost.alias, outputs)
         found = [Item(innermost.alias, list(innermost.names), base.expressions)]
-        found[0].origin = base.origin
+        found[0].origin, found[0].written = base.origin, base.written
+        if self.scan is not None and outputs is self.scan.columns:
+            found[0].scan = self.scan
         for upper, lower in zip(self.layers[-2::-1], self.layers[:0:-1], strict=True):
             _, expressions = _shown(state, lower, found[-1], upper.alias)
             found.append(Item(upper.alias, list(upper.names), expressions))

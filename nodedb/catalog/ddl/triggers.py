@@ -25,6 +25,7 @@ from sql.binder.view import Qualifier
 from sql.binder.view_target import as_table
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, View, is_plain_table
+from sql.catalog.hierarchy import Hierarchy
 from sql.catalog.snapshot import constraint_names
 from sql.catalog.triggers import RewriteRule, Trigger
 from sql.errors import (
@@ -269,6 +270,10 @@ def set_firing(env: DdlEnvironment, table: Table, action: SetFiring) -> Table:
     table = replace(table, triggers=_with_firing(table.triggers, action, f'table "{table.name}"'))
     if action.group != "all":
         return table
+    return _with_keys_firing(env, table, action)
+
+
+def _with_keys_firing(env: DdlEnvironment, table: Table, action: SetFiring) -> Table:
     # PostgreSQL enforces foreign keys by triggers on both tables, and ALL includes these.
     children = filter(None, map(env.overlay.snapshot.table, table.referenced_by))
     keys = {key.id for key in table.foreign_keys}
@@ -285,6 +290,18 @@ async def set_firing_below(env: DdlEnvironment, table: Table, action: SetFiring)
     for trigger in table.triggers if action.kind == "trigger" else ():
         if action.group or trigger.name == action.name:
             await set_firing_of_copies(env, table, trigger)
+    if action.kind != "trigger" or action.group != "all" or table.partitioning is None:
+        return
+    snapshot = env.overlay.snapshot
+    for partition in list(Hierarchy(snapshot, table).tables.values())[1:]:
+        await env.lock_table(partition.id, "share row exclusive")
+        children = filter(None, map(snapshot.table, partition.referenced_by))
+        keys = (*partition.foreign_keys, *(key for c in children for key in c.foreign_keys))
+        derived = {key.id for key in keys if key.parent_key_id}
+        changed = derived.intersection(_with_keys_firing(env, partition, action).disabled_keys)
+        disabled = tuple(sorted(changed | (set(partition.disabled_keys) - derived)))
+        if disabled != partition.disabled_keys:
+            env.overlay.put(replace(partition, disabled_keys=disabled))
 
 
 def _with_firing(parts: tuple[PartT, ...], action: SetFiring, owner: str) -> tuple[PartT, ...]:
