@@ -518,6 +518,7 @@ class CreateSequence(Node, frozen=True):
     if_not_exists: bool = False
     temporary: bool = False
     span: Span = NO_SPAN
+    unlogged: bool = False
 
 
 class AlterSequence(Node, frozen=True):

@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-from typing import Literal
-
 import msgspec
 
-from sql.ast.query import Expression
+RangeEnd = str | int
+"""One column of FROM or TO: a value's text, or -1 for MINVALUE and 1 for MAXVALUE."""
 
 
-class RangeEnd(msgspec.Struct, frozen=True, array_like=True):
-    """One column of FROM or TO: a constant, MINVALUE (``infinite`` -1) or MAXVALUE (1)."""
+class PartitionEntry(msgspec.Struct, frozen=True, array_like=True, kw_only=True, gc=False):
+    """One partition and its bound. Values are texts in the default formats; None is NULL.
 
-    value: Expression | None = None
-    infinite: Literal[-1, 0, 1] = 0
-
-
-class PartitionEntry(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
-    """One partition and its bound; constants are stored ones of the key's types."""
+    They are no trees, because each new partition writes and reads all entries of its parent anew.
+    """
 
     table_id: int
     is_default: bool = False
-    values: tuple[Expression, ...] = ()
+    values: tuple[str | None, ...] = ()
     lower: tuple[RangeEnd, ...] = ()
     upper: tuple[RangeEnd, ...] = ()
     modulus: int = 0

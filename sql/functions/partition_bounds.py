@@ -1,7 +1,6 @@
 """A partitioned table's keys and bounds as values, and which partition takes a row.
 
-A bound's constant is stored as ``'text'::type`` in the default formats, or as NULL. *Ordered* is a
-value after its key's ``order``: those compare and hash in Python as the values do in SQL.
+*Ordered* is a value after its key's ``order``: it compares and hashes in Python as in SQL.
 
 Source: PostgreSQL docs, "Table Partitioning", "CREATE TABLE".
 """
@@ -9,12 +8,11 @@ Source: PostgreSQL docs, "Table Partitioning", "CREATE TABLE".
 from __future__ import annotations
 
 from bisect import bisect_right
-from functools import lru_cache
+from functools import lru_cache, partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sql.ast.query import Collate, ColumnRef, NullLiteral, StringLiteral, TypeCast
-from sql.catalog.types import stored_type_name
+from sql.ast.query import Collate, ColumnRef
 from sql.functions.reg import RegResolver
 from sql.functions.value_hashes import LONG, hasher
 from sql.types.base import NO_TYPMOD
@@ -28,7 +26,7 @@ if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import IndexKey, Table
-    from sql.catalog.partitions import PartitionEntry, RangeEnd
+    from sql.catalog.partitions import PartitionEntry
     from sql.functions.value_hashes import Hasher
     from sql.types.base import Datum, SqlType
 
@@ -91,7 +89,7 @@ class Bounds:
         self.by_modulus: dict[int, dict[int, int]] = {}
         self._hashers: list[Hasher] = []
         if self.strategy == "range":
-            self.ranges = sorted(self.range_of(catalog, each) for each in bounded)
+            self.ranges = sorted(self.ranges_of(catalog, bounded))
             ids = [each.table_id for each in self.ranges]
         elif self.strategy == "list":
             self._fill_lists(catalog, bounded)
@@ -109,26 +107,26 @@ class Bounds:
         (key,) = self.keys
         pairs = []
         for entry in entries:
-            for constant in entry.values:
-                value = constant_value(catalog, constant, key.type)
+            for text in entry.values:
+                value = bound_value(catalog, text, key.type)
                 if value is None:
                     self.null_id = entry.table_id
                 else:
                     pairs.append((key.ordered(value), entry.table_id))
         self.by_value = dict(sorted(pairs))
 
-    def range_of(self, catalog: Catalog, entry: PartitionEntry) -> PartitionRange:
-        """Return a range partition's bound decoded."""
-        lower, upper = self._point(catalog, entry.lower), self._point(catalog, entry.upper)
-        return PartitionRange(lower, upper, entry.table_id)
-
-    def _point(self, catalog: Catalog, ends: tuple[RangeEnd, ...]) -> Point:
-        return tuple(
-            (end.infinite,)
-            if end.value is None
-            else (0, key.ordered(constant_value(catalog, end.value, key.type)))
-            for key, end in zip(self.keys, ends, strict=True)
-        )
+    def ranges_of(
+        self, catalog: Catalog, entries: Sequence[PartitionEntry]
+    ) -> list[PartitionRange]:
+        """Return the bounds of range partitions decoded."""
+        ends = [each.lower for each in entries] + [each.upper for each in entries]
+        by_key = []
+        for at, key in enumerate(self.keys):
+            read, order = _reader(catalog, key.type), key.ordered
+            own = [each[at] for each in ends]
+            by_key.append([(0, order(read(e))) if type(e) is str else (e,) for e in own])
+        points, ids = list(zip(*by_key, strict=True)), [each.table_id for each in entries]
+        return list(map(PartitionRange, points, points[len(ids) :], ids))
 
     def find(self, values: Sequence[Datum]) -> int:
         """Return the partition that takes a row with these values of the keys."""
@@ -192,22 +190,21 @@ def _key(table: Table, key: IndexKey) -> PartitionKey:
     return PartitionKey(expression, key.position, sql_type, typmod, collation, order, compared)
 
 
-def stored_constant(catalog: Catalog, value: Datum, sql_type: SqlType) -> Expression:
+def bound_text(catalog: Catalog, value: Datum, sql_type: SqlType) -> str | None:
     """Return a value as a bound keeps it."""
-    if value is None:
-        return NullLiteral()
-    text = text_output(sql_type, _formats(catalog, sql_type))(value)
-    return TypeCast(StringLiteral(text), stored_type_name(sql_type.base))
+    return None if value is None else text_output(sql_type, _formats(catalog, sql_type))(value)
 
 
-def constant_value(catalog: Catalog, constant: Expression, sql_type: SqlType) -> Datum:
-    """Return the value of a bound's constant."""
-    if not isinstance(constant, TypeCast):
-        return None
-    assert isinstance(constant.operand, StringLiteral), constant
+def bound_value(catalog: Catalog, text: str | None, sql_type: SqlType) -> Datum:
+    """Return the value that a bound keeps."""
+    return None if text is None else _reader(catalog, sql_type)(text)
+
+
+def _reader(catalog: Catalog, sql_type: SqlType) -> Callable[[str], Datum]:
     if not sql_type.base.descriptor_id:
-        return _built_in_value(sql_type.base, constant.operand.value)
-    return text_input(sql_type.base, _formats(catalog, sql_type))(constant.operand.value, NO_TYPMOD)
+        return partial(_built_in_value, sql_type.base)
+    read = text_input(sql_type.base, _formats(catalog, sql_type))
+    return lambda text: read(text, NO_TYPMOD)
 
 
 @lru_cache(maxsize=_CONSTANTS_KEPT)

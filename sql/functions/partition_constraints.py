@@ -8,8 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast import query as q
-from sql.functions.partition_bounds import bounds_of, constant_value
-from sql.types.catalog import is_row
+from sql.catalog.types import stored_type_name
+from sql.functions.partition_bounds import bound_value, bounds_of
+from sql.types.catalog import BOOL, INT4, NUMERIC, is_row
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
@@ -36,6 +37,8 @@ def partition_constraint(catalog: Catalog, table: Table) -> q.Expression | None:
     terms: list[q.Expression] = []
     child = table
     for parent in partition_ancestors(catalog, table):
+        if child.id not in parent.child_ids:  # It is being detached.
+            break
         terms[:0] = bound_terms(catalog, parent, bounds_of(catalog, parent).entries[child.id])
         child = parent
     return conjunction(terms) if terms else None
@@ -75,8 +78,8 @@ def _default_terms(catalog: Catalog, bounds: Bounds) -> list[q.Expression]:
     if bounds.strategy == "list":
         (key,) = bounds.keys
 
-        def order(constant: q.Expression) -> tuple[object, ...]:
-            value = constant_value(catalog, constant, key.type)
+        def order(text: str | None) -> tuple[object, ...]:
+            value = bound_value(catalog, text, key.type)
             return (1,) if value is None else (0, key.ordered(value))
 
         values = sorted((value for entry in others for value in entry.values), key=order)
@@ -94,28 +97,27 @@ def _not_null(key: PartitionKey) -> q.Expression:
     return q.IsNull(key.expression, negated=True)
 
 
-def _compared(key: PartitionKey, operator: str, constant: q.Expression) -> q.Expression:
-    return q.BinaryOp(q.OperatorName(operator), key.compared, _plain(constant))
+def _compared(key: PartitionKey, operator: str, text: str) -> q.Expression:
+    return q.BinaryOp(q.OperatorName(operator), key.compared, _constant(key, text))
 
 
-def _plain(constant: q.Expression) -> q.Expression:
-    """Return a constant without its cast where a literal has the type by itself."""
-    match constant:
-        case q.TypeCast(q.StringLiteral(text), q.TypeName(name, array_dimensions=0)):
-            if name == "bool":
-                return q.BooleanLiteral(text == "t")
-            if name == "int4" and text.isdecimal():
-                return q.IntegerLiteral(int(text))
-            if name == "numeric" and text[0].isdecimal() and "." in text:
-                return q.NumericLiteral(text)
-    return constant
+def _constant(key: PartitionKey, text: str) -> q.Expression:
+    """Return a bound's value with a cast, unless a literal has the type by itself."""
+    sql_type = key.type.base
+    if sql_type is BOOL:
+        return q.BooleanLiteral(text == "t")
+    if sql_type is INT4 and text.isdecimal():
+        return q.IntegerLiteral(int(text))
+    if sql_type is NUMERIC and text[0].isdecimal() and "." in text:
+        return q.NumericLiteral(text)
+    return q.TypeCast(q.StringLiteral(text), stored_type_name(sql_type))
 
 
-def _list_terms(key: PartitionKey, constants: list[q.Expression]) -> list[q.Expression]:
-    values = tuple(each for each in constants if not isinstance(each, q.NullLiteral))
+def _list_terms(key: PartitionKey, constants: list[str | None]) -> list[q.Expression]:
+    values = [each for each in constants if each is not None]
     terms = [_compared(key, "=", each) for each in values]
     if len(values) > 1 and not key.type.is_array:
-        array = q.ArrayConstructor(tuple(map(_plain, values)))
+        array = q.ArrayConstructor(tuple(_constant(key, each) for each in values))
         terms = [q.QuantifiedComparison(q.OperatorName("="), key.compared, "any", array)]
     if len(values) == len(constants):
         return [_not_null(key), _disjunction(terms)]
@@ -126,12 +128,12 @@ def _list_terms(key: PartitionKey, constants: list[q.Expression]) -> list[q.Expr
 def _range_terms(catalog: Catalog, bounds: Bounds, entry: PartitionEntry) -> list[q.Expression]:
     """Compare the keys that both ends agree on for equality, the others with each end."""
     keys = bounds.keys
-    lower, upper, _ = bounds.range_of(catalog, entry)
+    [(lower, upper, _)] = bounds.ranges_of(catalog, [entry])
     terms: list[q.Expression] = []
     for key, end, low, high in zip(keys, entry.lower, lower, upper, strict=True):
-        if end.value is None or low != high:
+        if isinstance(end, int) or low != high:
             break
-        terms.append(_compared(key, "=", end.value))
+        terms.append(_compared(key, "=", end))
     same = len(terms)
     for ends, operator in ((entry.lower, ">"), (entry.upper, "<")):
         if arms := _arms(keys[same:], ends[same:], operator):
@@ -147,10 +149,10 @@ def _arms(
     equal: list[q.Expression] = []
     outward = -1 if operator == ">" else 1
     for at, (key, end) in enumerate(zip(keys, ends, strict=True)):
-        if end.value is None:
+        if isinstance(end, int):
             break
         is_last = at + 1 == len(ends)
-        is_inclusive = operator == ">" if is_last else ends[at + 1].infinite == outward
-        arms.append(conjunction([*equal, _compared(key, operator + "=" * is_inclusive, end.value)]))
-        equal.append(_compared(key, "=", end.value))
+        is_inclusive = operator == ">" if is_last else ends[at + 1] == outward
+        arms.append(conjunction([*equal, _compared(key, operator + "=" * is_inclusive, end)]))
+        equal.append(_compared(key, "=", end))
     return arms

@@ -6,14 +6,15 @@ Functions".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sql.catalog.descriptor import Table
+from sql.catalog.partitioned_indexes import attached_index, find_index, partitions_of
 from sql.errors import InternalError, InvalidParameterValue
 from sql.functions.definitions import key_text
 from sql.functions.implementation import implements
 from sql.functions.partition_bounds import bounds_of
-from sql.functions.partition_constraints import partition_ancestors, partition_constraint
+from sql.functions.partition_constraints import partition_constraint
 from sql.functions.stored_text import shown, tree_text
 
 if TYPE_CHECKING:
@@ -41,16 +42,31 @@ def _constraint_definition(context: ExecutionContext, oid: int) -> str | None:
     return constraint and shown(context, tree_text(constraint))
 
 
-def _is_in_tree(table: Table | None) -> bool:
-    return table is not None and (table.is_partition or table.partitioning is not None)
+class _Place(NamedTuple):
+    """A table or index in a tree of partitions; a leaf's ``children`` are None."""
+
+    parent: int | None
+    children: list[int] | None
+
+
+def _place(catalog: Catalog, oid: int) -> _Place:
+    snapshot = catalog.snapshot
+    if (table := snapshot.table(oid)) is not None:
+        parent = table.parent_ids[0] if table.is_partition else None
+        return _Place(parent, table.partitioning and sorted(table.child_ids))
+    if (found := find_index(snapshot, oid)) is None:
+        return _Place(None, None)
+    table, index = found
+    parts = filter(None, (attached_index(each, oid) for each in partitions_of(snapshot, table)))
+    return _Place(index.parent_oid or None, table.partitioning and sorted(p.id for p in parts))
 
 
 def _upwards(catalog: Catalog, oid: int) -> list[int]:
     """Return a relation and its ancestors; nothing for one that is in no partition tree."""
-    table = catalog.snapshot.table(oid)
-    if table is None or not _is_in_tree(table):
-        return []
-    return [oid, *(each.id for each in partition_ancestors(catalog, table))]
+    found = [] if _place(catalog, oid) == (None, None) else [oid]
+    while found and (parent := _place(catalog, found[-1]).parent):
+        found.append(parent)
+    return found
 
 
 @implements("pg_partition_ancestors(regclass)", context=True)
@@ -65,15 +81,12 @@ def _root(context: ExecutionContext, oid: int) -> int | None:
 
 @implements("pg_partition_tree(regclass)", context=True)
 def _tree(context: ExecutionContext, oid: int) -> list[tuple[int, int | None, bool, int]]:
-    catalog = context.catalog
-    above = _upwards(catalog, oid)
-    pending = [(oid, above[1] if above[1:] else None, 0)] if above else []
+    pending = [(oid, 0)] if _upwards(context.catalog, oid) else []
     rows = []
-    for member, parent, level in pending:
-        table = catalog.snapshot.table(member)
-        assert table is not None, member
-        rows.append((member, parent, table.partitioning is None, level))
-        pending += [(child, member, level + 1) for child in sorted(table.child_ids)]
+    for member, level in pending:
+        parent, children = _place(context.catalog, member)
+        rows.append((member, parent, children is None, level))
+        pending += [(child, level + 1) for child in children or ()]
     return rows
 
 

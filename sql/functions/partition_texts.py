@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.ast.deparse_names import quote_literal
-from sql.functions.partition_bounds import bounds_of, constant_value
+from sql.functions.partition_bounds import bound_value, bounds_of
 from sql.functions.partition_constraints import partition_parent
 from sql.functions.reg import RegResolver
 from sql.functions.stored_text import tree_text, with_names
@@ -13,13 +13,14 @@ from sql.types.catalog import BOOL, INT4, NUMERIC
 from sql.types.io import FormatContext, text_output
 
 if TYPE_CHECKING:
-    from sql.ast.query import ColumnRef, Expression
+    from sql.ast.query import ColumnRef
     from sql.catalog.catalog import Catalog
     from sql.catalog.partitions import PartitionEntry, RangeEnd
     from sql.functions.context import ExecutionContext
     from sql.functions.partition_bounds import Bounds, PartitionKey
     from sql.types.base import SqlType
 
+INFINITE_WORDS: Final = {-1: "MINVALUE", 1: "MAXVALUE"}
 _REFERENCE: Final = "{PARTITIONBOUNDSPEC :relid "
 
 
@@ -73,15 +74,13 @@ class BoundTexts:
     def ends(self, ends: tuple[RangeEnd, ...]) -> str:
         """Return what follows FROM or TO."""
         texts = (
-            ("MAXVALUE" if end.infinite > 0 else "MINVALUE")
-            if end.value is None
-            else self._constant(end.value, key.type)
+            self._constant(end, key.type) if isinstance(end, str) else INFINITE_WORDS[end]
             for end, key in zip(ends, self._bounds.keys, strict=True)
         )
         return f"({', '.join(texts)})"
 
-    def _constant(self, constant: Expression, sql_type: SqlType) -> str:
-        value = constant_value(self._catalog, constant, sql_type)
+    def _constant(self, stored: str | None, sql_type: SqlType) -> str:
+        value = bound_value(self._catalog, stored, sql_type)
         if value is None:
             return "NULL"
         if sql_type is BOOL:

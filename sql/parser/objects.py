@@ -128,7 +128,9 @@ class ObjectParser(DropParser):
             if_not_exists = self.accept_if_not_exists()
             name = self.parse_qualified_name()
             options = self.parse_sequence_options()
-            return CreateSequence(name, options, if_not_exists, temporary, self.span(start))
+            return CreateSequence(
+                name, options, if_not_exists, temporary, self.span(start), unlogged
+            )
         if kind == "materialized":
             self.pos += 1
             self.expect("view")

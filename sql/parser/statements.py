@@ -1,5 +1,6 @@
 """The whole grammar: texts to statements, by the first word."""
 
+from itertools import pairwise
 from typing import Final
 
 import msgspec
@@ -120,6 +121,7 @@ class Parser(
                     query,
                     temporary=into.into_temporary,
                     is_select_into=True,
+                    unlogged=("into", "unlogged") in pairwise(self.kinds[start : self.pos]),
                     span=self.span(start),
                 )
         raise self._misplaced_into()

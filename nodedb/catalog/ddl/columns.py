@@ -230,6 +230,7 @@ async def add_serial(editor: TableEditor, column: Column) -> Column:
         default_type=column.type,
         owned_by=(editor.table.id, column.position),
         owner=editor.table.owner,
+        unlogged=editor.table.unlogged,
     )
     return editor.change_column(
         column.position, default=nextval(sequence.id), sequence_id=sequence.id
@@ -259,6 +260,7 @@ async def add_identity(
         owned_by=(editor.table.id, column.position),
         identity=True,
         owner=editor.table.owner,
+        unlogged=editor.table.unlogged,
     )
     return editor.change_column(
         column.position,

@@ -86,10 +86,6 @@ def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool)
         known = {*editor.table.column_by_name, "tableoid"}
         mentioned = [name for name in columns_in(constraint.expression) if name in known]
         name = editor.choose_constraint_name(mentioned[0] if len(mentioned) == 1 else "", "check")
-    if constraint.no_inherit and editor.table.partitioning is not None:
-        raise InvalidTableDefinition(
-            f'cannot add NO INHERIT constraint to partitioned table "{editor.table.name}"'
-        )
     is_added = merge_check(
         editor,
         Check(
@@ -106,6 +102,10 @@ def add_check(editor: TableEditor, constraint: CheckConstraint, *, is_new: bool)
 def merge_check(editor: TableEditor, check: Check) -> bool:
     """Add a check, the table's own or a parent's; False if it became one with a check there is."""
     table = editor.table
+    if check.no_inherit and table.partitioning is not None:
+        raise InvalidTableDefinition(
+            f'cannot add NO INHERIT constraint to partitioned table "{table.name}"'
+        )
     known = next((each for each in table.checks if each.name == check.name), None)
     may_merge = known is not None and (
         editor.old is None or not check.is_local or not (known.is_local or table.is_partition)
@@ -129,6 +129,7 @@ def merge_check(editor: TableEditor, check: Check) -> bool:
     )
     editor.change_check(
         known,
+        comment=known.comment or check.comment,
         inherited=known.inherited + check.inherited,
         is_local=(known.is_local or check.is_local) and not table.is_partition,
     )
@@ -358,7 +359,11 @@ def _referenced_table(editor: TableEditor, constraint: ForeignKeyConstraint) -> 
         raise WrongObjectType(f'referenced relation "{name.name}" is not a table')
     if found.id == own.id:
         return own
-    if found.temporary_session and not own.temporary_session:
+    if found.temporary_session and own.unlogged:
+        raise InvalidTableDefinition(
+            "constraints on unlogged tables may reference only permanent or unlogged tables"
+        )
+    if (found.temporary_session or found.unlogged) and not (own.temporary_session or own.unlogged):
         raise InvalidTableDefinition(
             "constraints on permanent tables may reference only permanent tables"
         )

@@ -33,7 +33,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table, View, is_plain_table
 from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.partitioned_indexes import find_index
+from sql.catalog.partitioned_indexes import family_of, find_index
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, IndexPlace
 from sql.errors import (
     ActiveSqlTransaction,
@@ -247,14 +247,13 @@ async def truncate(env: DdlEnvironment, statement: Truncate) -> str:
 
 
 def _follow_references(env: DdlEnvironment, tables: dict[int, Table], *, cascade: bool) -> None:
-    pending = list(tables.values())
+    snapshot, pending = env.overlay.snapshot, list(tables.values())
     while pending:
         table = pending.pop(0)
-        for other_id in table.referenced_by:
-            if other_id in tables:
+        holders = filter(None, map(snapshot.table, table.referenced_by))
+        for other in (each for holder in holders for each in family_of(snapshot, holder)):
+            if other.id in tables:
                 continue
-            other = env.overlay.snapshot.table(other_id)
-            assert other is not None
             if not cascade:
                 raise FeatureNotSupported(
                     "cannot truncate a table referenced in a foreign key constraint",
@@ -263,5 +262,5 @@ def _follow_references(env: DdlEnvironment, tables: dict[int, Table], *, cascade
                     " or use TRUNCATE ... CASCADE.",
                 )
             env.notice("NOTICE", "00000", f'truncate cascades to table "{other.name}"')
-            tables[other_id] = other
+            tables[other.id] = other
             pending.append(other)

@@ -12,11 +12,13 @@ from nodedb.catalog.ddl.index_classes import with_class
 from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
 from nodedb.catalog.ddl.types import check_collation
-from sql.ast.query import Collate, ColumnRef
+from sql.ast.query import Collate, ColumnRef, NullLiteral, Star, StringLiteral, TypeCast, TypeName
+from sql.ast.walk import walk
 from sql.binder import tree
 from sql.binder.bound import ColumnVar
 from sql.catalog.descriptor import IndexKey, Partitioning
 from sql.errors import (
+    FeatureNotSupported,
     InvalidObjectDefinition,
     InvalidParameterValue,
     InvalidTableDefinition,
@@ -27,6 +29,7 @@ from sql.errors import (
     UndefinedObject,
 )
 from sql.functions.value_hashes import hasher
+from sql.types.catalog import INT4
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
@@ -63,7 +66,9 @@ def _key(
     while isinstance(expression, Collate):
         expression, written = expression.operand, written or expression.collation
     is_name = isinstance(expression, ColumnRef) and len(expression.parts) == 1
-    if is_name and columns_in(expression) != [table.name]:
+    if is_name and element.operator_class == "oid_ops":
+        expression = _as_oid(table, expression)
+    if is_name and isinstance(expression, ColumnRef) and not _has_row(table, expression):
         _check_column(table, columns_in(expression)[0], element.span)
     else:
         expression = _expression(env, table, expression, element.span, number)
@@ -90,6 +95,18 @@ def _key(
     return _with_class(env, key, sql_type, method, element.operator_class)
 
 
+def _as_oid(table: Table, expression: Expression) -> Expression:
+    """Return the key for an integer column that is to be ordered as OIDs are."""
+    column = table.column_by_name.get(columns_in(expression)[0])
+    return TypeCast(expression, TypeName("oid")) if column and column.type is INT4 else expression
+
+
+def _has_row(table: Table, expression: Expression) -> bool:
+    if table.name in columns_in(expression) and table.name not in table.column_by_name:
+        return True
+    return any(isinstance(node, Star) for node in walk(expression))
+
+
 def _check_column(table: Table, name: str, span: Span) -> None:
     if name in SYSTEM_COLUMNS:
         raise InvalidObjectDefinition(
@@ -114,6 +131,10 @@ def _expression(
         raise InvalidObjectDefinition(
             "partition key expressions cannot contain system column references"
         )
+    if _has_row(table, expression):
+        raise FeatureNotSupported("a whole row in a partition key is not supported")
+    if isinstance(expression, StringLiteral | NullLiteral):
+        raise InvalidTableDefinition(f"partition key column {number} has pseudo-type unknown")
     try:
         bound = bind_over(
             env, expression, table.visible_columns, relation=table.name, purpose="partition key"

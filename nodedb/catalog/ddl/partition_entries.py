@@ -14,8 +14,8 @@ from sql.binder.tree import location
 from sql.catalog.descriptor import Column
 from sql.catalog.partitions import PartitionEntry, RangeEnd
 from sql.errors import DatatypeMismatch, InvalidObjectDefinition, InvalidTableDefinition
-from sql.functions.partition_bounds import bounds_of, constant_value, stored_constant
-from sql.functions.partition_texts import BoundTexts, key_name
+from sql.functions.partition_bounds import bound_text, bound_value, bounds_of
+from sql.functions.partition_texts import INFINITE_WORDS, BoundTexts, key_name
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sql.functions.partition_bounds import Bounds, PartitionKey, Point
     from sql.span import Span
 
-_INFINITE: Final = {("minvalue",): RangeEnd(infinite=-1), ("maxvalue",): RangeEnd(infinite=1)}
+_INFINITE: Final = {("minvalue",): -1, ("maxvalue",): 1}
 
 
 class NewBound:
@@ -37,7 +37,7 @@ class NewBound:
         self._bounds: Bounds = bounds_of(env.catalog, parent)
         self._spans: dict[int, Span] = {}
         """Where each expression of the statement begins, by its identity."""
-        self._listed: dict[Expression, Expression] = {}
+        self._listed: dict[str | None, Expression] = {}
         """A list's constants, and what was written for them."""
 
     async def entry(self, table_id: int) -> PartitionEntry:
@@ -73,7 +73,7 @@ class NewBound:
             raise InvalidTableDefinition("remainder for hash partition must be less than modulus")
         return PartitionEntry(table_id=table_id, modulus=spec.modulus, remainder=spec.remainder)
 
-    async def _constant(self, expression: Expression, key: PartitionKey) -> Expression:
+    async def _constant(self, expression: Expression, key: PartitionKey) -> str | None:
         env = self._env
         name = key_name(env.catalog, key)
         target = Column(name=name, type_oid=key.type.oid, position=0, number=0, typmod=key.typmod)
@@ -81,7 +81,7 @@ class NewBound:
             env, expression, (), relation="", purpose="partition bound", target=target
         )
         self._spans[id(expression)] = location(bound)
-        return stored_constant(env.catalog, await env.evaluate(bound), key.type)
+        return bound_text(env.catalog, await env.evaluate(bound), key.type)
 
     def _span(self, expression: Expression) -> Span:
         return self._spans.get(id(expression)) or expression.span
@@ -89,18 +89,17 @@ class NewBound:
     async def _ends(self, expressions: tuple[Expression, ...]) -> tuple[RangeEnd, ...]:
         ends: list[RangeEnd] = []
         for expression, key in zip(expressions, self._bounds.keys, strict=True):
-            end = _INFINITE.get(expression.parts) if isinstance(expression, ColumnRef) else None
+            word = _INFINITE.get(expression.parts) if isinstance(expression, ColumnRef) else None
+            end = word or await self._constant(expression, key)
             if end is None:
-                constant = await self._constant(expression, key)
-                if constant_value(self._env.catalog, constant, key.type) is None:
-                    raise InvalidObjectDefinition("cannot specify NULL in range bound")
-                end = RangeEnd(constant)
+                raise InvalidObjectDefinition("cannot specify NULL in range bound")
             ends.append(end)
         for before, end, expression in zip(ends, ends[1:], expressions[1:], strict=False):
-            if before.infinite not in (0, end.infinite):
-                word = "MAXVALUE" if before.infinite > 0 else "MINVALUE"
+            if isinstance(before, int) and before != end:
+                shown = INFINITE_WORDS[before]
                 raise DatatypeMismatch(
-                    f"every bound following {word} must also be {word}", span=self._span(expression)
+                    f"every bound following {shown} must also be {shown}",
+                    span=self._span(expression),
                 )
         return tuple(ends)
 
@@ -134,14 +133,14 @@ class NewBound:
     def _met_in_list(self) -> tuple[int, Span | None]:
         bounds = self._bounds
         for constant, written in self._listed.items():
-            other = bounds.find([constant_value(self._env.catalog, constant, bounds.keys[0].type)])
+            other = bounds.find([bound_value(self._env.catalog, constant, bounds.keys[0].type)])
             if other != bounds.default_id:
                 return other, self._span(written)
         return 0, None
 
     def _met_in_range(self, entry: PartitionEntry, name: str) -> tuple[int, Span | None]:
         catalog, bounds, spec = self._env.catalog, self._bounds, self._spec
-        lower, upper, _ = bounds.range_of(catalog, entry)
+        [(lower, upper, _)] = bounds.ranges_of(catalog, [entry])
         if lower >= upper:
             low, high = map(BoundTexts(catalog, bounds).ends, (entry.lower, entry.upper))
             raise InvalidObjectDefinition(

@@ -32,9 +32,12 @@ _LISTED_MAX: Final = 100
 
 
 async def require_rows(
-    env: DdlEnvironment, table: Table, condition: q.Expression, message: str
+    env: DdlEnvironment, table: Table, condition: q.Expression, message: str, name: str = ""
 ) -> None:
-    """Raise CheckViolation (23514) with ``message`` unless all rows, of partitions too, fit."""
+    """Raise CheckViolation (23514) with ``message`` unless all rows, of partitions too, fit.
+
+    The message names the table that holds the row, unless a ``name`` is given.
+    """
     await env.lock_table(table.id, "access exclusive")
     if await is_implied(env, table, condition):
         text = f'partition constraint for table "{table.name}" is implied by existing constraints'
@@ -42,7 +45,7 @@ async def require_rows(
         return
     if table.partitioning is not None:
         for child in filter(None, map(env.overlay.snapshot.table, table.child_ids)):
-            await require_rows(env, child, condition, message)
+            await require_rows(env, child, condition, message, name)
         return
     try:
         await env.validate_check(table, Check(id=0, name="", expression=condition))
@@ -50,7 +53,7 @@ async def require_rows(
         if error.constraint or error.table != table.name:  # Raised by a key's function.
             raise
         raise CheckViolation(
-            message.format(table.name), schema=error.schema, table=table.name
+            message.format(name or table.name), schema=error.schema, table=table.name
         ) from None
 
 

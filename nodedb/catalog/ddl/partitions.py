@@ -138,7 +138,8 @@ async def join_parent(
     if default_id := bounds_of(env.catalog, parent).default_id:
         await lock_default(env, parent)
         taken = conjunction(bound_terms(env.catalog, parent, entry))
-        await require_rows(env, current(env, default_id), Not(taken), DEFAULT_PARTITION)
+        default = current(env, default_id)
+        await require_rows(env, default, Not(taken), DEFAULT_PARTITION, default.name * is_new)
     await inherit_triggers(env, parent, entry.table_id)
     entries = (*parent.partitioning.partitions, entry)
     env.overlay.put(replace(parent, partitioning=replace(parent.partitioning, partitions=entries)))

@@ -160,6 +160,7 @@ async def make_sequence(
     owned_by: tuple[int, int] | None = None,
     identity: bool = False,
     owner: int | None = None,
+    unlogged: bool = False,
 ) -> Sequence:
     """Create a sequence and return its descriptor."""
     shape = shape_sequence(options, default_type=default_type)
@@ -174,6 +175,7 @@ async def make_sequence(
         identity=identity,
         storage_id=sequence_id,
         temporary_session=env.session_id if is_temporary(env, schema_id) else 0,
+        unlogged=unlogged,
         **_fields(shape),
     )
     env.overlay.put(sequence)
@@ -202,7 +204,9 @@ async def create_sequence(env: DdlEnvironment, statement: CreateSequence) -> str
     schema_id = creation_schema(env, name, temporary=statement.temporary)
     if name_exists(env, schema_id, name.name, if_not_exists=statement.if_not_exists):
         return "CREATE SEQUENCE"
-    sequence = await make_sequence(env, name.name, schema_id, statement.options)
+    sequence = await make_sequence(
+        env, name.name, schema_id, statement.options, unlogged=statement.unlogged
+    )
     if statement.options.owned_by:
         env.overlay.put(_owned(env, sequence, statement.options.owned_by))
     return "CREATE SEQUENCE"

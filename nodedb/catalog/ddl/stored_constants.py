@@ -6,6 +6,7 @@ They are stored as written, so they are taken apart as text, down to the type th
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import cycle
 from typing import TYPE_CHECKING, TypeVar, cast
 
 from msgspec.structs import replace
@@ -23,6 +24,7 @@ from sql.catalog.descriptor import Table
 from sql.catalog.row_types import fields_of, types_within
 from sql.catalog.type_names import resolve_type
 from sql.catalog.user_types import Attribute, Domain
+from sql.indexes.classes import key_type
 from sql.types.array import ArrayValue, array_in, array_out
 from sql.types.range import with_bound_texts
 from sql.types.record import record_out
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.catalog.base import Descriptor
     from sql.catalog.descriptor import AnyDescriptor
+    from sql.catalog.partitions import PartitionEntry
     from sql.types.base import SqlType
 
 PartT = TypeVar("PartT")
@@ -93,7 +96,21 @@ class _Follower:
             )
             for column in user.columns
         )
-        return replace(user, columns=columns)
+        if user.partitioning is None:
+            return replace(user, columns=columns)
+        types = [key_type(user, key) for key in user.partitioning.keys]
+        entries = tuple(self._bound(each, types) for each in user.partitioning.partitions)
+        pending = user.partitioning.detaching and self._bound(user.partitioning.detaching, types)
+        partitioning = replace(user.partitioning, partitions=entries, detaching=pending)
+        return replace(user, columns=columns, partitioning=partitioning)
+
+    def _bound(self, entry: PartitionEntry, types: list[SqlType]) -> PartitionEntry:
+        def followed(parts: Sequence[PartT], of: Sequence[SqlType]) -> tuple[PartT | str, ...]:
+            pairs = zip(parts, cycle(of))
+            return tuple(self._text(p, each) if isinstance(p, str) else p for p, each in pairs)
+
+        fields = ("values", "lower", "upper")
+        return replace(entry, **{name: followed(getattr(entry, name), types) for name in fields})
 
     def _node(self, node: Node) -> Node:
         if isinstance(node, FieldSelect) and node.type_id == self._changed.oid:

@@ -40,7 +40,7 @@ from nodedb.catalog.ddl.partition_keys import inherit_indexes, spread_keys
 from nodedb.catalog.ddl.partitions import NewPartition, current
 from nodedb.catalog.ddl.routine_names import require_type_usage
 from nodedb.catalog.ddl.statistics import copy_statistics
-from nodedb.catalog.ddl.table_settings import require_heap, require_tablespace
+from nodedb.catalog.ddl.table_settings import require_heap, require_tablespace, storage_of
 from nodedb.catalog.ddl.typed_tables import table_type, typed_columns
 from nodedb.catalog.ddl.types import check_column_type
 from sql.ast.ddl import (
@@ -390,7 +390,7 @@ class _Builder:
             column.type_oid,
             column.typmod,
             column.collation,
-            storage=column.storage if "storage" in parts else "",
+            storage=(column.storage or storage_of(column.type)) if "storage" in parts else "",
             compression=column.compression if "compression" in parts else "",
         )
         self.editor.change_column(

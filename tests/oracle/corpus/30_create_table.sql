@@ -99,7 +99,6 @@ create table bad (a unknown);
 create table bad (a record);
 create table bad (primary key (a));
 create table bad (a int) inherits (nosuch);
--- @differs: declarative partitioning is not supported: tables are spread by hash of the key
 create table bad (a int) partition by range (nosuch);
 create table bad (a serial default 1);
 create table bad (a text generated always as identity);
