@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
+    from sql.types.io import FormatContext
 
 
 class LookAgain(Exception):
@@ -115,6 +116,11 @@ class SessionDdlEnvironment:
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
         return self._session.settings.get("timezone").lower() in UTC_ZONES
+
+    @property
+    def formats(self) -> FormatContext:
+        """What the session reads and writes values' texts by."""
+        return self._session.settings.format
 
     def continue_with(self, statement: ObjectDdl) -> None:
         """Have the statement's changes committed, and another one run in a new transaction."""

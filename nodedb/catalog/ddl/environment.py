@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     )
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
+    from sql.types.io import FormatContext
 
 
 class PendingBuild(NamedTuple):
@@ -78,6 +79,10 @@ class DdlEnvironment(Protocol):
     @property
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
+
+    @property
+    def formats(self) -> FormatContext:
+        """What the session reads and writes values' texts by."""
 
     def continue_with(self, statement: ObjectDdl) -> None:
         """Have the statement's changes committed, and another one run in a new transaction."""

@@ -13,6 +13,7 @@ from sql.ast import query as q
 from sql.ast.walk import walk
 from sql.binder.implication import proof
 from sql.binder.statement import new_state
+from sql.binder.volatility import is_immutable
 from sql.catalog.base import Check
 from sql.errors import CheckViolation
 from sql.functions.builtin import REGISTRY
@@ -82,7 +83,9 @@ async def is_implied(env: DdlEnvironment, table: Table, condition: q.Expression)
         for each in (conjunction(facts), wanted)
     )
     tests = proof(new_state(env.catalog, REGISTRY, ()), predicate, known)
-    return tests is not None and all([await env.evaluate(test) for test in tests])
+    if tests is None or not all(map(is_immutable, tests)):
+        return False
+    return all([await env.evaluate(test) for test in tests])
 
 
 def _normal(node: q.Expression, *, negated: bool = False) -> q.Expression:

@@ -32,7 +32,9 @@ from sql.catalog.trees import PINNED_REG_TYPES
 from sql.catalog.types import pinned_type
 from sql.catalog.user_types import Domain
 from sql.functions.reg import RegResolver
+from sql.types.base import NO_TYPMOD
 from sql.types.catalog import type_by_name
+from sql.types.io import text_input, text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -72,11 +74,25 @@ def storable(
             return ColumnRef((node.field,)) if node.field in table.column_by_name else node
         if isinstance(node, TypeName):
             return pinned_type(env.catalog, node)
-        return pinned_regclass(env, node)
+        return pinned_regclass(env, _pinned_moment(env, node))
 
     stored = transform(strip_spans(analyzed(_pinned(env, expression, bound, table), bound)), change)
     assert isinstance(stored, Node), stored
     return cast("Expression", stored)
+
+
+def _pinned_moment(env: DdlEnvironment, node: Node) -> Node:
+    """Return a node; a date or time is written so that every session reads the same one."""
+    match node:
+        case TypeCast(StringLiteral(text), TypeName(name, "", array_dimensions=0)) if (
+            name in ("date", "timestamp", "timestamptz")
+            and text[:1].isdecimal()
+            and (sql_type := type_by_name(name))
+        ):
+            moment = text_input(sql_type, env.formats)(text, NO_TYPMOD)
+            return TypeCast(StringLiteral(text_output(sql_type)(moment)), node.type_name)
+        case _:
+            return node
 
 
 def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:

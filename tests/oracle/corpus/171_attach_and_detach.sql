@@ -107,3 +107,13 @@ alter table quick alter t set storage external;
 create table alike (like quick including storage including compression);
 create table unlike (like quick);
 select attrelid::regclass::text, attstorage, attcompression from pg_attribute where attname = 't' and attrelid in ('alike'::regclass, 'unlike'::regclass) order by 1;
+
+-- A check's time is the one that its author meant, whoever attaches the table.
+create table hourly (at timestamptz not null) partition by range (at);
+set timezone = 'Asia/Tokyo';
+create table eastern (at timestamptz not null check (at >= '2020-01-01'));
+insert into eastern values ('2020-01-01');
+set timezone = 'UTC';
+select pg_get_constraintdef(oid) from pg_constraint where conrelid = 'eastern'::regclass;
+alter table hourly attach partition eastern for values from ('2020-01-01') to (maxvalue);
+select pg_relation_size('hourly');
