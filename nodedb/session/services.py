@@ -290,7 +290,7 @@ class Services:
                 return entries_bytes(transactions.group.rows, place.table, index)
             # The clustering key is the table itself.
             relation, row_bytes = place.table, 0 if place.definition is None else _ENTRY_BYTES
-        if not isinstance(relation, Table):
+        if not isinstance(relation, Table) or relation.partitioning is not None:
             return 0
         return self._session.node.transactions.approximate_rows(relation) * row_bytes
 
