@@ -59,6 +59,7 @@ from sql.catalog.user_types import (
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import remember_relation, type_by_oid
+from sql.types.domains import type_collation
 from sql.types.enums import enum_type, name_enum
 from sql.types.locales import PLAIN, Locale, icu_locale, libc_locale
 
@@ -189,6 +190,13 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
         result = type_by_oid(self.type_oid)
         assert result is not None, self.type_oid
         return result
+
+    @cached_property
+    def has_collation(self) -> bool:
+        """Whether it, its domain or a field of its values is declared with a collation."""
+        fields = (each for layout in self.layouts for each in layout.attributes)
+        is_inside = any(each.collation for each in fields)
+        return not self.dropped and bool(self.collation or type_collation(self.type) or is_inside)
 
     @property
     def stored_type(self) -> SqlType:

@@ -14,16 +14,20 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.catalog.descriptor import Index, Table
+from sql.catalog.descriptor import Index, IndexKey, Table
+from sql.catalog.key_orders import is_outdated, key_equality, ordered_type
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Function
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.planner.codegen import is_hashable
+from sql.planner.collated import collated_column, column_of, plain_column
 from sql.planner.prefixes import PREFIXES
 from sql.planner.walk import is_volatile, used_columns
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import INET, INT4, is_row
+from sql.types.collated import is_collated
 from sql.types.compare import compatible, has_one_form
+from sql.types.locales import PLAIN
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -76,6 +80,8 @@ class AccessKey:
     descending: bool
     nulls_first: bool
     not_null: bool
+    equal_column: int = -1
+    """Of a key in the order of a locale: the plain column, if equal values have equal bytes."""
 
 
 @dataclass(slots=True)
@@ -134,11 +140,11 @@ class AccessPath:
 
     def constants(self) -> frozenset[int]:
         """Columns that have one value in the whole scan."""
-        found = set()
-        for sargable in self.fixed:
+        found: set[int] = set()
+        for sargable, key in zip(self.fixed, self.keys, strict=False):
             if sargable.comparison not in {"=", "null"}:
                 break
-            found.add(sargable.column)
+            found |= {sargable.column, key.column}
         return frozenset(found)
 
 
@@ -155,11 +161,16 @@ def sargables(conditions: Sequence[Any], own: set[int]) -> list[Sargable]:
     return found
 
 
-def _own_column(expression: Any, own: set[int]) -> b.ColumnVar | None:
+def _own_column(expression: Any, own: set[int], operator: Any) -> b.ColumnVar | None:
     """Return the table's column that an expression is, also where it is only labelled anew.
 
     Operators on texts see a varchar column as text: the same values in the same order.
     """
+    if is_collated(operator.right):
+        column = column_of(expression) if expression.type is operator.right else None
+        if column is None or column in own or plain_column(column) not in own:
+            return None
+        return b.ColumnVar(column, expression.type)
     if type(expression) is b.CastExpr and expression.method == "relabel":
         is_same = expression.typmod == NO_TYPMOD
         if is_same and compatible(expression.operand.type, expression.type):
@@ -186,7 +197,7 @@ def _sargable(condition: Any, own: set[int]) -> list[Sargable] | None:
             word = "not null" if condition.negated else "null"
             return [Sargable(condition.operand.id, word, (), condition)]
     if kind is b.ScalarArrayExpr and condition.use_any and condition.operator.comparison == "=":
-        left = _own_column(condition.left, own)
+        left = _own_column(condition.left, own, condition.operator)
         operator = condition.operator
         if left is not None and _is_value(condition.array, own):  # noqa: SIM102
             if (
@@ -206,7 +217,7 @@ def _sargable_call(condition: b.CallExpr, own: set[int]) -> list[Sargable] | Non
     operator = condition.operator
     assert operator is not None
     left, right = condition.args
-    left_column, right_column = _own_column(left, own), _own_column(right, own)
+    left_column, right_column = _own_column(left, own, operator), _own_column(right, own, operator)
     if operator.name in PREFIXES and operator.is_builtin and left_column is not None:
         return _text_range(condition, left_column, right, own)
     if operator.right is INET:
@@ -233,11 +244,11 @@ def _sargable_call(condition: b.CallExpr, own: set[int]) -> list[Sargable] | Non
 def _row_range(condition: b.RowCompareExpr, own: set[int]) -> list[Sargable] | None:
     """Return the range of rows above or below one, which begins with its first column's."""
     sides, comparison = (condition.left, condition.right), str(condition.comparison)
-    if _own_column(condition.left[0], own) is None:
+    if _own_column(condition.left[0], own, condition.equals[0]) is None:
         sides, comparison = (condition.right, condition.left), _FLIPPED[comparison]
     columns: list[int] = []
     for left, right, operator in zip(*sides, condition.equals, strict=True):
-        column = _own_column(left, own)
+        column = _own_column(left, own, operator)
         if (
             column is None
             or operator.left is None
@@ -326,7 +337,27 @@ def index_keys(
                     column.not_null,
                 )
             )
+        if key.ordering:
+            _put_in_order(keys[-1], key)
     return keys
+
+
+def _put_in_order(made: AccessKey, key: IndexKey) -> None:
+    """Have a key serve what is in its locale's order, and nothing if that is outdated."""
+    if made.column == -1 or is_outdated(key):
+        made.column = -1
+        return
+    made.equal_column = made.column if key_equality(key) == PLAIN else -1
+    made.type = ordered_type(key, made.type)
+    made.column = collated_column(made.column, made.type)
+
+
+def _serves(key: AccessKey, sargable: Sargable) -> bool:
+    if sargable.column == key.column:
+        return True
+    if sargable.comparison in {"null", "not null"}:
+        return sargable.column == plain_column(key.column)
+    return sargable.column == key.equal_column and sargable.comparison in {"=", "in"}
 
 
 def match_index(
@@ -338,7 +369,7 @@ def match_index(
     """Choose the conditions that an index serves."""
     path = AccessPath(scan.table, index, index_keys(scan, index, pseudo))
     for key in path.keys:
-        here = [s for s in found if s.column == key.column]
+        here = [s for s in found if _serves(key, s)]
         equal = next((s for s in here if s.comparison == "="), None) or next(
             (
                 s

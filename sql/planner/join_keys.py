@@ -125,14 +125,13 @@ def find_lookup(
     for index in [None, *usable_indexes(scan.table)]:
         columns = []
         for key in index_keys(scan, index):
-            join_key = by_column.get(key.column)
-            if (
-                join_key is None
-                or join_key.type is not key.type
-                or join_key.left.type is not key.type
-            ):
+            column, own = key.column, key.type
+            if key.equal_column in by_column:
+                column, own = key.equal_column, by_column[key.equal_column].right.type
+            join_key = by_column.get(column)
+            if join_key is None or join_key.type is not own or join_key.left.type is not own:
                 break
-            columns.append(key.column)
+            columns.append(column)
         if columns and (best is None or len(columns) > len(best[1])):
             best = (index, columns)
     if best is None:

@@ -40,6 +40,7 @@ from sql.planner.codegen import (
     row_function,
     value_function,
 )
+from sql.planner.collated import column_of, plain_column
 from sql.planner.effects import CallRules
 from sql.planner.loops import key_rows_function
 from sql.planner.portable import ScanPushdown
@@ -471,9 +472,10 @@ class Planner:
         """Return sort items as an order if all are plain columns, else ()."""
         keys = []
         for item in items:
-            if not isinstance(item.expression, b.ColumnVar):
+            column = column_of(item.expression)
+            if column is None:
                 return ()
-            keys.append((item.expression.id, item.descending, item.nulls_first))
+            keys.append((column, item.descending, item.nulls_first))
         return tuple(keys)
 
     def satisfies(self, node: PlanNode, wanted: Sequence[OrderKey]) -> bool:
@@ -485,7 +487,7 @@ class Planner:
         if len(need) > len(have):
             return False
         return all(
-            n[0] == h[0] and n[1] == h[1] and (n[2] == h[2] or n[0] in non_null)
+            n[0] == h[0] and n[1] == h[1] and (n[2] == h[2] or plain_column(n[0]) in non_null)
             for n, h in zip(need, have, strict=False)
         )
 
@@ -562,9 +564,10 @@ def renamed_order(order: Sequence[OrderKey], passed: dict[int, int]) -> list[Ord
     """Return an order in terms of new column ids, up to the first column that has none."""
     result = []
     for column, descending, nulls_first in order:
-        if column not in passed:
+        plain = plain_column(column)
+        if plain not in passed:
             break
-        result.append((passed[column], descending, nulls_first))
+        result.append((passed[plain] + column - plain, descending, nulls_first))
     return result
 
 

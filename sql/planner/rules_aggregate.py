@@ -19,6 +19,7 @@ from sql.planner.codegen import (
     positions,
     row_function,
 )
+from sql.planner.collated import column_of, plain_column
 from sql.planner.lookup import finish_aggregate
 from sql.planner.loops import FAST_CODES, accumulate_function, group_keys_function, sums_of_averages
 from sql.planner.members import member_plan, member_scan
@@ -145,21 +146,24 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
     expressions = []
     for _, call in plan.aggregates:
         argument = call.args[0] if len(call.args) == 1 else None
+        column = column_of(argument)
         if (
             call.aggregate.code not in {"min", "max"}
-            or not isinstance(argument, b.ColumnVar)
-            or argument.id not in leading
+            or argument is None
+            or column is None
+            or column not in leading
             or call.filter is not None
         ):
             return None
         is_max = call.aggregate.code == "max"
         present = plan.input
-        if argument.id not in not_null:
-            test = b.NullTestExpr(argument, negated=True, type=BOOL)
+        plain = argument.operand if isinstance(argument, b.CastExpr) else argument
+        if plain_column(column) not in not_null:
+            test = b.NullTestExpr(plain, negated=True, type=BOOL)
             present = b.FilterPlan(plan.input, test)
         ordered = b.SortPlan(present, (b.SortItem(argument, is_max, is_max),))
         first = b.LimitPlan(ordered, b.Const(1, INT8), None)
-        only = b.ProjectPlan(first, (argument,), (columns[argument.id],))
+        only = b.ProjectPlan(first, (plain,), (columns[plain_column(column)],))
         expressions.append(b.SubqueryExpr("scalar", only, call.type))
     return b.ProjectPlan(b.OneRow(), tuple(expressions), plan.columns)
 

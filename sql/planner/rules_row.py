@@ -25,6 +25,7 @@ from sql.executor.set_operations import (
 from sql.executor.sort import LimitNode, LockRowsNode, SortNode
 from sql.executor.window import WindowNode
 from sql.planner import estimate as est
+from sql.planner.collated import plain_column
 from sql.planner.column_use import note_members
 from sql.planner.loops import key_rows_function
 from sql.planner.nearest import plan_nearest
@@ -115,11 +116,12 @@ def plan_project(
     expressions = [mapping[c] for c in columns]
     order: list[OrderKey] = []
     for column, descending, nulls_first in want.order:
-        expression = mapping.get(column)
+        plain = plain_column(column)
+        expression = mapping.get(plain)
         if not isinstance(expression, b.ColumnVar):
             order = []
             break
-        order.append((expression.id, descending, nulls_first))
+        order.append((expression.id + column - plain, descending, nulls_first))
     child = self.plan(
         plan.input, pushed, used_columns(tuple(expressions)), replace(want, order=tuple(order))
     )

@@ -88,7 +88,8 @@ def plan_table_scan(
     found = sargables(readable.conditions, own | readable.columns)
     for sargable in found:
         sargable.condition = readable.originals.get(id(sargable.condition), sargable.condition)
-    indexed = {k.column for i in (None, *readable.indexes) for k in index_keys(plan, i)} & own
+    keys = [key for index in (None, *readable.indexes) for key in index_keys(plan, index)]
+    indexed = {column for key in keys for column in (key.column, key.equal_column)} & own
     looked_up = [s for c in conditions if (s := in_subquery(self, c, indexed)) is not None]
     found += looked_up
 

@@ -472,7 +472,7 @@ class DropPlan:
             old.primary_name
             and ObjectAddress("constraint", old.id, old.primary_id + 1) in addresses
         ):
-            new = _unclustered(env, new)
+            new = without_clustering(env, new)
         await _unlink(env, old, new)
         env.overlay.put(new)
         self._tell_views(old, addresses)
@@ -562,7 +562,7 @@ async def _unlink(env: DdlEnvironment, old: Table, new: Table) -> None:
             env.overlay.put(msgspec.structs.replace(target, referenced_by=ids))
 
 
-def _unclustered(env: DdlEnvironment, table: Table) -> Table:
+def without_clustering(env: DdlEnvironment, table: Table) -> Table:
     """Give a table that loses its primary key the hidden one; its rows move to a new storage."""
     position = len(table.columns)
     rowid = Column(
