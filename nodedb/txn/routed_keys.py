@@ -30,7 +30,7 @@ from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.moves import OTHER_PARTITION, follow
 from nodedb.txn.part import RowWait, interruptible
-from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, index_values
+from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, former_values
 from nodedb.txn.transaction import Transaction
 
 if TYPE_CHECKING:
@@ -501,7 +501,7 @@ def _unique_places(
         return list(zip(keys, vshards_of_keys(keys), strict=True))
     places = []
     for row in rows:
-        values = index_values(index, makers, row)
+        values = former_values(index, makers, row)
         if values is None:
             continue
         key, is_alone = index.entry_key(values, codec.clustering_of(row))

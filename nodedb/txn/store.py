@@ -31,6 +31,7 @@ from nodedb.txn.table_codec import (
     TableCodec,
     Values,
     codec_of,
+    former_values,
     index_values,
     token_changes,
 )
@@ -551,7 +552,7 @@ class StatementStore(RowVersions):
                 change.gone += zip(gone, repeat(codec.vshard(old_key, old_clustering)))
                 change.come += zip(come, repeat(index.tokens.pointer(key, vshard)), repeat(vshard))
                 continue
-            before = index_values(index, makers, old)
+            before = former_values(index, makers, old)
             after = index_values(index, makers, new)
             is_same = before == after and key == old_key
             if is_same and (codec.has_one_form or not codec.is_respelled(old, new)):
@@ -672,7 +673,7 @@ class StatementStore(RowVersions):
                 gone, _ = token_changes(index, makers, (key, row), None)
                 change.gone += zip(gone, repeat(codec.vshard(key, clustering)))
                 continue
-            values = index_values(index, makers, row)
+            values = former_values(index, makers, row)
             if values is not None and not self._change_entry(
                 codec, index, values, None, (row, row), change
             ):

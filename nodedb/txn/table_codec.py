@@ -434,14 +434,19 @@ def index_values(index: IndexCodec, makers: dict[int, Any], row: Row) -> Values 
     """Return the index's key values for a row, None when a partial index leaves it out."""
     if index.columns is not None:
         return index.columns(row)
+    values: Values | None = makers[index.index_id](row)
+    return values
+
+
+@suspendable
+def former_values(index: IndexCodec, makers: dict[int, Any], row: Row) -> Values | None:
+    """Return the same for a stored row; one on which the index's build fails has no entry."""
     try:
-        values: Values | None = makers[index.index_id](row)
+        return index_values(index, makers, row)
     except SqlError as error:
-        # Nobody has made an entry of such a row, and it may be why the build has failed.
-        if index.is_filled or not error.sqlstate.startswith(_DATA_EXCEPTION):
+        if index.is_public or not error.sqlstate.startswith(_DATA_EXCEPTION):
             raise
         return None
-    return values
 
 
 def token_changes(
@@ -452,6 +457,6 @@ def token_changes(
     assert tokens is not None
     if old and new and old[0] == new[0] and tokens.is_untouched(old[1], new[1]):
         return set(), set()
-    before = tokens.keys(index_values(index, makers, old[1]), old[0]) if old else set()
+    before = tokens.keys(former_values(index, makers, old[1]), old[0]) if old else set()
     after = tokens.keys(index_values(index, makers, new[1]), new[0]) if new else set()
     return before - after, after - before if index.is_filled else set()

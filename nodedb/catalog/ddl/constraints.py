@@ -378,7 +378,7 @@ def _foreign_columns(table: Table, names: tuple[str, ...]) -> tuple[Column, ...]
     result: list[Column] = []
     for name in names:
         column = table.column_by_name.get(name)
-        if column is None and name in SYSTEM_COLUMNS:
+        if column is None and (name in SYSTEM_COLUMNS or name == "tableoid"):
             raise FeatureNotSupported("system columns cannot be used in foreign keys")
         if column is None:
             raise UndefinedColumn(
@@ -526,7 +526,7 @@ def _action_columns(
                 f'column "{column.name}" referenced in ON DELETE SET action must be part of'
                 " foreign key"
             )
-    return tuple(column.position for column in found)
+    return tuple(dict.fromkeys(column.position for column in found))
 
 
 def _refuse_actions_on_generated(

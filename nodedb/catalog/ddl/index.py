@@ -33,6 +33,7 @@ from nodedb.catalog.ddl.partition_keys import spread_keys
 from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.types import check_collation, check_column_type
 from sql.ast.query import ColumnRef, Expression
+from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.snapshot import IndexPlace
@@ -148,6 +149,7 @@ def _column(table: Table, name: str) -> Column:
 def index_key(env: DdlEnvironment, table: Table, element: IndexElement, method: str) -> IndexKey:
     """Return a key of a new index, with its operator class."""
     expression = element.expression
+    _refuse_system_columns(table, expression)
     nulls_first = element.descending if element.nulls_first is None else element.nulls_first
     if isinstance(expression, ColumnRef) and len(expression.parts) == 1:
         column = _column(table, expression.parts[0])
@@ -184,12 +186,20 @@ def _own_collation(table: Table, expression: Expression) -> str:
     return found.pop() if len(found) == 1 else "default"
 
 
+def _refuse_system_columns(table: Table, expression: Expression) -> None:
+    if (SYSTEM_COLUMNS | {"tableoid"}) & (
+        set(columns_in(expression)) - table.column_by_name.keys()
+    ):
+        raise FeatureNotSupported("index creation on system columns is not supported")
+
+
 def index_predicate(
     env: DdlEnvironment, table: Table, where: Expression | None
 ) -> Expression | None:
     """Return the WHERE of a new index as it is stored."""
     if where is None:
         return None
+    _refuse_system_columns(table, where)
     bound = bind_over(env, where, table.visible_columns, relation=table.name, purpose="predicate")
     return storable(env, where, bound, table)
 

@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment, Handlers
     from sql.ast.query import Expression, QualifiedName
     from sql.catalog.descriptor import Index, IndexKey, Table
+    from sql.errors import SqlError
 
 
 def require_partition_key(table: Table, index: Index) -> None:
@@ -214,13 +215,13 @@ async def attach_index(env: DdlEnvironment, statement: AttachIndex) -> None:
     if statement.if_exists and find_any(env, statement.name) is None:
         skip_missing(env, f'relation "{statement.name.name}"')
         return
-    parent, index = _named_index(env, statement.name)
+    parent, index = _named_index(env, statement.name, WrongObjectType)
     if parent.partitioning is None:
         raise WrongObjectType(
             f'ALTER action ATTACH PARTITION cannot be performed on relation "{index.name}"',
             detail="This operation is not supported for indexes.",
         )
-    partition, part = _named_index(env, statement.part)
+    partition, part = _named_index(env, statement.part, InvalidObjectDefinition)
     await env.lock_table(parent.id, "share update exclusive")
     await env.lock_table(partition.id, "share update exclusive")
     if part.parent_oid == index.id:
@@ -246,13 +247,15 @@ async def attach_index(env: DdlEnvironment, statement: AttachIndex) -> None:
     env.overlay.put(_with_parent(partition, part.id, index.id))
 
 
-def _named_index(env: DdlEnvironment, name: QualifiedName) -> tuple[Table, Index]:
+def _named_index(
+    env: DdlEnvironment, name: QualifiedName, refusal: type[SqlError]
+) -> tuple[Table, Index]:
     found = find_any(env, name)
     if found is None:
         raise undefined(env, name)
     refuse_system(env, found)
     if not isinstance(found, IndexPlace):
-        raise WrongObjectType(f'"{name.name}" is not an index')
+        raise refusal(f'"{name.name}" is not an index')
     require_owner(env, found.table, "index", name.name)
     oid = found.table.primary_id if found.definition is None else found.definition.id
     result = find_index(env.overlay.snapshot, oid)
