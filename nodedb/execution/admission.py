@@ -13,7 +13,7 @@ from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from sql.errors import ObjectInUse, ObjectNotInPrerequisiteState, SerializationFailure
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
@@ -50,7 +50,7 @@ async def new_context(
                 session.node.ensure_room()
             if session.settings.is_read_only and not plan.writes_only_temporary(session.catalog()):
                 session.check_writable(plan.written_name)
-        await lock_relations(session, plan)
+        await lock_relations(session, plan, parameters)
     if session.node.transactions.has_lives and _needs_timestamp(session, transaction, plan):
         if plan is not None and plan.reads_rows_and_catalog:
             await _catch_up_between_changes(session, transaction)
@@ -206,17 +206,22 @@ def check_materialized(
             raise SerializationFailure("could not serialize access due to concurrent update")
 
 
-async def lock_relations(session: SessionContext, plan: PreparedPlan) -> bool:
+async def lock_relations(
+    session: SessionContext, plan: PreparedPlan, parameters: Sequence[Datum] | None = None
+) -> bool:
     """Lock the plan's tables in the mode its statement needs, until the transaction ends.
 
-    Tells whether it had to wait: who held them may have changed them.
+    Tells whether it had to wait: who held them may have changed them. A query whose
+    ``parameters`` are known does not lock the partitions that these rule out.
     """
-    has_waited = False
+    has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations
+    if reach is not None and parameters is not None and plan.is_read_only:
+        relations = reach.relations(parameters)
     mode = table_mode(plan)
     transaction = session.block.transaction
     assert transaction is not None
     locks = session.node.transactions.locks
-    for relation_id in plan.lock_relations:
+    for relation_id in relations:
         if not locks.try_acquire(transaction, relation_id, mode):
             await session.node.transactions.wait_for_lock(transaction, relation_id, mode)
             has_waited = True
@@ -234,8 +239,8 @@ async def has_waited_for(session: SessionContext, plan: PreparedPlan) -> bool:
     """
     mode = table_mode(plan)
     is_free = session.node.transactions.locks.is_free
-    route = plan.plan.route  # The columns are those of the table that it names.
-    described = plan.lock_relations if route is None else (route.table_id,)
+    reach = plan.plan.reach  # No partition has a say in what the columns are.
+    described = plan.lock_relations if reach is None else reach.always
     if all(is_free(relation_id, mode) for relation_id in described):
         return False
     session.block.ensure_transaction(session.query_start)

@@ -62,7 +62,7 @@ async def open_portal(
     session.block.ensure_transaction(session.query_start)
     if not plan.checked_privileges:
         plan.check_privileges(session.catalog())
-    while await admission.lock_relations(session, plan):
+    while await admission.lock_relations(session, plan, portal.parameters):
         if session.portals.get(portal.name) is not portal:
             # A simple query: nobody was told of its columns.
             source.plan = source.columns = None

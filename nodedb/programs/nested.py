@@ -213,7 +213,7 @@ class NestedStatement:
             self._plans[key] = found
         return found
 
-    async def _locked_plan(self) -> NestedPlan:
+    async def _locked_plan(self, values: tuple[Datum, ...] | None = None) -> NestedPlan:
         """Return the plan with its tables locked: who has had them may have changed them."""
         session = self._session
         session.block.has_snapshot = True
@@ -222,7 +222,7 @@ class NestedStatement:
             found = self._plan()
             if not found.plan.checked_privileges:
                 found.plan.check_privileges(session.catalog())
-            if not await admission.lock_relations(session, found.plan):
+            if not await admission.lock_relations(session, found.plan, values):
                 return found
 
     def _execute(
@@ -271,7 +271,7 @@ class NestedStatement:
     async def _run_planned(
         self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
-        found = await self._locked_plan()
+        found = await self._locked_plan(values)
         return await found.run(await self._admit(found, values), limit, take)
 
     async def _admit(self, found: NestedPlan, values: tuple[Datum, ...]) -> ExecutionContext:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from copy import copy
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -15,12 +16,12 @@ class Hierarchy:
     Temporary heirs of other sessions than ``session_id`` are left out; None leaves out nothing.
     """
 
-    __slots__ = ("members", "root", "tables")
+    __slots__ = ("members", "root", "tables", "top")
 
     def __init__(
         self, snapshot: CatalogSnapshot, root: Table, session_id: int | None = None
     ) -> None:
-        self.root = root
+        self.root = self.top = root
         self.tables = {root.id: root}
         found = [root]
         for table in found:
@@ -30,6 +31,19 @@ class Hierarchy:
                     self.tables[child_id] = child
                     found.append(child)
         self.members = tuple(table for table in found if table.partitioning is None)
+
+    def narrowed(self, partition_id: int) -> Hierarchy:
+        """Return it with the members of one partition of ``top`` alone, which is top then."""
+        result = copy(self)
+        result.top = self.tables[partition_id]
+        above, below = [self.top], [result.top]
+        while above[-1] is not self.root:
+            above.append(self.tables[above[-1].parent_ids[0]])
+        for table in below:
+            below += [self.tables[each] for each in table.child_ids if each in self.tables]
+        result.tables = {table.id: table for table in (*reversed(above), *below)}
+        result.members = tuple(table for table in below if table.partitioning is None)
+        return result
 
 
 def ancestor_ids(snapshot: CatalogSnapshot, table: Table) -> list[int]:

@@ -9,7 +9,7 @@ operators.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, Protocol
 
 from sql.executor.cte import WithNode
 from sql.executor.explain import ExplainOptions, tree_lines
@@ -127,6 +127,15 @@ class PointRoute:
         return self._plans[partition_id]
 
 
+class QueryReach(Protocol):
+    """The relations that a query has to lock (``sql.planner.reach``)."""
+
+    always: tuple[int, ...]
+
+    def relations(self, parameters: Sequence[Datum]) -> tuple[int, ...]:
+        """Return them for an execution."""
+
+
 class PhysicalPlan:
     """A planned statement. ``names`` are EXPLAIN's names of column ids.
 
@@ -148,6 +157,7 @@ class PhysicalPlan:
         "kind",
         "names",
         "point",
+        "reach",
         "root",
         "route",
     )
@@ -169,6 +179,7 @@ class PhysicalPlan:
         awaits = point is not None and point.make_row_async is not None
         self.point = None if awaits else point
         self.awaiting_point = point if awaits else None
+        self.reach: QueryReach | None = None
         self.route: PointRoute | None = None
         self.names = names
 

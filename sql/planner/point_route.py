@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 from sql.functions.partition_bounds import bounds_of
 from sql.planner.access import sargables
 from sql.planner.given_values import given_value
-from sql.planner.pruning import compares_plainly
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -29,7 +28,8 @@ def partition_finder(
     names = {column.id: column.name for column in scan.columns[: len(scan.table.columns)]}
     fixed: dict[str, Given] = {}
     for found in sargables(conditions, set(names)):
-        if found.comparison == "=" and (value := given_value(found.values[0])) is not None:
+        value = given_value(found.values[0]) if found.comparison == "=" else None
+        if value is not None and found.column in names:
             fixed[names[found.column]] = value
     return finder_by_values(scan.hierarchy, fixed, catalog)
 
@@ -62,7 +62,7 @@ def _finder_in(table: Table, fixed: dict[str, Given], catalog: Catalog) -> Finde
     bounds = bounds_of(catalog, table)
     names = [table.columns[key.position].name for key in bounds.keys if key.position >= 0]
     values = [fixed[name] for name in names if name in fixed]
-    if len(values) < len(bounds.keys) or not all(map(compares_plainly, bounds.keys)):
+    if len(values) < len(bounds.keys):
         return None
     find = bounds.find
     if len(values) > 1:

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.binder import bound as b
+from sql.binder.by_locale import ordered
 from sql.catalog.collations import locale_of
 from sql.catalog.descriptor import Index
 from sql.errors import SqlError
@@ -23,8 +24,10 @@ from sql.planner.given_values import given_value
 from sql.planner.indexes import is_key
 from sql.planner.restrictions import ALL_ROWS, UNKNOWN, RestrictionReader, met
 from sql.planner.tables import bind_target
-from sql.planner.value_sets import ANYTHING, partitions_with
+from sql.planner.value_sets import ANYTHING, ValueSet, partitions_with
 from sql.planner.walk import same_expression, substitute, used_columns
+from sql.types.collated import is_collated
+from sql.types.compare import sort_key
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -40,11 +43,25 @@ PRUNING, EXCLUSION = "partition_pruning", "constraint_exclusion"
 
 
 class _Level(NamedTuple):
-    """A partitioned table: ``subjects`` are its keys, -1 where conditions say nothing of one."""
+    """A partitioned table: ``subjects`` are its keys, -1 where conditions say nothing of one.
+
+    ``by_bytes`` are the same without their locales, if any has one: equality knows none.
+    """
 
     bounds: Bounds
     subjects: tuple[int, ...]
     children: tuple[int, ...]
+    by_bytes: tuple[int, ...] = ()
+
+    def sets(self, case: Case) -> list[ValueSet]:
+        """Return what a case leaves to each key."""
+        sets = [case.get(subject, ANYTHING) for subject in self.subjects]
+        for at, subject in enumerate(self.by_bytes):
+            points, *_, has_null = case.get(subject, ANYTHING)
+            if points is not None:
+                key = self.bounds.keys[at]
+                sets[at] = ValueSet({key.ordered(v): v for v in points.values()}, has_null=has_null)
+        return sets
 
 
 class Pruner:
@@ -53,7 +70,14 @@ class Pruner:
     It takes the values of ``expressions``, of which ``constants`` are those that are known now.
     """
 
-    def __init__(self, planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) -> None:
+    def __init__(
+        self,
+        planner: Planner,
+        scan: b.HierarchyScan,
+        conditions: list[Any],
+        *,
+        uses_checks: bool = True,
+    ) -> None:
         self._root_id = scan.hierarchy.root.id
         self.keys: list[Any] = []
         self._levels: dict[int, _Level] = {}
@@ -65,7 +89,8 @@ class Pruner:
             self._add_level(planner, scan, scan.table)
         self._places = {member.id: place for place, member in enumerate(self.members)}
         used = used_columns(tuple(conditions))
-        checked = {} if planner.avoids(EXCLUSION) else self._find_checked(scan, used)
+        uses_checks = uses_checks and not planner.avoids(EXCLUSION)
+        checked = self._find_checked(scan, used) if uses_checks else {}
         keys, origins = self.keys, planner.origins
 
         def subject_of(expression: Any) -> int | None:
@@ -84,19 +109,25 @@ class Pruner:
 
     def _add_level(self, planner: Planner, scan: b.HierarchyScan, table: Table) -> None:
         bounds, tables = bounds_of(planner.catalog, table), scan.hierarchy.tables
-        subjects = tuple(
-            -1 if planner.avoids(PRUNING) or not compares_plainly(key) else self._subject(bound)
-            for key, bound in zip(
-                bounds.keys, key_expressions(planner.catalog, scan, table), strict=True
-            )
-        )
         children = tuple(each for each in bounds.ids if each in tables)
-        self._levels[table.id] = _Level(bounds, subjects, children)
+        level = _Level(bounds, (-1,) * len(bounds.keys), children)
+        if not planner.avoids(PRUNING):
+            keys = key_expressions(planner.catalog, scan, table)
+            plain = tuple(map(self._subject, keys))
+            subjects = plain
+            if bounds.strategy != "hash":
+                subjects = tuple(map(self._as_bounds_compare, bounds.keys, keys))
+            level = _Level(bounds, subjects, children, () if plain == subjects else plain)
+        self._levels[table.id] = level
         for child in map(tables.__getitem__, children):
             if child.partitioning is None:
                 self.members.append(child)
             else:
                 self._add_level(planner, scan, child)
+
+    def _as_bounds_compare(self, key: PartitionKey, expression: Any) -> int:
+        labelled = ordered(expression, locale_of(key.collation))
+        return self._subject(labelled) if sort_key(labelled.type) is key.order else -1
 
     def _subject(self, expression: Any) -> int:
         for number, key in enumerate(self.keys):
@@ -132,12 +163,12 @@ class Pruner:
         return sorted(map(self._places.__getitem__, ids))
 
     def _descend(self, table_id: int, cases: list[Case], found: list[int]) -> None:
-        bounds, subjects, children = self._levels[table_id]
+        level = self._levels[table_id]
         reached: dict[int, list[Case]] = {}
         for case in cases:
-            sets = [case.get(subject, ANYTHING) for subject in subjects]
+            sets = level.sets(case)
             says_nothing = all(each is ANYTHING for each in sets)
-            for child_id in children if says_nothing else partitions_with(bounds, sets):
+            for child_id in level.children if says_nothing else partitions_with(level.bounds, sets):
                 reached.setdefault(child_id, []).append(case)
         for child_id, own in reached.items():
             if child_id in self._places:
@@ -150,7 +181,7 @@ class Pruner:
         return bool(self._levels) and self._is_ordered(self._root_id, column_id, is_null_last)
 
     def _is_ordered(self, table_id: int, column_id: int, is_null_last: bool) -> bool:  # noqa: FBT001
-        bounds, subjects, children = self._levels[table_id]
+        bounds, subjects, children, _ = self._levels[table_id]
         key = self.keys[subjects[0]] if len(subjects) == 1 and subjects[0] >= 0 else None
         if type(key) is not b.ColumnVar or key.id != column_id:
             return False
@@ -179,7 +210,11 @@ def key_expressions(catalog: Catalog, scan: b.HierarchyScan, table: Table) -> li
         return [_variable(scan, table.columns[key.position].name) for key in keys]
     index = Index(id=0, name="", index_id=0, keys=keys)
     target = bind_target(replace(table, indexes=(index,), checks=()), catalog)
-    return list(_over_scan(scan, target, target.index_expressions[0]))
+    bound = _over_scan(scan, target, target.index_expressions[0])
+    return [
+        each.operand if type(each) is b.CastExpr and is_collated(each.type) else each
+        for each in bound
+    ]
 
 
 def _own_checks(catalog: Catalog, scan: b.HierarchyScan, member: Table) -> tuple[Any, ...]:

@@ -5,10 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.binder import bound as b
-from sql.planner.joins import plan_join
 from sql.planner.merge import plan_merge
 from sql.planner.modify import plan_modify
-from sql.planner.rules_aggregate import plan_aggregate
+from sql.planner.partitionwise import plan_aggregate_by_parts, plan_join_by_parts
 from sql.planner.rules_hierarchy import plan_hierarchy_scan
 from sql.planner.rules_row import (
     plan_distinct,
@@ -43,8 +42,8 @@ HANDLERS: Final[dict[type, Handler]] = {
     b.ProjectSet: plan_project_set,
     b.FilterPlan: plan_filter,
     b.ProjectPlan: plan_project,
-    b.JoinPlan: plan_join,
-    b.AggregatePlan: plan_aggregate,
+    b.JoinPlan: plan_join_by_parts,
+    b.AggregatePlan: plan_aggregate_by_parts,
     b.WindowPlan: plan_window,
     b.DistinctPlan: plan_distinct,
     b.SortPlan: plan_sort,

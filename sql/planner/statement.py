@@ -15,6 +15,7 @@ from sql.planner.plan import Planner
 from sql.planner.point import point_plan, point_route
 from sql.planner.point_writes import write_route
 from sql.planner.pruning import PRUNING
+from sql.planner.reach import reach_of
 from sql.planner.rules import HANDLERS
 from sql.planner.semijoin import apply_semi_joins
 
@@ -45,10 +46,13 @@ def plan_statement(
         plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
         if point is None and planner.hierarchies and not planner.avoids(PRUNING):
             plan.route = point_route(bound, catalog)
+            if values is None and bound.kind == "select":
+                plan.reach = reach_of(bound, planner.trial())
         if point is None and bound.kind != "select" and not planner.avoids(PRUNING):
             plan.route = write_route(bound, catalog)
         if point is None and may_gain(bound, planner, root):
             other = ColumnarPlanner(catalog, HANDLERS, apply_semi_joins, values, avoided)
+            other.has_hierarchies = bool(planner.hierarchies)
             root = _plan_root(other, bound)
             plan.columnar = PhysicalPlan(bound.kind, bound.columns, root, None, other.names)
     except RecursionError:

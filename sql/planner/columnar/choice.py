@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
@@ -9,12 +10,18 @@ from sql.binder import bound as b
 from sql.executor.columnar import REFUSAL, ColumnarNode, ColumnQuery, NotByColumns
 from sql.executor.cte import WithNode
 from sql.planner.columnar.relations import QueryTranslator, is_sorted
-from sql.planner.estimate import table_rows
+from sql.planner.estimate import is_evaluable, table_rows
+from sql.planner.given_values import evaluator
 from sql.planner.plan import Planner, Want
+from sql.planner.pruning import Pruner
+from sql.planner.reach import scan_conditions
+from sql.planner.restrictions import UNKNOWN
 from sql.planner.walk import walk
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sql.catalog.descriptor import Table
     from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
@@ -52,18 +59,36 @@ def may_gain(bound: b.BoundStatement, planner: Planner, root: PlanNode) -> bool:
         return False
     nodes = list(walk(bound.plan))
     tables = [node.table for node in nodes if type(node) is b.TableScan]
+    tables += [t for n in nodes if type(n) is b.HierarchyScan for t in n.hierarchy.members]
     return _has_many_rows(planner, tables) and not any(isinstance(n, _WRITING) for n in nodes)
 
 
 def _has_many_rows(planner: Planner, tables: list[Table]) -> bool:
     """Tell whether a table is known to be large: joins of those without statistics seem costly."""
     rows_min = 0 if planner.avoids(ROWS) else ROWS_MIN
-    return any((t.statistics.rows if t.statistics else 0) >= rows_min for t in tables)
+    rows = [(bool(t.parent_ids), t.statistics.rows if t.statistics else 0) for t in tables]
+    together = sum(count for is_member, count in rows if is_member)
+    return any(max(count, together) >= rows_min for _, count in rows)
+
+
+def _members(
+    pruners: dict[int, Pruner], context: ExecutionContext | None, scan: b.HierarchyScan
+) -> Sequence[Table]:
+    """Return the members that an execution's values leave; without one, that constants do."""
+    pruner = pruners.get(id(scan))
+    if pruner is None:
+        return scan.hierarchy.members
+    values = pruner.constants
+    if context is not None:
+        evaluate = evaluator(context)
+        values = [evaluate(e) if is_evaluable(e) else UNKNOWN for e in pruner.expressions]
+    return [pruner.members[number] for number in pruner.pick(values)]
 
 
 class ColumnarPlanner(Planner):
     """Plans as always, and puts a ``ColumnarNode`` on top of such parts."""
 
+    has_hierarchies = False
     _is_inside = False
     _has_told = False
 
@@ -78,8 +103,13 @@ class ColumnarPlanner(Planner):
         is_ordered = not want.any_order or is_sorted(logical)
         definitions = dict(self.cte_inline)
 
+        pruners: dict[int, Pruner] = {}
+        if self.has_hierarchies:
+            for scan, own in scan_conditions(whole).values():
+                pruners[id(scan)] = Pruner(self, scan, own)
+
         def translate(context: ExecutionContext | None) -> ColumnQuery:
-            translator = QueryTranslator(context, definitions)
+            translator = QueryTranslator(context, definitions, partial(_members, pruners, context))
             try:
                 return translator.query(whole, layout, is_ordered=is_ordered)
             except RecursionError:
@@ -96,6 +126,8 @@ class ColumnarPlanner(Planner):
         if self.avoids(ROWS):
             cost = inf
         size = sum(map(table_rows, tables)) * _COST_OF_TABLE_ROW
+        if any(value is UNKNOWN for pruner in pruners.values() for value in pruner.constants):
+            size = 0.0  # Only the members that an execution reads are copied.
         is_cheap = cost < max(COST_MIN, size, child.rows * _COST_OF_RESULT_ROW)
         if is_cheap or not _has_many_rows(self, tables):
             return child

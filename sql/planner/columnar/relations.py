@@ -35,6 +35,7 @@ from sql.planner.columnar.values import (
     representative,
     type_refusal,
 )
+from sql.planner.members import member_plan, member_scan
 from sql.planner.walk import is_volatile, used_columns
 from sql.types.catalog import BPCHAR, NUMERIC
 
@@ -83,10 +84,17 @@ class QueryTranslator(ExpressionTranslator):
     """
 
     def __init__(
-        self, context: ExecutionContext | None, definitions: Mapping[int, b.CteDefinition]
+        self,
+        context: ExecutionContext | None,
+        definitions: Mapping[int, b.CteDefinition],
+        members: Callable[[b.HierarchyScan], Sequence[Table]],
     ) -> None:
-        """``definitions`` are the WITH queries around it that are computed where they are read."""
+        """``definitions`` are the WITH queries around it that are computed where they are read.
+
+        ``members`` gives those of a hierarchy that have to be read.
+        """
         super().__init__(context)
+        self._members = members
         self._definitions = dict(definitions)
         self._tables: dict[int, tuple[Table, frozenset[int]]] = {}
         self._names = count(1)
@@ -114,6 +122,8 @@ class QueryTranslator(ExpressionTranslator):
         match plan:
             case b.TableScan():
                 rows = self._scan(plan, needed, is_ordered=is_ordered)
+            case b.HierarchyScan():
+                rows = self._hierarchy(plan, needed, is_ordered=is_ordered)
             case b.FilterPlan():
                 rows = self._relation(
                     plan.input, needed | used_columns(plan.condition), is_ordered=is_ordered
@@ -183,6 +193,28 @@ class QueryTranslator(ExpressionTranslator):
         self._tables[table.storage_id] = table, frozenset(positions)
         order = (OrderTerm(f"{alias}.{KEY}"),) if is_ordered else ()
         return SelectParts(f"{copy_name(table.storage_id)} AS {alias}", (), order)
+
+    def _hierarchy(
+        self, scan: b.HierarchyScan, needed: set[int], *, is_ordered: bool
+    ) -> SelectParts:
+        """Return the rows of the members; they count as one table, whose keys begin with theirs."""
+        members, scan_count = self._members(scan), self._scan_count
+        if not members or not needed <= {
+            scan.columns[c.position].id for c in scan.table.visible_columns
+        }:
+            raise NotByColumns("system columns of partitions" if members else "no partition")
+        alias, selects = f"t{next(self._names)}", []
+        for number, member in enumerate(members):
+            self._scan_count = scan_count
+            own = member_scan(member_plan(scan, member, "", count(-2, -1).__next__))
+            rows = self._scan(own, needed, is_ordered=is_ordered)
+            items = _SelectList(alias)
+            values = {each: self.columns[each].with_parts(items.add) for each in sorted(needed)}
+            keys = [items.add(f"encode('{number:06d}') || {key.sql}") for key in rows.order]
+            selects.append(items.select(rows))
+        self.columns.update(values)
+        source = f"({' UNION ALL '.join(selects)}) AS {alias}"
+        return SelectParts(source, (), tuple(map(OrderTerm, keys)))
 
     def _project(self, plan: b.ProjectPlan, needed: set[int], *, is_ordered: bool) -> SelectParts:
         if is_volatile(plan.expressions):
@@ -343,8 +375,11 @@ class _SelectList:
 
     def source(self, rows: SelectParts, tail: str = "") -> str:
         """Return the sub-select as an item of FROM."""
-        items = [f"{sql} AS {name}" for sql, name in self._names.items()]
-        return f"({rows.select(items)}{tail}) AS {self._alias}"
+        return f"({self.select(rows)}{tail}) AS {self._alias}"
+
+    def select(self, rows: SelectParts) -> str:
+        """Return the sub-select's own text."""
+        return rows.select([f"{sql} AS {name}" for sql, name in self._names.items()])
 
 
 _REFUSED: Final[dict[type, str]] = {
@@ -376,7 +411,7 @@ def _is_one_table(plan: b.LogicalPlan) -> bool:
     """Tell whether a plan has some rows of one table, as they lie."""
     while isinstance(plan, (b.ProjectPlan, b.FilterPlan)):
         plan = plan.input
-    return isinstance(plan, b.TableScan)
+    return isinstance(plan, b.Scan)
 
 
 def is_sorted(plan: b.LogicalPlan) -> bool:
