@@ -61,8 +61,12 @@ def find_trigger(snapshot: CatalogSnapshot, oid: int) -> tuple[Table | View, Tri
     return None
 
 
+def _trigger_oid(key_id: int, place: int) -> int:
+    return KEY_TRIGGER_OID_MIN + key_id * len(_EVENTS) + place
+
+
 def _trigger(table: Table, other_id: int, key: ForeignKey, place: int) -> Trigger:
-    oid = KEY_TRIGGER_OID_MIN + key.id * len(_EVENTS) + place
+    oid = _trigger_oid(key.id, place)
     action = (key.on_delete, key.on_update, "check", "check")[place]
     may_wait = action in ("check", "no action")
     return Trigger(
@@ -77,4 +81,5 @@ def _trigger(table: Table, other_id: int, key: ForeignKey, place: int) -> Trigge
         deferrable=may_wait and key.deferrable,
         initially_deferred=may_wait and key.initially_deferred,
         referenced_table_id=other_id,
+        parent_id=key.parent_key_id and _trigger_oid(key.parent_key_id, place),
     )

@@ -442,7 +442,11 @@ async def _alter_other(env: DdlEnvironment, statement: AlterTable, tag: str) -> 
             action, (SetOptions, ResetOptions, AlterColumnDefault)
         ):
             await alter_view(env, found.id, action)
-        elif isinstance(action, (SetOptions, ResetOptions)) and kind_of(found) == "index":
+        elif (
+            isinstance(action, (SetOptions, ResetOptions))
+            and isinstance(found, IndexPlace)
+            and found.table.partitioning is None
+        ):
             _alter_index_options(env, found, action)
         elif isinstance(action, SetColumnStatistics) and isinstance(found, IndexPlace):
             await table_settings.set_index_statistics(env, found, action)

@@ -28,6 +28,7 @@ from sql.ast.ddl import CheckConstraint
 from sql.ast.partitions import AttachPartition, DetachPartition
 from sql.catalog.descriptor import Table
 from sql.catalog.hierarchy import Hierarchy
+from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     ActiveSqlTransaction,
     DatatypeMismatch,
@@ -52,6 +53,9 @@ if TYPE_CHECKING:
 
 def _parent(env: DdlEnvironment, statement: AttachPartition | DetachPartition) -> Table | None:
     word = "ATTACH" if isinstance(statement, AttachPartition) else "DETACH"
+    found = find_any(env, statement.table)
+    if word == "ATTACH" and isinstance(found, IndexPlace) and found.table.partitioning:
+        raise InvalidObjectDefinition(f'"{statement.table.name}" is not a partitioned table')
     parent = require_table(
         env, statement.table, missing_ok=statement.if_exists, action=f"{word} PARTITION"
     )

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.catalog.ddl.converted_keys import validate_converted
 from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.objects import require_owner
 from sql.errors import FeatureNotSupported, InvalidTableDefinition
@@ -108,3 +109,5 @@ class Family:
         others = [each for each in reversed(editors) if each.table.partitioning is not None]
         for editor in (*with_rows, *others):
             await editor.store()
+        converted = {each.table.id: each.conversions for each in with_rows if each.conversions}
+        await validate_converted(self.env, converted)

@@ -108,6 +108,8 @@ def kind_of(found: AnyRelation | Descriptor) -> str:
 def kinds_of(found: AnyRelation | Descriptor) -> str:
     """Return what a message calls all objects of a kind."""
     kind = kind_of(found)
+    if isinstance(found, IndexPlace) and found.table.partitioning is not None:
+        return "partitioned indexes"
     return "indexes" if kind == "index" else f"{kind}s"
 
 

@@ -220,7 +220,7 @@ def pg_stat_xact_user_tables(view: CatalogView) -> Iterator[Record]:
 def pg_stat_user_indexes(view: CatalogView) -> Iterator[Record]:
     """Indexes; nodedb keeps no counters per index."""
     for table in view.tables:
-        for index in all_indexes(table):
+        for index in all_indexes(table) if table.partitioning is None else ():
             yield {
                 "relid": table.id,
                 "indexrelid": index.id,

@@ -169,3 +169,18 @@ update moment set at = '2021-02-03';
 select * from diary, alarm;
 delete from moment;
 create table wrong (a oid, foreign key (tableoid) references town);
+-- A column that is converted must still find its parents.
+create table coin (id int primary key) partition by list (id);
+create table coin_all partition of coin default;
+create table purse (id int primary key);
+create table held (coin int references coin, purse int references purse, kind int) partition by list (kind);
+create table held_all partition of held default;
+insert into coin values (1);
+insert into purse values (1);
+insert into held values (1, 1, 1);
+alter table held alter coin type bigint using coin + 1;
+alter table purse alter id type bigint using id + 1;
+alter table purse alter id type bigint;
+alter table held alter coin type bigint;
+delete from purse;
+select tgrelid::regclass::text, count(*), count(*) filter (where tgparentid <> 0) as derived from pg_trigger where tgrelid::regclass::text ~ '^(coin|held)' group by 1 order by 1;
