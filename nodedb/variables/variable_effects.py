@@ -10,6 +10,7 @@ from nodedb.variables.variable_values import split_identifiers
 from sql.ast.deparse_names import quoting_all
 from sql.parser.rules import STANDARD, Rules
 from sql.planner.columnar.choice import COLUMNS, ROWS
+from sql.planner.partitionwise import WHOLE_GROUPS, WHOLE_JOINS
 from sql.types.io import FormatContext, RegNames
 
 if TYPE_CHECKING:
@@ -198,6 +199,7 @@ def _set_methods(settings: EffectiveSettings, _value: str) -> None:
     """Have statements planned without the methods that are off, where there are others."""
     off = [name for name in _METHODS if settings.get(name) == "off"]
     off += {"off": [COLUMNS], "always": [ROWS]}.get(settings.get("nodedb.columns"), [])
+    off += [method for name, method in _PARTITIONWISE.items() if settings.get(name) == "on"]
     settings.avoided_methods = frozenset(name.removeprefix("enable_") for name in off)
     _renew_meaning(settings)
 
@@ -306,13 +308,17 @@ _METHODS: Final = (
     "enable_partition_pruning",
     "constraint_exclusion",
 )
+_PARTITIONWISE: Final = {
+    "enable_partitionwise_join": WHOLE_JOINS,
+    "enable_partitionwise_aggregate": WHOLE_GROUPS,
+}
 _CLIENT_ONLY_ENCODINGS: Final = frozenset(
     ("BIG5", "GB18030", "GBK", "JOHAB", "SHIFT_JIS_2004", "SJIS", "UHC")
 )
 """In these a backslash may be a part of another character."""
 EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     **dict.fromkeys(RULES, _set_rules),
-    **dict.fromkeys((*_METHODS, "nodedb.columns"), _set_methods),
+    **dict.fromkeys((*_METHODS, *_PARTITIONWISE, "nodedb.columns"), _set_methods),
     "client_encoding": _set_encoding,
     "array_nulls": lambda s, v: replace_format(s, array_nulls=v == "on"),
     "datestyle": lambda s, v: replace_format(s, date_style=v),

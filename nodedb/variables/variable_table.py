@@ -403,7 +403,6 @@ WITHOUT_EFFECT: Final = (
         enable_gathermerge enable_hashagg enable_incremental_sort
         enable_material enable_memoize enable_mergejoin
         enable_parallel_append enable_parallel_hash
-        enable_partitionwise_aggregate enable_partitionwise_join
         enable_tidscan force_parallel_mode from_collapse_limit geqo geqo_effort geqo_generations
         geqo_pool_size geqo_seed geqo_selection_bias geqo_threshold gin_fuzzy_search_limit jit
         jit_above_cost jit_debugging_support jit_dump_bitcode jit_expressions jit_inline_above_cost
