@@ -3,7 +3,7 @@
 Usage: gen_virtual_columns.py "<psql arguments>". Columns: every table and view of pg_catalog and
 information_schema with its OID, column names and types (domains as their base types with the
 domain's modifier in parentheses, types nodedb does not have as text). Static rows: the contents of
-catalogs that describe built-in types, access methods and collations, as COPY text, restricted to
+catalogs that describe built-in types and access methods, as COPY text, restricted to
 known types.
 """
 
@@ -35,14 +35,12 @@ OWN_VIEWS = (
     " client_addr:text commands:_text",
 )
 KNOWN = ",".join(str(t.oid) for t in all_types())
-COLLATIONS = "('default', 'C', 'POSIX', 'ucs_basic', 'C.utf8', 'en_US', 'und-x-icu')"
 STATIC = {
     "pg_type": f"where oid in ({KNOWN})",
     "pg_am": "",
     "pg_opfamily": "",
     "pg_opclass": f"where opcintype in ({KNOWN})",
     "pg_amop": f"where amopmethod in (403, 405) and amoplefttype in ({KNOWN}) and amoprighttype in ({KNOWN})",
-    "pg_collation": f"where collname in {COLLATIONS}",
     "pg_language": "",
     "pg_aggregate": "",
     "pg_range": f"where rngtypid in ({KNOWN})",

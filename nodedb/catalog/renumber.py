@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from sql.ast.query import StringLiteral, TypeCast
 from sql.catalog.collations import renumbered_reference
+from sql.catalog.descriptor import Index
 from sql.catalog.trees import constant_oid
 from sql.types.collated import renewed_ordering
 
@@ -41,8 +42,6 @@ def renumbered(value: ValueT, id_of: Callable[[int], int]) -> ValueT:
             return tuple((id_of(on), column) for on, column in old)
         if name.endswith("collation") and isinstance(old, str):
             return renumbered_reference(old, id_of)
-        if name == "ordering" and isinstance(old, str):
-            return renewed_ordering(old)  # Entries are made anew where descriptors are taken to.
         if name == "owned_by" and old is not None:
             return id_of(old[0]), old[1]
         if name in _OTHER_OIDS or (name.endswith(_ENDINGS) and name not in _NO_OIDS):
@@ -53,6 +52,10 @@ def renumbered(value: ValueT, id_of: Callable[[int], int]) -> ValueT:
         match old:
             case TypeCast() if oid := constant_oid(old):
                 return replace(old, operand=StringLiteral(str(id_of(oid))))
+            case Index() if any(key.ordering != renewed_ordering(key.ordering) for key in old.keys):
+                # A restore makes the entries anew.
+                keys = (replace(key, ordering=renewed_ordering(key.ordering)) for key in old.keys)
+                return inside(replace(old, keys=tuple(keys)))
             case msgspec.Struct():
                 return replace(old, **{n: field(n, getattr(old, n)) for n in old.__struct_fields__})
             case tuple():

@@ -22,7 +22,9 @@ from sql.ast import query as q
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
 from sql.binder.user_routines import own_operators
+from sql.catalog.key_orders import collate_clause
 from sql.errors import CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation
+from sql.functions.collated import collatable, collation_of_type
 from sql.functions.column_rights import may_read_key
 from sql.functions.context import ExecutionContext
 from sql.planner.codegen import batch_function
@@ -289,8 +291,8 @@ async def any_row(
 def _refers(catalog: Catalog, referenced: Column, own: str) -> q.Expression:
     """Compare a key's column with the one that refers to it, by the key's type and collation."""
     key: q.Expression = q.ColumnRef(("p", referenced.name))
-    if referenced.collation:
-        key = q.Collate(key, (referenced.collation,))
+    if collatable(referenced.type):
+        key = collate_clause(key, referenced.collation or collation_of_type(referenced.type))
     equals = q.OperatorName("=", "pg_catalog")
     for each in own_operators(catalog, "=", referenced.type):
         if each.left_oid == each.right_oid == referenced.type.base.oid:

@@ -23,6 +23,7 @@ from nodedb.variables.client_socket import SocketVariables
 from nodedb.variables.newer_variables import known_here
 from nodedb.variables.settings import node_setting_text
 from nodedb.views.lock_rows import SessionLockNames
+from sql.catalog.descriptor import Database
 from sql.errors import (
     CannotConnectNow,
     InsufficientPrivilege,
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
     from nodedb.waiter import Interrupts
-    from sql.catalog.descriptor import Database, Role, Table
+    from sql.catalog.descriptor import Role, Table
 
 _NOT_SETTINGS: Final = ("user", "database", "replication")
 SUPERUSER_SESSIONS: Final = 8
@@ -169,7 +170,7 @@ class SessionManager(NodeServices[SessionContext]):
             server_address=server_address,
             connected_at=sql_timestamp(self.clock.wall_us()),
         )
-        opened = self._open(client, self._start_settings(role), self.leadership)
+        opened = self._open(client, self._start_settings(role, found.id), self.leadership)
         session, settings = opened.context, opened.context.settings
         asked = {name: text for name, text in parameters.items() if name not in _NOT_SETTINGS}
         assignment.start(session, role, found, asked)
@@ -241,12 +242,14 @@ class SessionManager(NodeServices[SessionContext]):
             if count >= database.connection_limit:
                 raise TooManyConnections(f'too many connections for database "{database.name}"')
 
-    def _start_settings(self, role: Role) -> dict[str, str]:
+    def _start_settings(self, role: Role, database_id: int) -> dict[str, str]:
         """Return the node's settings; ``nodedb.context.assignment.start`` adds the rest."""
         settings = {**self._defaults, **self.read_only.defaults}
         settings = {name.lower(): value for name, value in settings.items()}
         settings["max_connections"] = str(self._connections_max)
         settings["superuser_reserved_connections"] = str(self._connections_reserved)
+        if isinstance(database := self.metadata.catalog.get(database_id), Database):
+            settings |= {"lc_collate": database.collate, "lc_ctype": database.ctype}
         settings["session_authorization"] = role.name
         settings["is_superuser"] = "on" if role.superuser else "off"
         return settings
@@ -292,7 +295,7 @@ class SessionManager(NodeServices[SessionContext]):
             server_address="",
             connected_at=sql_timestamp(self.clock.wall_us()),
         )
-        defaults = self._start_settings(owner)
+        defaults = self._start_settings(owner, client.database_id)
         if (waiting := self.find_session(process_id)) is not None:
             defaults["search_path"] = waiting.settings.get("search_path")
         session = self._open(client, defaults, self.executor_leadership, None, interrupts).context

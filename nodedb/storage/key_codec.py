@@ -100,6 +100,7 @@ _FIXED: Final[dict[SqlType, _Fixed]] = {
     catalog.REGTYPE: _INT64,
     catalog.REGROLE: _INT64,
     catalog.REGNAMESPACE: _INT64,
+    catalog.REGCOLLATION: _INT64,
     catalog.REGCONFIG: _INT64,
     catalog.REGDICTIONARY: _INT64,
     catalog.FLOAT4: _FLOAT,

@@ -36,12 +36,16 @@ from nodedb.storage.key_codec import (
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
 from nodedb.txn.token_entries import TokenEntries
+from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
-from sql.errors import SqlError
+from sql.catalog.key_orders import is_outdated, ordered_type
+from sql.errors import ObjectNotInPrerequisiteState, SqlError
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import BOOL, LONG_TYPES, type_by_oid
+from sql.types.collated import CollatedType, renewed_ordering
 from sql.types.compare import has_one_form
+from sql.types.methods import Order
 from sql.types.stored import stored_type
 
 if TYPE_CHECKING:
@@ -185,7 +189,7 @@ class IndexCodec:
         self.tokens = None if index.is_ordered else TokenEntries(table, index)
         """What makes the entries of an inverted index; nothing below is for those."""
         own = [
-            KeyColumn(_key_type(table, key), key.descending, key.nulls_first)
+            KeyColumn(_ordered_type(table, index, key), key.descending, key.nulls_first)
             for key in (index.keys if index.is_ordered else ())
         ]
         clustering = [
@@ -263,6 +267,23 @@ def entry_reader(
     else:
         source = f"lambda values, skipped: [{row}] * len(values)"
     return EntryReader(of_entries, eval(source, names))  # noqa: S307
+
+
+def _ordered_type(table: Table, index: Index, key: IndexKey) -> SqlType:
+    """Return the type of a key's bytes; that of an outdated one refuses to make any."""
+    plain = _key_type(table, key)
+    if not is_outdated(key):
+        return ordered_type(key, plain)
+
+    def refuse(_value: Datum) -> bytes:
+        old, new = (each.split()[-1] for each in (key.ordering, renewed_ordering(key.ordering)))
+        raise ObjectNotInPrerequisiteState(
+            f'index "{index.name}" has a collation version mismatch',
+            detail=f"It was built using version {old}, but this node provides version {new}.",
+            hint=f"Run REINDEX INDEX {quote_identifier(index.name)}.",
+        )
+
+    return CollatedType(plain, Order(None, refuse))
 
 
 def _key_type(table: Table, key: IndexKey) -> SqlType:

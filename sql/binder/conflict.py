@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.ast.query import ColumnRef, ConflictTarget, OnConflict
+from sql.ast.query import Collate, ColumnRef, ConflictTarget, OnConflict
 from sql.binder.assignments import bind_assignments
 from sql.binder.bound import BoolExpr, BoundExpr, ConflictPlan, TargetTable
 from sql.binder.coerce import coerce_to_boolean
@@ -121,6 +121,8 @@ def _infer(
     keys: set[object] = set()
     by_id = {c.id: i for i, c in enumerate(target.row_columns)}
     for expression in node.expressions:
+        while isinstance(expression, Collate):
+            expression = expression.operand  # noqa: PLW2901  an index keeps the clause apart
         if isinstance(expression, ColumnRef):
             # PostgreSQL points to the list, not into it.
             expression = ColumnRef(expression.parts, node.span)  # noqa: PLW2901

@@ -237,7 +237,7 @@ def scan_table(
         )
         columns.append(output)
         origins[next_id] = (table_id, column.number)
-        if column.collation:
+        if column.has_collation:
             state.collated = True
         if not column.hidden and not column.dropped and not 0 < width <= column.position:
             names.append(column.name)

@@ -25,6 +25,7 @@ from sql.types.catalog import (
     DATE,
     INTERVAL,
     REGCLASS,
+    REGCOLLATION,
     REGCONFIG,
     REGDICTIONARY,
     REGNAMESPACE,
@@ -65,7 +66,7 @@ _FIXED_FORMS: Final = {
 _BUILT_IN_NAMES: Final = frozenset(
     (REGPROC, REGPROCEDURE, REGOPER, REGOPERATOR, REGTYPE, REGCONFIG, REGDICTIONARY)
 )
-_SESSION_TYPES: Final = _BUILT_IN_NAMES | {REGROLE, REGNAMESPACE, REGCLASS}
+_SESSION_TYPES: Final = _BUILT_IN_NAMES | {REGROLE, REGNAMESPACE, REGCOLLATION, REGCLASS}
 
 
 def _checking(date_style: str, abbreviations: str = "Default") -> FormatContext:
@@ -105,7 +106,7 @@ def read_literal(
         return _read_regclass(catalog, literal)
     elif target in _BUILT_IN_NAMES:
         return Const(RegResolver(catalog).input(target, text), target, typmod, literal.span)
-    elif target in (REGROLE, REGNAMESPACE):
+    elif target in (REGROLE, REGNAMESPACE, REGCOLLATION):
         RegResolver(catalog).input(target, text)  # Fails here, where the place is known.
         return _at_execution(literal, target, typmod)
     elif target in _SESSION_TYPES or (

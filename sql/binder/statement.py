@@ -211,13 +211,15 @@ def bind_expression(
     registry: Registry = REGISTRY,
     recorder: Recorder | None = None,
     row_type: SqlType | None = None,
+    is_computed: bool = True,
 ) -> BoundExpr:
     """Bind one expression over a row of ``columns``, whose collations are in ``collations``.
 
     With ``target_type`` the result is coerced as for assignment to column ``column``; checks,
     predicates and COPY's WHERE are boolean. ``purpose`` chooses PostgreSQL's refusals (0A000,
     42803, 42P20, 42P17); ``relation`` qualifies columns. ``recorder`` is for
-    ``sql.binder.pinning``.
+    ``sql.binder.pinning``. What is not ``is_computed`` keeps the shape of its text: its collations
+    are checked, but not worked in.
     """
     state = new_state(catalog, registry, ())
     state.fixed_parameters = True
@@ -239,7 +241,8 @@ def bind_expression(
     else:
         bound = resolve_unknown(state, bound)
     if state.collated or any(collations):
-        bound = assign_to_expression(state, bound, columns, collations)
+        collated = assign_to_expression(state, bound, columns, collations)
+        bound = collated if is_computed else bound
     message = _IMMUTABLE.get(purpose)
     if message is not None and not is_immutable(Inliner(state).rewrite(bound)):
         raise InvalidObjectDefinition(message)

@@ -193,10 +193,10 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
 
     @cached_property
     def has_collation(self) -> bool:
-        """Whether it, its domain or a field of its values is declared with a collation."""
-        fields = (each for layout in self.layouts for each in layout.attributes)
-        is_inside = any(each.collation for each in fields)
-        return not self.dropped and bool(self.collation or type_collation(self.type) or is_inside)
+        """Whether it or its domain is declared with a collation, or a field of it may be."""
+        return not self.dropped and bool(
+            self.collation or type_collation(self.type) or self.layouts
+        )
 
     @property
     def stored_type(self) -> SqlType:

@@ -18,8 +18,10 @@ from sql.catalog.modules import load_module
 from sql.catalog.trees import tree_needs
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import composite_type, known_type, name_type, remember_type
+from sql.types.collated import collated_type
 from sql.types.compare import sort_key
 from sql.types.domains import DomainType
+from sql.types.locales import Locale
 from sql.types.methods import ExtensionType
 from sql.types.range import UserRangeType
 from sql.types.stored import stored_type
@@ -154,6 +156,9 @@ class Range(_UserType, frozen=True, kw_only=True):
     collation: str = ""
     operator_class: str = ""
     difference_oid: int = 0
+    order: str = ""
+    is_deterministic: bool = True
+    """These two of its bounds' locale."""
 
     def needs(self) -> Iterator[Need]:
         """Yield its subtype and the function that subtracts two of these."""
@@ -165,7 +170,8 @@ class Range(_UserType, frozen=True, kw_only=True):
     def introduce(self) -> None:
         """Make the type known to the process."""
         shown, subtype = quote_identifier(self.name), known_type(self.subtype_oid)
-        made = UserRangeType(self.id, self.name, shown, subtype, sort_key(subtype))
+        ordered = collated_type(subtype, Locale(self.order, is_deterministic=self.is_deterministic))
+        made = UserRangeType(self.id, self.name, shown, subtype, sort_key(ordered))
         remember_type(made, self.array_id, self.id)
 
 

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from sql.catalog.derived_keys import origins_of, same_columns
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
+from sql.catalog.key_orders import column_equality, is_outdated, key_equality
 from sql.catalog.keys import key_positions
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
 from sql.errors import FeatureNotSupported
@@ -19,7 +20,9 @@ from sql.executor.key_casts import KeyCast
 from sql.executor.key_partitions import Key, compare_alike, converted, spread
 from sql.executor.node import BATCH_ROWS
 from sql.executor.store import KeySpan, TableAccess
+from sql.types.collated import collated_type
 from sql.types.compare import hash_key
+from sql.types.locales import PLAIN
 from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
@@ -98,7 +101,8 @@ class Constraint:
     def finder(self, keys: Collection[Key]) -> Callable[[Row], Key | None]:
         """Return what finds the one of ``keys`` that a child row has, as the parent compares."""
         columns = self.key.columns
-        parts = [hash_key(self.parent.columns[at].type) for at in self.key.referenced_columns]
+        referenced = [self.parent.columns[at] for at in self.key.referenced_columns]
+        parts = [hash_key(collated_type(each.type, column_equality(each))) for each in referenced]
         if not any(parts):
             given = keys if isinstance(keys, dict) else set(keys)
             return lambda row: key if (key := pick(row, columns)) in given else None
@@ -199,7 +203,7 @@ async def referencing_rows(
     wanted = keys if isinstance(keys, dict) else dict.fromkeys(keys)
     store = context.store.current()
     rows: list[Row] = []
-    found, key_of = _child_index(child, columns), constraint.finder(wanted)
+    found, key_of = _child_index(constraint), constraint.finder(wanted)
     if found is None:
         cursor = store.scan(child)
         while batch := await cursor.next_batch():
@@ -223,14 +227,22 @@ async def referencing_rows(
     return list(filter(key_of, rows)) if is_wider else rows
 
 
-def _child_index(child: Table, columns: tuple[int, ...]) -> tuple[int, list[int]] | None:
-    candidates = [(PRIMARY_INDEX_ID, child.clustering_key)]
+def _child_index(constraint: Constraint) -> tuple[int, list[int]] | None:
+    """Return an index that begins with the columns and tells values apart as the parent does."""
+    child, columns = constraint.child, constraint.key.columns
+    referenced = (constraint.parent.columns[at] for at in constraint.key.referenced_columns)
+    equalities = dict(zip(columns, map(column_equality, referenced), strict=True))
+    is_by_bytes = set(equalities.values()) == {PLAIN}
+    candidates = [(PRIMARY_INDEX_ID, child.clustering_key)] if is_by_bytes else []
     for index in child.indexes:
         if (
             index.state == "public"
             and index.is_ordered
             and index.predicate is None
-            and not any(k.expression for k in index.keys)
+            and not any(k.expression or is_outdated(k) for k in index.keys)
+            and all(
+                key_equality(k) == equalities.get(k.position) for k in index.keys[: len(columns)]
+            )
         ):
             candidates.append((index.index_id, tuple(k.position for k in index.keys)))  # noqa: PERF401
     for index_id, positions in candidates:

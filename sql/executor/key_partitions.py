@@ -6,6 +6,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.derived_keys import same_columns
+from sql.catalog.key_orders import column_equality, key_equality
 from sql.catalog.partitioned_indexes import partitions_of
 from sql.functions.partition_bounds import bounds_of
 
@@ -33,7 +34,7 @@ def compare_alike(one: Column, other: Column) -> bool:
     """Tell whether values that are equal in one column are so in the other, and stay the same."""
     names = {one.type.base.name, other.type.base.name}
     is_same = one.type.base is other.type.base or any(names <= each for each in _SAME_DATUMS)
-    return is_same and one.collation == other.collation
+    return is_same and column_equality(one) == column_equality(other)
 
 
 def spread(
@@ -47,7 +48,12 @@ def spread(
         yield table, keys
         return
     positions = [key.position for key in table.partitioning.keys]
-    if -1 in positions or not set(positions) <= set(columns):
+    is_telling = -1 not in positions and all(
+        key.position in columns
+        and key_equality(key) == column_equality(table.columns[key.position])
+        for key in table.partitioning.keys
+    )
+    if not is_telling:
         shares = [(each, keys) for each in partitions_of(catalog.snapshot, table)]
     else:
         find, places = bounds_of(catalog, table).find, [columns.index(at) for at in positions]

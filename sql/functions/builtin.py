@@ -83,6 +83,7 @@ from sql.types.catalog import (
     OID,
     RECORD,
     REGCLASS,
+    REGCOLLATION,
     REGCONFIG,
     REGDICTIONARY,
     REGNAMESPACE,
@@ -149,7 +150,7 @@ _CONTEXT: Final[dict[str, CastContext]] = {"i": "implicit", "a": "assignment", "
 _OID_TYPES: Final = frozenset(
     (
         *(OID, REGCLASS, REGNAMESPACE, REGOPER, REGOPERATOR, REGPROC, REGPROCEDURE, REGROLE),
-        *(REGCONFIG, REGDICTIONARY, REGTYPE),
+        *(REGCOLLATION, REGCONFIG, REGDICTIONARY, REGTYPE),
     )
 )
 WINDOW_FUNCTIONS: Final = frozenset(

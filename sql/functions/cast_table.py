@@ -35,6 +35,7 @@ int8 regconfig 1287 i f
 int8 regdictionary 1287 i f
 int8 regnamespace 1287 i f
 int8 regrole 1287 i f
+int8 regcollation 1287 i f
 int2 int8 754 i f
 int2 int4 313 i f
 int2 regproc 313 i f
@@ -51,6 +52,7 @@ int2 regconfig 313 i f
 int2 regdictionary 313 i f
 int2 regnamespace 313 i f
 int2 regrole 313 i f
+int2 regcollation 313 i f
 int4 bool 2557 e f
 int4 char 78 e f
 int4 int8 481 i f
@@ -71,6 +73,7 @@ int4 regconfig 0 i b
 int4 regdictionary 0 i b
 int4 regnamespace 0 i b
 int4 regrole 0 i b
+int4 regcollation 0 i b
 regproc int8 1288 a f
 regproc int4 0 a b
 regproc oid 0 i b
@@ -93,6 +96,7 @@ oid regconfig 0 i b
 oid regdictionary 0 i b
 oid regnamespace 0 i b
 oid regrole 0 i b
+oid regcollation 0 i b
 json jsonb 0 a i
 xml text 0 a b
 xml bpchar 0 a b
@@ -215,6 +219,9 @@ regnamespace oid 0 i b
 regrole int8 1288 a f
 regrole int4 0 a b
 regrole oid 0 i b
+regcollation int8 1288 a f
+regcollation int4 0 a b
+regcollation oid 0 i b
 pg_mcv_list bytea 0 i b
 pg_mcv_list text 0 i i
 xid8 xid 5071 e f

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog import system_oids as oids
 from sql.catalog.catalog import VirtualTable
+from sql.catalog.collation_names import collation_by_id, shown_collation
 from sql.catalog.descriptor import Sequence, Table, View, is_materialized
 from sql.catalog.key_triggers import find_trigger
 from sql.catalog.listed_parts import listed_parts
@@ -118,6 +119,16 @@ def _type(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     return ObjectIdentity("type", schema, place.own_name, identity, description, (identity,))
 
 
+def _collation(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = collation_by_id(catalog.snapshot, oid)
+    if found is None:
+        return None
+    schema, name = catalog.schema_name(found.schema_id), found.name
+    identity = qualified(catalog, found.schema_id, name)
+    description = f"collation {shown_collation(catalog, oid)}"
+    return ObjectIdentity("collation", schema, name, identity, description, (schema, name))
+
+
 def _routine(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     found = routine_by_oid(catalog.snapshot, oid)
     if found is None:
@@ -217,6 +228,7 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
     oids.PG_PROC: ("routine", _routine),
     oids.PG_OPERATOR: ("operator", _operator),
     oids.PG_CAST: ("cast", _cast),
+    oids.PG_COLLATION: ("collation", _collation),
     **{
         class_id: (f"text search {word}", partial(_text_search, f"text search {word}"))
         for class_id, word in (

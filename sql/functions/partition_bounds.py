@@ -12,7 +12,9 @@ from functools import lru_cache, partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sql.ast.query import Collate, ColumnRef
+from sql.ast.query import ColumnRef
+from sql.catalog.key_orders import collate_clause, is_outdated, ordered_type
+from sql.errors import ObjectNotInPrerequisiteState
 from sql.functions.reg import RegResolver
 from sql.functions.value_hashes import LONG, hasher
 from sql.types.base import NO_TYPMOD
@@ -52,6 +54,8 @@ class PartitionKey(NamedTuple):
     """None where values are ordered as they are."""
     compared: Expression
     """``expression`` with the key's COLLATE, if it has one."""
+    ordered_type: SqlType
+    """``type``, or a collated one where bytes do not decide."""
 
     def ordered(self, value: Datum) -> Any:
         """Return a value that is not NULL as bounds hold it."""
@@ -83,6 +87,8 @@ class Bounds:
         self.default_id = next((e.table_id for e in self.entries.values() if e.is_default), 0)
         if pending := table.partitioning.detaching:
             self.entries[pending.table_id] = pending
+        self.outdated_name = table.name if any(map(is_outdated, table.partitioning.keys)) else ""
+        """The table's, if another version of a collation has divided its rows."""
         self.null_id = 0
         self.ranges: list[PartitionRange] = []
         self.by_value: dict[Any, int] = {}
@@ -95,7 +101,7 @@ class Bounds:
             self._fill_lists(catalog, bounded)
             ids = [*self.by_value.values(), self.null_id]
         else:
-            self._hashers = [hasher(key.type) for key in self.keys]
+            self._hashers = [hasher(key.ordered_type) for key in self.keys]
             bounded.sort(key=attrgetter("modulus", "remainder"))
             for each in bounded:
                 self.by_modulus.setdefault(each.modulus, {})[each.remainder] = each.table_id
@@ -130,6 +136,11 @@ class Bounds:
 
     def find(self, values: Sequence[Datum]) -> int:
         """Return the partition that takes a row with these values of the keys."""
+        if self.outdated_name:
+            raise ObjectNotInPrerequisiteState(
+                f'partition key of "{self.outdated_name}" has a collation version mismatch',
+                hint="Copy its rows into a new table.",
+            )
         if self.strategy == "range":
             if None in values:
                 return self.default_id
@@ -185,9 +196,10 @@ def _key(table: Table, key: IndexKey) -> PartitionKey:
         column = table.columns[key.position]
         expression, sql_type, typmod = ColumnRef((column.name,)), column.type, column.typmod
         collation = key.collation or column.collation
-    compared = Collate(expression, (key.collation,)) if key.collation else expression
-    order = sort_key(sql_type)
-    return PartitionKey(expression, key.position, sql_type, typmod, collation, order, compared)
+    compared = collate_clause(expression, key.collation) if key.collation else expression
+    by = ordered_type(key, sql_type)
+    order = sort_key(by)
+    return PartitionKey(expression, key.position, sql_type, typmod, collation, order, compared, by)
 
 
 def bound_text(catalog: Catalog, value: Datum, sql_type: SqlType) -> str | None:

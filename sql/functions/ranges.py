@@ -15,7 +15,7 @@ from sql.functions.implementation import (
 )
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import RANGE_TYPES
-from sql.types.compare import sort_key
+from sql.types.compare import range_bound_key
 from sql.types.range import (
     EMPTY,
     IS_EMPTY,
@@ -90,8 +90,7 @@ def _register_flags() -> None:
 
 
 def _key_of(range_type: SqlType) -> Callable[[Datum], Any] | None:
-    assert range_type.subtype is not None
-    return sort_key(range_type.subtype)
+    return range_bound_key(range_type)
 
 
 def _relation(test: Callable[[Cut, Cut, Cut, Cut], bool]) -> Callable[..., bool]:

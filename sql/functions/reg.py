@@ -14,6 +14,7 @@ from typing import Final
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import BindableRelation, Catalog, VirtualTable
+from sql.catalog.collation_names import collation_named, shown_collation
 from sql.catalog.descriptor import Enum
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import fields_of
@@ -109,6 +110,8 @@ class RegResolver:
                 return self.type_name(oid)
             case "regnamespace":
                 return self._schema_name(oid)
+            case "regcollation":
+                return shown_collation(self._catalog, oid)
             case "regrole":
                 role = self._catalog.snapshot.role_by_id(oid)
                 return None if role is None else quote_identifier(role.name)
@@ -146,6 +149,8 @@ class RegResolver:
                 return self._schema_id(text)
             case "regrole":
                 return self._role_id(text)
+            case "regcollation":
+                return collation_named(self._catalog, split_name(text)).id
             case "regconfig" | "regdictionary":
                 return object_named(self._catalog, _TEXT_SEARCH[sql_type], split_name(text)).id
             case _:

@@ -1984,6 +1984,7 @@ SIGNATURES: Final = """\
 2403 record_send fss-- 0 0 bytea record - -
 1079 regclass fss-- 0 0 regclass text - -
 2453 regclasssend fis-- 0 0 bytea regclass - -
+4197 regcollationsend fis-- 0 0 bytea regcollation - -
 3739 regconfigsend fis-- 0 0 bytea regconfig - -
 3774 regdictionarysend fis-- 0 0 bytea regdictionary - -
 6254 regexp_count fis-- 0 0 int4 text,text - -
@@ -2316,6 +2317,7 @@ SIGNATURES: Final = """\
 3787 to_jsonb fss-- 0 0 jsonb anyelement - -
 1777 to_number fss-- 0 0 numeric text,text - -
 3495 to_regclass fss-- 0 0 regclass text - -
+4195 to_regcollation fss-- 0 0 regcollation text - -
 4086 to_regnamespace fss-- 0 0 regnamespace text - -
 3492 to_regoper fss-- 0 0 regoper text - -
 3476 to_regoperator fss-- 0 0 regoperator text - -

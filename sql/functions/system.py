@@ -42,6 +42,7 @@ from sql.types.base import Datum, SqlType
 from sql.types.calendar import USECS_PER_SECOND
 from sql.types.catalog import (
     REGCLASS,
+    REGCOLLATION,
     REGNAMESPACE,
     REGOPER,
     REGOPERATOR,
@@ -373,6 +374,7 @@ for _type in (
     REGTYPE,
     REGROLE,
     REGNAMESPACE,
+    REGCOLLATION,
     REGPROC,
     REGPROCEDURE,
     REGOPER,

@@ -16,6 +16,8 @@ from sql.errors import UndefinedFunction
 from sql.functions.hashing import hash_bytes
 from sql.types.binary import char_send, numeric_send
 from sql.types.catalog import is_row
+from sql.types.collated import CollatedType
+from sql.types.compare import sort_key
 from sql.types.interval import interval_span
 from sql.types.json import jsonb_tree
 from sql.types.methods import ExtensionType
@@ -158,6 +160,8 @@ _OF_EXTENSIONS: Final[dict[str, Hasher]] = {
 def hasher(sql_type: SqlType) -> Hasher:
     """Return a type's hash function; UndefinedFunction (42883) if it has none."""
     base = sql_type.base
+    if isinstance(base, CollatedType) and (key := sort_key(base)):
+        return lambda value, seed: _PLAIN["bytea"](key(value), seed)
     if base.kind == "e":
         return _int8
     if is_row(base):

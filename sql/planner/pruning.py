@@ -15,8 +15,7 @@ from msgspec.structs import replace
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.binder import bound as b
-from sql.binder.by_locale import ordered
-from sql.catalog.collations import locale_of
+from sql.binder.by_locale import relabelled
 from sql.catalog.descriptor import Index
 from sql.errors import SqlError
 from sql.functions.partition_bounds import bounds_of
@@ -27,7 +26,6 @@ from sql.planner.tables import bind_target
 from sql.planner.value_sets import ANYTHING, ValueSet, partitions_with
 from sql.planner.walk import same_expression, substitute, used_columns
 from sql.types.collated import is_collated
-from sql.types.compare import sort_key
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -111,12 +109,10 @@ class Pruner:
         bounds, tables = bounds_of(planner.catalog, table), scan.hierarchy.tables
         children = tuple(each for each in bounds.ids if each in tables)
         level = _Level(bounds, (-1,) * len(bounds.keys), children)
-        if not planner.avoids(PRUNING):
+        if not planner.avoids(PRUNING) and not bounds.outdated_name:
             keys = key_expressions(planner.catalog, scan, table)
             plain = tuple(map(self._subject, keys))
-            subjects = plain
-            if bounds.strategy != "hash":
-                subjects = tuple(map(self._as_bounds_compare, bounds.keys, keys))
+            subjects = tuple(map(self._as_bounds_compare, bounds.keys, keys))
             level = _Level(bounds, subjects, children, () if plain == subjects else plain)
         self._levels[table.id] = level
         for child in map(tables.__getitem__, children):
@@ -126,8 +122,9 @@ class Pruner:
                 self._add_level(planner, scan, child)
 
     def _as_bounds_compare(self, key: PartitionKey, expression: Any) -> int:
-        labelled = ordered(expression, locale_of(key.collation))
-        return self._subject(labelled) if sort_key(labelled.type) is key.order else -1
+        if is_collated(key.ordered_type):
+            expression = relabelled(expression, key.ordered_type)
+        return self._subject(expression)
 
     def _subject(self, expression: Any) -> int:
         for number, key in enumerate(self.keys):
@@ -199,7 +196,7 @@ class Pruner:
 
 def compares_plainly(key: PartitionKey) -> bool:
     """Tell whether a key's bounds are in the order that the operators of its type have."""
-    return not locale_of(key.collation).order
+    return not is_collated(key.ordered_type)
 
 
 def key_expressions(catalog: Catalog, scan: b.HierarchyScan, table: Table) -> list[Any]:

@@ -13,12 +13,13 @@ from sql.errors import InvalidSchemaName, SqlError, UndefinedTable, WrongObjectT
 from sql.parser.cursor import qualified
 from sql.span import NO_SPAN
 from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import RECORD, known_type
+from sql.types.catalog import RECORD, TEXT, known_type
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.ast.query import TypeName
+    from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
 
 
@@ -60,7 +61,7 @@ class DeclaredTypes:
 
     def collation(self, parts: list[str]) -> str:
         """Return a collation's reference; 42704."""
-        return collation_named(self.catalog, parts).reference
+        return self._ask(lambda: _collated(self._context.catalog, parts)).collation
 
     def have_changed(self) -> bool:
         """Tell whether a name means another type now, or its type is gone.
@@ -106,3 +107,7 @@ class DeclaredTypes:
                 if each.name == parts[-1] and not each.dropped:
                     return DeclaredType(known_type(each.type_oid), each.typmod, each.collation)
         return None
+
+
+def _collated(catalog: Catalog, parts: list[str]) -> DeclaredType:
+    return DeclaredType(TEXT, NO_TYPMOD, collation_named(catalog, parts).reference)

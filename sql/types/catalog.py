@@ -37,6 +37,7 @@ REGCLASS: Final = SqlType(2205, "regclass", 4, "N")
 REGTYPE: Final = SqlType(2206, "regtype", 4, "N")
 REGROLE: Final = SqlType(4096, "regrole", 4, "N")
 REGNAMESPACE: Final = SqlType(4089, "regnamespace", 4, "N")
+REGCOLLATION: Final = SqlType(4191, "regcollation", 4, "N")
 REGCONFIG: Final = SqlType(3734, "regconfig", 4, "N")
 REGDICTIONARY: Final = SqlType(3769, "regdictionary", 4, "N")
 BPCHAR: Final = SqlType(1042, "bpchar", -1, "S", display_name="character")
@@ -191,6 +192,7 @@ _ARRAY_OIDS: Final = (
     (REGTYPE, 2211),
     (REGROLE, 4097),
     (REGNAMESPACE, 4090),
+    (REGCOLLATION, 4192),
     (REGCONFIG, 3735),
     (REGDICTIONARY, 3770),
     (TSVECTOR, 3643),
@@ -276,6 +278,7 @@ BASE_TYPES: Final = (
     REGTYPE,
     REGROLE,
     REGNAMESPACE,
+    REGCOLLATION,
     REGCONFIG,
     REGDICTIONARY,
     BPCHAR,

@@ -30,7 +30,7 @@ from sql.types.catalog import (
 from sql.types.interval import interval_span
 from sql.types.json import jsonb_order
 from sql.types.methods import ExtensionType
-from sql.types.range import IS_EMPTY, cuts
+from sql.types.range import IS_EMPTY, UserRangeType, cuts
 from sql.types.record import record_types
 from sql.types.tsquery import tsquery_key
 from sql.types.tsvector import tsvector_key
@@ -134,12 +134,20 @@ def _make_key(sql_type: SqlType) -> KeyFunction:
     if sql_type.member is not None:
         range_key = _make_key(sql_type.member)
         return lambda value: tuple(map(range_key, value))
-    return _array_key(sql_type) if sql_type.subtype is None else _range_key(sql_type.subtype)
+    return _array_key(sql_type) if sql_type.subtype is None else _range_key(sql_type)
 
 
-def _range_key(subtype: SqlType) -> KeyFunction:
+def range_bound_key(range_type: SqlType) -> KeyFunction | None:
+    """Return the order of a range's bounds: its subtype's, or its collation's."""
+    if isinstance(range_type.base, UserRangeType):
+        return range_type.base.bound_key
+    assert range_type.subtype is not None
+    return sort_key(range_type.subtype)
+
+
+def _range_key(range_type: SqlType) -> KeyFunction:
     """Order ranges by where they begin, then by where they end; the empty one is first."""
-    bound_key = sort_key(subtype)
+    bound_key = range_bound_key(range_type)
     return lambda value: () if value[2] & IS_EMPTY else cuts(value, bound_key)
 
 

@@ -24,6 +24,7 @@ from sql.types.catalog import (
     OIDVECTOR,
     RECORD,
     REGCLASS,
+    REGCOLLATION,
     REGCONFIG,
     REGDICTIONARY,
     REGNAMESPACE,
@@ -257,6 +258,7 @@ _REG_KINDS: Final = {
     REGTYPE: "type",
     REGROLE: "role",
     REGNAMESPACE: "schema",
+    REGCOLLATION: "collation",
     REGCONFIG: "text search configuration",
     REGDICTIONARY: "text search dictionary",
 }

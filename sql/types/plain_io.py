@@ -47,6 +47,7 @@ from sql.types.catalog import (
     RECORD,
     REFCURSOR,
     REGCLASS,
+    REGCOLLATION,
     REGCONFIG,
     REGDICTIONARY,
     REGNAMESPACE,
@@ -338,6 +339,7 @@ for _oid_like in (
     REGTYPE,
     REGROLE,
     REGNAMESPACE,
+    REGCOLLATION,
     REGCONFIG,
     REGDICTIONARY,
 ):

@@ -102,8 +102,8 @@ def _put_as(env: DdlEnvironment, new: AnyDescriptor, *, is_moved: bool) -> None:
     if isinstance(new, Routine | UserOperator) and holder is not None:
         shown = f"{new.NAMES} {new.name}({shown_types(env, *new.signature)})"
         raise DuplicateFunction(f"{shown} already exists{where}")
-    if isinstance(new, Collation) and collation_in(env.catalog, new.schema_id, new.name):
-        encoding = ' for encoding "UTF8"' * (new.provider == "c")
+    if isinstance(new, Collation) and (rival := collation_in(env.catalog, new.schema_id, new.name)):
+        encoding = ' for encoding "UTF8"' * (rival.provider == "c")
         raise DuplicateObject(f'collation "{new.name}"{encoding} already exists{where}')
     relation = find_in(env, new.parent_id, new.name) if isinstance(new, TypeDescriptor) else None
     taken = f'"{new.name}" already exists{where * (is_moved or isinstance(new, TextSearchObject))}'

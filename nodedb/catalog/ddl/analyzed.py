@@ -346,7 +346,16 @@ def _compared(condition: b.BoundExpr) -> b.BoundExpr:
     return condition.args[1] if isinstance(condition, b.CallExpr) else condition
 
 
+def _collate(node: q.Collate, bound: b.BoundExpr) -> q.Expression:
+    if not isinstance(bound, b.CollateExpr):
+        return node
+    return msgspec.structs.replace(
+        node, operand=analyzed(node.operand, bound.operand, implicit=True)
+    )
+
+
 _CHANGES: dict[type, Callable[[Any, Any], q.Expression]] = {
+    q.Collate: _collate,
     q.StringLiteral: _string,
     q.IntegerLiteral: _integer,
     q.NumericLiteral: _numeric,

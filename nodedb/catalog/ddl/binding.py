@@ -45,6 +45,7 @@ def bind_over(
     relation: str,
     purpose: str,
     target: Column | None = None,
+    is_computed: bool = False,
 ) -> BoundExpr:
     """Bind an expression over a table's columns, coerced to ``target`` if given.
 
@@ -64,12 +65,13 @@ def bind_over(
         relation=relation,
         column="" if target is None else target.name,
         collations=[column.collation for column in columns],
+        is_computed=is_computed,
     )
 
 
 def _columns(env: DdlEnvironment, columns: tuple[OutputColumn, ...]) -> tuple[ViewColumn, ...]:
     require_type_usage(env, *(column.type.oid for column in columns))
-    return tuple(ViewColumn(column.name, column.type.oid, column.typmod) for column in columns)
+    return tuple(ViewColumn(c.name, c.type.oid, c.typmod, collation=c.collation) for c in columns)
 
 
 def bind_view(env: DdlEnvironment, query: Query) -> BoundView:

@@ -13,8 +13,10 @@ from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.binding import bind_over
 from nodedb.catalog.ddl.columns import check_identity_type
 from nodedb.catalog.ddl.constraints import require_comparable
-from nodedb.catalog.ddl.dependency import describe_address, index_uses
+from nodedb.catalog.ddl.dependency import describe_address, index_uses, without_clustering
+from nodedb.catalog.ddl.index import point_references
 from nodedb.catalog.ddl.index_classes import check_by_method, retyped
+from nodedb.catalog.ddl.key_collations import may_cluster_by, ordered_index, with_collation
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.relabel import is_relabel
 from nodedb.catalog.ddl.rewrite import columns_in, storable
@@ -31,12 +33,26 @@ from sql.ast.query import ColumnRef, StringLiteral
 from sql.ast.sequences import SequenceOptions
 from sql.ast.walk import strip_spans
 from sql.binder.statement import new_state
-from sql.catalog.descriptor import Column, Descriptor, Sequence, View, is_materialized
+from sql.catalog.collation_names import database_locale
+from sql.catalog.collations import locale_of
+from sql.catalog.descriptor import (
+    PRIMARY_INDEX_ID,
+    Column,
+    Descriptor,
+    Sequence,
+    Table,
+    View,
+    is_materialized,
+)
+from sql.catalog.key_orders import column_equality
+from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.routines import Routine
 from sql.catalog.row_types import layouts_of
 from sql.errors import DatatypeMismatch, FeatureNotSupported, InvalidColumnDefinition
 from sql.functions.builtin import REGISTRY
 from sql.functions.reg import RegResolver
+from sql.types.domains import type_collation
+from sql.types.locales import PLAIN
 from sql.types.typmod import format_type
 
 if TYPE_CHECKING:
@@ -96,15 +112,71 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
     _analyze_checks(editor, changed)
     if column.default is not None:
         _convert_default(editor, column, changed)
-    if not _keeps_values(editor, action, column, changed):
+    is_recollated = _is_recollated(editor, column, changed)
+    is_reordered = _orderings(table) != _orderings(editor.table)
+    if is_recollated or is_reordered or not _keeps_values(editor, action, column, changed):
         expression = action.using if action.using is not None else ColumnRef((column.name,))
         editor.convert(column.position, strip_spans(expression))
     else:
         editor.change_column(column.position, missing_value=column.missing_value)
+    if column.position in table.clustering_key and not may_cluster_by(editor.env, changed):
+        _make_primary_an_index(editor)
     if column.identity:
         sequence = editor.env.overlay.snapshot.get(column.sequence_id)
         assert isinstance(sequence, Sequence), column
         await change_sequence(editor.env, sequence, SequenceOptions(data_type=action.type_name))
+
+
+def _orderings(table: Table) -> list[str]:
+    return [key.ordering for index in table.indexes for key in index.keys]
+
+
+def _is_recollated(editor: TableEditor, column: Column, changed: Column) -> bool:
+    """Tell whether a column compares otherwise, and a key, an index or a check rests on that."""
+    default, table = database_locale(editor.env.catalog), editor.table
+    old, new = (
+        locale_of(c.collation or type_collation(c.type), default) for c in (column, changed)
+    )
+    if old == new:
+        return False
+    if table.referenced_by and column_equality(column) not in (PLAIN, column_equality(changed)):
+        _refuse_referenced(editor, column)
+    if any(column.name in columns_in(check.expression) for check in table.checks):
+        editor.validate_checks()
+    is_unclustered = column.position in table.clustering_key and not new.is_deterministic
+    return is_unclustered or any(index_uses(table, i, column.position) for i in table.indexes)
+
+
+def _refuse_referenced(editor: TableEditor, column: Column) -> None:
+    """Raise 0A000 if rows may refer to it by a spelling that a new collation tells apart."""
+    table = editor.table
+    for other in filter(None, map(editor.env.overlay.snapshot.table, table.referenced_by)):
+        for key in other.foreign_keys:
+            if key.referenced_table_id == table.id and column.position in key.referenced_columns:
+                raise FeatureNotSupported(
+                    "cannot change the nondeterministic collation of a referenced column",
+                    detail=f'Constraint "{key.name}" of table "{other.name}" refers to it.',
+                    hint="Drop the constraint first, and add it again.",
+                )
+
+
+def _make_primary_an_index(editor: TableEditor) -> None:
+    """Store the rows by a hidden key: the primary key's bytes do not tell them apart any more."""
+    table, number = editor.table, editor.table.next_index_id
+    primary = msgspec.structs.replace(next(all_indexes(table)), index_id=number)
+    own_keys = tuple(
+        msgspec.structs.replace(key, referenced_index_id=number)
+        if (key.referenced_table_id, key.referenced_index_id) == (table.id, PRIMARY_INDEX_ID)
+        else key
+        for key in table.foreign_keys
+    )
+    others = tuple(each for each in table.referenced_by if each != table.id)
+    referenced = msgspec.structs.replace(table, referenced_by=others)
+    point_references(editor.env, referenced, PRIMARY_INDEX_ID, number)
+    editor.table = without_clustering(editor.env, table)
+    editor.change(foreign_keys=own_keys)
+    editor.add_index(primary)
+    editor.needs_rewrite = True
 
 
 def _keeps_values(
@@ -141,7 +213,8 @@ def _retyped(editor: TableEditor, index: Index, column: Column) -> Index:
             )
         typed = msgspec.structs.replace(key, type_oid=bound.type.oid, typmod=bound.typmod)
         keys.append(retyped(env, typed, bound.type, index.method))
-    changed = msgspec.structs.replace(index, keys=tuple(keys))
+    collated = tuple(with_collation(env, table, key, ()) for key in keys)
+    changed = ordered_index(env, table, msgspec.structs.replace(index, keys=collated))
     check_by_method(env, table, changed)
     return changed
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.catalog.ddl.binding import bind_over
+from nodedb.catalog.ddl.key_collations import may_cluster_by
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     find_any,
@@ -222,6 +223,7 @@ def add_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
         for column in columns:
             editor.set_not_null(column.position)
     may_cluster = constraint.primary and not constraint.deferrable
+    may_cluster &= all(may_cluster_by(editor.env, column) for column in columns)
     if may_cluster and _may_cluster(table, is_new=editor.old is None):
         first = editor.env.overlay.allocate_id()
         second = editor.env.overlay.allocate_id()

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from nodedb.catalog.ddl.key_collations import ordered_index
 from nodedb.catalog.ddl.names import choose_name
 from nodedb.catalog.ddl.objects import is_relation_name_taken, split_name
 from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
@@ -118,6 +119,7 @@ class TableEditor:
 
     def add_index(self, index: Index, *, fill: bool = True) -> None:
         """Add an index under the table's next index id, with entries for the rows there are."""
+        index = ordered_index(self.env, self.table, index)
         self.change(
             indexes=(*self.table.indexes, index), next_index_id=self.table.next_index_id + 1
         )
@@ -141,6 +143,10 @@ class TableEditor:
             self.change(referenced_by=add_id(self.table.referenced_by, self.table.id))
         if key.validated and not key.only_acts and self.table.partitioning is None:
             self._foreign_keys.append(key.id)
+
+    def validate_checks(self) -> None:
+        """Have the checks validated that a column's collation may decide."""
+        self._checks += (check.id for check in self.table.checks if check.validated)
 
     def set_not_null(self, position: int) -> None:
         """Make a column NOT NULL and have its rows validated."""

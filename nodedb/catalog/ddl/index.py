@@ -19,6 +19,7 @@ from nodedb.catalog.ddl.index_classes import (
     index_options,
     with_class,
 )
+from nodedb.catalog.ddl.key_collations import ordered_index, with_collation, without_clauses
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     find_any,
@@ -31,10 +32,11 @@ from nodedb.catalog.ddl.objects import (
 )
 from nodedb.catalog.ddl.partition_keys import spread_keys
 from nodedb.catalog.ddl.rewrite import columns_in, storable
-from nodedb.catalog.ddl.types import check_collation, check_column_type
+from nodedb.catalog.ddl.types import check_column_type
 from sql.ast.query import ColumnRef, Expression
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
+from sql.catalog.key_orders import is_outdated
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
@@ -148,7 +150,7 @@ def _column(table: Table, name: str) -> Column:
 
 def index_key(env: DdlEnvironment, table: Table, element: IndexElement, method: str) -> IndexKey:
     """Return a key of a new index, with its operator class."""
-    expression = element.expression
+    expression, collation = without_clauses(element.expression, element.collation)
     _refuse_system_columns(table, expression)
     nulls_first = element.descending if element.nulls_first is None else element.nulls_first
     if isinstance(expression, ColumnRef) and len(expression.parts) == 1:
@@ -171,19 +173,8 @@ def index_key(env: DdlEnvironment, table: Table, element: IndexElement, method: 
             descending=element.descending,
             nulls_first=nulls_first,
         )
-    check_collation(env, element.collation, key_type)
-    collation = element.collation[-1] if element.collation else ""
-    if collation == _own_collation(table, expression):
-        collation = ""
-    result = msgspec.structs.replace(result, collation=collation)
+    result = with_collation(env, table, result, collation)
     return with_class(env, result, key_type, method, element.operator_class, element.class_options)
-
-
-def _own_collation(table: Table, expression: Expression) -> str:
-    """Return the collation that a key has without a COLLATE clause: that of its columns."""
-    columns = map(table.column_by_name.get, columns_in(expression))
-    found = {column.collation for column in columns if column is not None} - {""}
-    return found.pop() if len(found) == 1 else "default"
 
 
 def _refuse_system_columns(table: Table, expression: Expression) -> None:
@@ -215,7 +206,7 @@ def _made_up_name(editor: TableEditor, statement: CreateIndex) -> str:
 async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     """REINDEX: indexes are made anew for tables and indexes.
 
-    Schemas and databases take all their tables.
+    Of schemas and databases only those that a new version of a collation has outdated.
     """
     name = statement.name
     kind = statement.kind.lower()
@@ -226,6 +217,7 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
         schema = env.overlay.snapshot.get(schema_id)
         if isinstance(schema, Schema):
             require_owner(env, schema)
+        await _renew_orderings(env, {schema_id})
         return "REINDEX"
     if kind in ("database", "system"):
         if name.name and name.name != env.catalog.database_name:
@@ -233,6 +225,8 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
         database = env.overlay.snapshot.get(env.catalog.database_id)
         assert database is not None
         require_owner(env, database)
+        schemas = (s.id for s in env.overlay.snapshot.all(Schema) if s.database_id == database.id)
+        await _renew_orderings(env, set(schemas) if kind == "database" else set())
         return "REINDEX"
     found = find_any(env, name)
     if found is None:
@@ -256,6 +250,14 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     return "REINDEX"
 
 
+async def _renew_orderings(env: DdlEnvironment, schema_ids: set[int]) -> None:
+    """Make the indexes anew that another version of their collation has ordered."""
+    for table in list(env.overlay.snapshot.all(Table)):
+        oids = {index.id for index in table.indexes if any(map(is_outdated, index.keys))}
+        if oids and table.schema_id in schema_ids:
+            await _rebuild(env, table.id, oids, "REINDEX", is_all=False)
+
+
 async def _rebuild(
     env: DdlEnvironment, table_id: int, oids: set[int], command: str, *, is_all: bool
 ) -> None:
@@ -270,13 +272,14 @@ async def _rebuild(
         return
     for index in [index for index in table.indexes if index.id in oids]:
         fresh = msgspec.structs.replace(index, index_id=table.next_index_id, state="public")
+        fresh = ordered_index(env, table, fresh)
         new = msgspec.structs.replace(
             table,
             next_index_id=table.next_index_id + 1,
             indexes=tuple(fresh if i.index_id == index.index_id else i for i in table.indexes),
         )
         env.overlay.put(new)
-        _point_references(env, new, index.index_id, fresh.index_id)
+        point_references(env, new, index.index_id, fresh.index_id)
         current = env.overlay.snapshot.table(table.id)
         assert current is not None
         await env.drop_index_entries(table, index)
@@ -284,7 +287,7 @@ async def _rebuild(
         table = current
 
 
-def _point_references(env: DdlEnvironment, table: Table, old_id: int, new_id: int) -> None:
+def point_references(env: DdlEnvironment, table: Table, old_id: int, new_id: int) -> None:
     """Foreign keys that rely on the index follow it to its new number."""
     for other_id in table.referenced_by:
         other = env.overlay.snapshot.table(other_id)

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.binding import bind_over
 from nodedb.catalog.ddl.index_classes import with_class
+from nodedb.catalog.ddl.key_collations import ordered_key, with_collation, without_clauses
 from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
-from nodedb.catalog.ddl.types import check_collation
-from sql.ast.query import Collate, ColumnRef, NullLiteral, Star, StringLiteral, TypeCast, TypeName
+from sql.ast.query import ColumnRef, NullLiteral, Star, StringLiteral, TypeCast, TypeName
 from sql.ast.walk import walk
 from sql.binder import tree
 from sql.binder.bound import ColumnVar
@@ -56,15 +56,14 @@ def partitioning_of(env: DdlEnvironment, table: Table, clause: PartitionBy) -> P
         )
     method = "hash" if strategy == "hash" else "btree"
     keys = tuple(_key(env, table, each, method, at) for at, each in enumerate(clause.keys, 1))
+    keys = tuple(ordered_key(env, table, key, is_sorted=strategy == "range") for key in keys)
     return Partitioning(strategy=strategy, keys=keys)  # type: ignore[arg-type]  # checked above
 
 
 def _key(
     env: DdlEnvironment, table: Table, element: IndexElement, method: str, number: int
 ) -> IndexKey:
-    expression, written = element.expression, element.collation
-    while isinstance(expression, Collate):
-        expression, written = expression.operand, written or expression.collation
+    expression, written = without_clauses(element.expression, element.collation)
     is_name = isinstance(expression, ColumnRef) and len(expression.parts) == 1
     if is_name and element.operator_class == "oid_ops":
         expression = _as_oid(table, expression)
@@ -74,24 +73,17 @@ def _key(
         expression = _expression(env, table, expression, element.span, number)
     if isinstance(expression, ColumnRef):
         column = table.column_by_name[expression.parts[-1]]
-        sql_type, typmod, own = column.type, column.typmod, column.collation
+        sql_type, typmod = column.type, column.typmod
         position = column.position
     else:
         bound = bind_over(
             env, expression, table.visible_columns, relation=table.name, purpose="partition key"
         )
-        sql_type, typmod, own, position = bound.type, bound.typmod, "", -1
-    check_collation(env, written, sql_type)
-    collation = written[-1] if written and written[-1] != (own or "default") else ""
-    key = IndexKey(position=position, collation=collation)
+        sql_type, typmod, position = bound.type, bound.typmod, -1
+    key = IndexKey(position=position)
     if position < 0:
-        key = IndexKey(
-            position=-1,
-            expression=expression,
-            type_oid=sql_type.oid,
-            typmod=typmod,
-            collation=collation,
-        )
+        key = IndexKey(position=-1, expression=expression, type_oid=sql_type.oid, typmod=typmod)
+    key = with_collation(env, table, key, written, "partition")
     return _with_class(env, key, sql_type, method, element.operator_class)
 
 

@@ -78,7 +78,13 @@ class NewBound:
         name = key_name(env.catalog, key)
         target = Column(name=name, type_oid=key.type.oid, position=0, number=0, typmod=key.typmod)
         bound = bind_over(
-            env, expression, (), relation="", purpose="partition bound", target=target
+            env,
+            expression,
+            (),
+            relation="",
+            purpose="partition bound",
+            is_computed=True,
+            target=target,
         )
         self._spans[id(expression)] = location(bound)
         return bound_text(env.catalog, await env.evaluate(bound), key.type)

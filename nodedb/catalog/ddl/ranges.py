@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
 from nodedb.catalog.ddl.enums import require_free_type
 from nodedb.catalog.ddl.names import NAME_BYTES_MAX, clip
 from nodedb.catalog.ddl.objects import creation_schema, initial_acl
@@ -22,6 +24,8 @@ from nodedb.catalog.ddl.routine_names import (
 from nodedb.catalog.ddl.types import check_collation, check_indexable
 from sql.ast.query import QualifiedName
 from sql.ast.user_types import CreateRange
+from sql.catalog.collation_names import database_locale
+from sql.catalog.collations import locale_of
 from sql.catalog.user_types import Multirange, Range
 from sql.errors import (
     DatatypeMismatch,
@@ -30,7 +34,7 @@ from sql.errors import (
     SqlSyntaxError,
     WrongObjectType,
 )
-from sql.functions.collated import collatable
+from sql.functions.collated import collatable, collation_of_type
 from sql.types.catalog import FLOAT8, type_by_name
 
 if TYPE_CHECKING:
@@ -68,6 +72,10 @@ async def create_range(env: DdlEnvironment, statement: CreateRange) -> None:
         collation=_collation(env, options.get("collation"), subtype),
         difference_oid=_difference(env, options.get("subtype_diff"), subtype),
     )
+    if collatable(subtype):
+        collation = made.collation or collation_of_type(subtype)
+        locale = locale_of(collation, database_locale(env.catalog))
+        made = replace(made, order=locale.order, is_deterministic=locale.is_deterministic)
     env.overlay.put(made)
     schema_id, name = _multirange_name(env, made, options.get("multirange_type_name"))
     env.overlay.put(
@@ -115,7 +123,7 @@ def _collation(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) -> 
         return ""
     if not collatable(subtype):
         raise WrongObjectType("range collation specified but subtype does not support collation")
-    return check_collation(env, (name.name,), subtype)
+    return check_collation(env, tuple(filter(None, (name.schema, name.name))), subtype)
 
 
 def _difference(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) -> int:

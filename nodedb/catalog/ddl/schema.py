@@ -12,6 +12,7 @@ import msgspec
 
 from nodedb.catalog import acl
 from nodedb.catalog.bootstrap import public_schema
+from nodedb.catalog.ddl.database_locale import with_locale
 from nodedb.catalog.ddl.database_options import DatabaseOptions
 from nodedb.catalog.ddl.environment import DdlEnvironment
 from nodedb.catalog.ddl.objects import (
@@ -237,15 +238,14 @@ async def create_database(env: DdlEnvironment, statement: CreateDatabase) -> str
     ):
         raise FeatureNotSupported("copying a database that holds objects is not supported")
     database_id = env.overlay.allocate_id()
-    env.overlay.put(
-        Database(
-            id=database_id,
-            name=statement.name,
-            owner=owner,
-            connection_limit=options.connection_limit,
-            allow_connections=options.flag("allow_connections", default=True),
-        )
+    made = Database(
+        id=database_id,
+        name=statement.name,
+        owner=owner,
+        connection_limit=options.connection_limit,
+        allow_connections=options.flag("allow_connections", default=True),
     )
+    env.overlay.put(with_locale(made, options, source))
     env.overlay.put(public_schema(env.overlay.allocate_id(), database_id))
     return "CREATE DATABASE"
 

@@ -56,6 +56,7 @@ from sql.ast.ddl import (
 )
 from sql.ast.indexes import ExclusionConstraint, StorageOption
 from sql.ast.sequences import SequenceOptions
+from sql.binder.derivation import UNDETERMINED
 from sql.catalog.base import TypeDescriptor
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
@@ -65,6 +66,7 @@ from sql.errors import (
     DuplicateColumn,
     DuplicateTable,
     FeatureNotSupported,
+    IndeterminateCollation,
     InvalidObjectDefinition,
     InvalidParameterValue,
     InvalidTableDefinition,
@@ -518,6 +520,12 @@ def result_columns(statement: CreateTableAs, output: tuple[ViewColumn, ...]) -> 
         assert sql_type is not None, item
         stored = TEXT if sql_type is UNKNOWN else sql_type
         check_column_type(label, stored)
+        if item.collation == UNDETERMINED.collation:
+            raise IndeterminateCollation(
+                f'no collation was derived for column "{label}"'
+                f" with collatable type {stored.display_name}",
+                hint="Use the COLLATE clause to set the collation explicitly.",
+            )
         if any(column.name == label for column in columns):
             raise DuplicateColumn(f'column "{label}" specified more than once')
         columns.append(
@@ -527,6 +535,7 @@ def result_columns(statement: CreateTableAs, output: tuple[ViewColumn, ...]) -> 
                 position=position,
                 number=position + 1,
                 typmod=item.typmod,
+                collation=item.collation,
             )
         )
     return tuple(columns)

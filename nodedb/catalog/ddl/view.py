@@ -39,7 +39,9 @@ from sql.ast.query import (
 )
 from sql.ast.walk import strip_spans
 from sql.binder import output_collations
+from sql.binder.derivation import UNDETERMINED
 from sql.binder.scope import SYSTEM_COLUMNS
+from sql.catalog.collation_names import collation_name
 from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
 from sql.errors import (
     DuplicateColumn,
@@ -51,6 +53,7 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.builtin import REGISTRY
+from sql.functions.collated import indeterminate
 from sql.functions.updatable import view_obstacle
 from sql.types.catalog import TEXT, UNKNOWN, type_by_oid
 from sql.types.typmod import format_type
@@ -248,7 +251,9 @@ def _named(statement: CreateView, columns: tuple[ViewColumn, ...]) -> tuple[View
         if sql_type.kind == "p" and sql_type is not UNKNOWN:
             raise InvalidTableDefinition(f'column "{name}" has pseudo-type {sql_type.display_name}')
         type_oid = TEXT.oid if sql_type is UNKNOWN else column.type_oid
-        result.append(ViewColumn(name, type_oid, column.typmod))
+        if column.collation == UNDETERMINED.collation:
+            raise indeterminate(f'view column "{name}"')
+        result.append(ViewColumn(name, type_oid, column.typmod, collation=column.collation))
     return tuple(result)
 
 
@@ -273,8 +278,9 @@ def _check_collations(env: DdlEnvironment, old: View, query: Query) -> None:
     after = output_collations(query, env.catalog)
     for column, one, other in zip(old.columns, before, after, strict=False):
         if one != other:
+            was, new = (collation_name(env.catalog, each) for each in (one, other))
             raise InvalidTableDefinition(
-                f'cannot change collation of view column "{column.name}" from "{one}" to "{other}"'
+                f'cannot change collation of view column "{column.name}" from "{was}" to "{new}"'
             )
 
 

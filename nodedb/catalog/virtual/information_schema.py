@@ -291,6 +291,7 @@ def _columns(view: RoleView) -> Iterator[Record]:
             yield {
                 **view.place("table", item),
                 **_plain_column(view, out.name, number, sql_type, out.typmod),
+                **view.collation_named(out.collation),
                 "is_updatable": yes(_writable_events(view, item, out.name) >= {"update", "delete"}),
                 "column_default": view.text(out.default),
             }

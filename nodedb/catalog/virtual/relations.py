@@ -360,6 +360,9 @@ def _index_attributes(table: Table, index: Index) -> Iterator[Record]:
         yield {
             **_attribute(index.id, name, sql_type, number),
             "atttypmod": typmod,
+            "attcollation": key_collation_of(table, index.keys[number - 1])
+            if number <= len(index.keys)
+            else 0,
             "attoptions": ArrayValue(options) if options else None,
             "attstattarget": index.keys[number - 1].statistics_target
             if number <= len(index.keys)

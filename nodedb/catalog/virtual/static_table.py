@@ -163,6 +163,8 @@ ROWS: Final = {
 4090	_regnamespace	11	10	-1	f	b	A	f	t	,	0	6179	4089	0	750	751	2400	2401	0	0	3816	i	x	f	0	-1	0	0	\N	\N	\N
 4096	regrole	11	10	4	t	b	N	f	t	,	0	0	0	4097	4098	4092	4094	4095	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
 4097	_regrole	11	10	-1	f	b	A	f	t	,	0	6179	4096	0	750	751	2400	2401	0	0	3816	i	x	f	0	-1	0	0	\N	\N	\N
+4191	regcollation	11	10	4	t	b	N	f	t	,	0	0	0	4192	4193	4194	4196	4197	0	0	0	i	p	f	0	-1	0	0	\N	\N	\N
+4192	_regcollation	11	10	-1	f	b	A	f	t	,	0	6179	4191	0	750	751	2400	2401	0	0	3816	i	x	f	0	-1	0	0	\N	\N	\N
 4451	int4multirange	11	10	-1	f	m	R	f	t	,	0	0	0	6150	4231	4232	4233	4234	0	0	4242	i	x	f	0	-1	0	0	\N	\N	\N
 4532	nummultirange	11	10	-1	f	m	R	f	t	,	0	0	0	6151	4231	4232	4233	4234	0	0	4242	i	x	f	0	-1	0	0	\N	\N	\N
 4533	tsmultirange	11	10	-1	f	m	R	f	t	,	0	0	0	6152	4231	4232	4233	4234	0	0	4242	d	x	f	0	-1	0	0	\N	\N	\N
@@ -858,14 +860,6 @@ ROWS: Final = {
 10453	4033	3802	3802	4	s	3245	403	0
 10454	4033	3802	3802	5	s	3243	403	0
 10455	4034	3802	3802	1	s	3240	405	0
-""",
-    "pg_collation": r"""
-100	default	11	10	d	t	-1	\N	\N	\N	\N
-950	C	11	10	c	t	-1	C	C	\N	\N
-951	POSIX	11	10	c	t	-1	POSIX	POSIX	\N	\N
-12340	ucs_basic	11	10	c	t	6	C	C	\N	\N
-12341	C.utf8	11	10	c	t	6	C.utf8	C.utf8	\N	\N
-12342	und-x-icu	11	10	i	t	-1	\N	\N	und	153.120
 """,
     "pg_language": r"""
 12	internal	10	f	f	0	0	2246	\N
