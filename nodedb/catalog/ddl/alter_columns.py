@@ -116,9 +116,6 @@ async def _missing_value(env: DdlEnvironment, column: Column) -> bytes | None:
 
 
 def _fill(editor: TableEditor, column: Column, missing: bytes | None) -> None:
-    if column.generated is None and not column.identity:
-        # The same statement may give it another default before the rows are written.
-        editor.conversions[column.position] = _default_of(editor.env, column) or NullLiteral()
     if missing is None:
         editor.needs_rewrite = True
     else:
@@ -193,6 +190,10 @@ def set_default(editor: TableEditor, action: AlterColumnDefault) -> None:
         raise SqlSyntaxError(
             f"{_shown(editor, column)} is {kind} column", hint=hint if expression is None else ""
         )
+    if editor.old is not None and column.position >= len(editor.old.columns):
+        # Should the statement rewrite the rows, they get the default that it was added with.
+        first = _default_of(editor.env, column) or NullLiteral()
+        editor.conversions.setdefault(column.position, first)
     if expression is None:
         address = ObjectAddress("default", editor.table.id, column.position)
         editor.env.dropped.append(DroppedObject(address, is_original=True, is_cascaded=False))
