@@ -83,8 +83,6 @@ class Router:
         while below is not None and below.is_partition:
             division = divide(below.parent_ids[0])
             assert division is not None, below.id
-            if below.id not in division.table.child_ids:  # It is being detached.
-                break
             self._above.append((division, below.id))
             below = catalog.snapshot.table(below.parent_ids[0])
 

@@ -37,8 +37,6 @@ def partition_constraint(catalog: Catalog, table: Table) -> q.Expression | None:
     terms: list[q.Expression] = []
     child = table
     for parent in partition_ancestors(catalog, table):
-        if child.id not in parent.child_ids:  # It is being detached.
-            break
         terms[:0] = bound_terms(catalog, parent, bounds_of(catalog, parent).entries[child.id])
         child = parent
     return conjunction(terms) if terms else None

@@ -42,6 +42,15 @@ def _constraint_definition(context: ExecutionContext, oid: int) -> str | None:
     return constraint and shown(context, tree_text(constraint))
 
 
+@implements("pg_relation_filenode(regclass)", context=True)
+def _filenode(context: ExecutionContext, oid: int) -> int | None:
+    """Return pg_class.relfilenode; what is partitioned has none."""
+    if _place(context.catalog, oid).children is not None:
+        return None
+    table = context.catalog.snapshot.table(oid)
+    return oid if table is None else table.storage_id
+
+
 class _Place(NamedTuple):
     """A table or index in a tree of partitions; a leaf's ``children`` are None."""
 

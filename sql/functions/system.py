@@ -333,7 +333,6 @@ def _is_other_temp_schema(context: ExecutionContext, oid: int) -> bool:
     return is_temporary and oid != _my_temp_schema(context)
 
 
-register("pg_relation_filenode(regclass)", lambda oid: oid)
 register("pg_is_in_recovery()", lambda: False)
 register("pg_is_wal_replay_paused()", lambda: False)
 register("pg_jit_available()", lambda: False)
