@@ -130,7 +130,7 @@ def _merge(child: TableEditor, column: Column) -> bool:
     own = child.table.column_by_name.get(column.name)
     if own is None:
         return False
-    require_same_type(child.table, own, column, is_new=True)
+    require_same_type(child, own, column, is_new=True)
     child.change_column(own.position, inherited=own.inherited + 1)
     message = f'merging definition of column "{own.name}" for child "{child.table.name}"'
     child.env.notice("NOTICE", "00000", message)

@@ -13,6 +13,7 @@ from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.objects import find_any, kind_of, refuse_system, require_owner, undefined
 from nodedb.catalog.ddl.rewrite import has_whole_row
 from nodedb.catalog.ddl.table_settings import storage_of
+from sql.catalog.collation_names import collation_name
 from sql.catalog.descriptor import Column, Table, is_plain_table
 from sql.errors import (
     CollationMismatch,
@@ -256,19 +257,21 @@ class Heritage:
             raise DatatypeMismatch(f"{what} has a type conflict", detail=" versus ".join(shown))
         if known.collation != other.collation:
             raise CollationMismatch(
-                f"{what} has a collation conflict", detail=_collations(known, other)
+                f"{what} has a collation conflict", detail=_collations(self.env, known, other)
             )
 
 
-def require_same_type(child: Table, own: Column, wanted: Column, *, is_new: bool = False) -> None:
+def require_same_type(
+    child: TableEditor, own: Column, wanted: Column, *, is_new: bool = False
+) -> None:
     """Refuse a child's column of another type (42804) or collation (42P21) than its parent's."""
-    differs = f'child table "{child.name}" has different'
+    differs = f'child table "{child.table.name}" has different'
     if (own.type_oid, own.typmod) != (wanted.type_oid, wanted.typmod):
         raise DatatypeMismatch(f'{differs} type for column "{own.name}"')
     if own.collation != wanted.collation:
         raise CollationMismatch(
             f'{differs} collation for column "{own.name}"',
-            detail=_collations(wanted, own) if is_new else "",
+            detail=_collations(child.env, wanted, own) if is_new else "",
         )
 
 
@@ -277,9 +280,11 @@ def whole_row_error(detail: str) -> FeatureNotSupported:
     return FeatureNotSupported("cannot convert whole-row table reference", detail=detail)
 
 
-def _collations(first: Column, second: Column) -> str:
+def _collations(env: DdlEnvironment, first: Column, second: Column) -> str:
     """Return the detail of an error about two collations."""
-    return f'"{first.collation or "default"}" versus "{second.collation or "default"}"'
+    references = first.collation, second.collation
+    names = (collation_name(env.catalog, each) if each else "default" for each in references)
+    return " versus ".join(f'"{name}"' for name in names)
 
 
 def inherited_column(column: Column, heir: Table) -> Column:

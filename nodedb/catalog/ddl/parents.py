@@ -95,7 +95,7 @@ def adopt(editor: TableEditor, parent: Table) -> None:
     """
     is_heir = parent.partitioning is None
     for wanted in parent.visible_columns:
-        own = _matching_column(editor.table, wanted)
+        own = _matching_column(editor, wanted)
         editor.change_column(
             own.position, inherited=own.inherited + 1, is_local=own.is_local and is_heir
         )
@@ -108,8 +108,8 @@ def adopt(editor: TableEditor, parent: Table) -> None:
     editor.change(parent_ids=(*editor.table.parent_ids, parent.id))
 
 
-def _matching_column(child: Table, wanted: Column) -> Column:
-    own = child.column_by_name.get(wanted.name)
+def _matching_column(child: TableEditor, wanted: Column) -> Column:
+    own = child.table.column_by_name.get(wanted.name)
     if own is None:
         raise DatatypeMismatch(f'child table is missing column "{wanted.name}"')
     require_same_type(child, own, wanted)

@@ -143,3 +143,7 @@ drop table vehicle;
 drop table car, taxi;
 drop table vessel cascade;
 drop table vehicle cascade;
+-- A user's collation is named in messages.
+create collation bytewise from "C";
+create table word (w text collate bytewise);
+create table bad (w text) inherits (word);
