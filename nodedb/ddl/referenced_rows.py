@@ -8,7 +8,7 @@ from nodedb.execution import admission
 from sql.catalog.derived_keys import same_columns
 from sql.catalog.hierarchy import members
 from sql.errors import ForeignKeyViolation
-from sql.executor.foreign_keys import check_parents, needs_parent, referenced_key
+from sql.executor.foreign_keys import check_parents, needs_parent, parents_anywhere, referenced_key
 from sql.executor.key_lookups import Constraint, constraint_of, pick
 from sql.executor.violations import describe_key
 
@@ -34,7 +34,13 @@ async def validate_by_lookups(session: SessionContext, table: Table, key: Foreig
     while batch := await cursor.next_batch():
         keys = {pick(row, key.columns): None for row in batch}
         asked = [each for each in keys if needs_parent(key, each)]
-        await check_parents(constraint, asked, context, only_present=True)
+        # Parents need no locks: their writers wait, or keep the key already.
+        equals = None if constraint.cast is None else constraint.cast.equals(asked, context)
+        found = await parents_anywhere(constraint, asked if equals is None else equals, context)
+        settled = found if equals is None else {equals[each] for each in found}
+        if doubtful := [each for each in asked if each not in settled]:
+            await check_parents(constraint, doubtful, context, only_present=True)
+        await session.checkpoint()
 
 
 async def validate_unreferenced(session: SessionContext, table: Table, key: ForeignKey) -> None:

@@ -314,7 +314,9 @@ async def validate_foreign_key(
     catalog = session.catalog()
     parent = catalog.snapshot.table(foreign_key.referenced_table_id)
     assert parent is not None
-    if not all(_may_read_all(catalog, each) for each in (table, parent)):
+    # A join for each partition would read the referenced table as many times.
+    is_divided = table.is_partition or parent.partitioning is not None
+    if is_divided or not all(_may_read_all(catalog, each) for each in (table, parent)):
         await validate_by_lookups(session, table, foreign_key)
         return
     pairs = [

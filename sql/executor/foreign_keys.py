@@ -668,7 +668,7 @@ async def check_children(
     """
     wanted: dict[Key, None] = {}
     for batch in in_batches(keys):
-        back = {} if restrict else await _parents_anywhere(constraint, batch, context)
+        back = {} if restrict else await parents_anywhere(constraint, batch, context)
         wanted.update((key, None) for key in batch if key not in back)
         await context.checkpoint()
     if wanted and (key := await referenced_key(constraint, wanted, context)) is not None:
@@ -682,9 +682,10 @@ async def check_children(
         )
 
 
-async def _parents_anywhere(
+async def parents_anywhere(
     constraint: Constraint, keys: Collection[Key], context: ExecutionContext
 ) -> dict[Key, Row]:
+    """Return the parent row of each key that has one, from whichever partition."""
     found: dict[Key, Row] = {}
     for part, share in constraint.by_parent(context.catalog, keys):
         found |= await parent_rows(part, share, context)
