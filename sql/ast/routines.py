@@ -135,6 +135,29 @@ class AlterOperator(ObjectDdl, frozen=True):
         return "ALTER OPERATOR"
 
 
+class ClassItem(Node, frozen=True):
+    """``OPERATOR number name`` or ``FUNCTION number name (arguments)`` of an operator class."""
+
+    is_operator: bool
+    number: int
+    name: QualifiedName
+    detail: DropDetail
+
+
+class CreateHashClass(ObjectDdl, frozen=True):
+    """``CREATE OPERATOR CLASS name FOR TYPE type USING hash AS item, ...``."""
+
+    name: QualifiedName
+    type_name: TypeName
+    items: tuple[ClassItem, ...]
+    span: Span = NO_SPAN
+
+    @property
+    def command(self) -> str:
+        """The command tag."""
+        return "CREATE OPERATOR CLASS"
+
+
 class CreateCast(ObjectDdl, frozen=True):
     """``CREATE CAST (source AS target) ...``; ``method`` and ``context`` as in pg_cast."""
 

@@ -35,6 +35,7 @@ from sql.catalog.base import (
 )
 from sql.catalog.collations import DEFAULT_LOCALE, Collation, user_collation_id
 from sql.catalog.extensions import Extension
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.operator_classes import ChosenClass
 from sql.catalog.partitions import PartitionEntry
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
@@ -387,6 +388,7 @@ class Partitioning(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
         """Yield what the table needs as a whole, for it cannot lose a column of its keys."""
         trees = [key.expression for key in self.keys if key.expression is not None]
         yield from tree_needs(*trees)
+        yield from (Need(key.chosen_class.class_id) for key in self.keys if key.chosen_class)
         named = {n.parts[-1] for tree in trees for n in walk(tree) if isinstance(n, ColumnRef)}
         positions = {key.position for key in self.keys}
         for column in table.visible_columns:
@@ -706,6 +708,7 @@ AnyDescriptor = Union[
     Routine,
     UserOperator,
     UserCast,
+    HashClass,
     EventTrigger,
     ProceduralLanguage,
     CronSchedule,

@@ -87,3 +87,5 @@ class ChosenClass(msgspec.Struct, frozen=True, array_like=True):
     options: tuple[tuple[str, str], ...] = ()
     module: str = ""
     extension_id: int = 0
+    class_id: int = 0
+    """Of a partition key: a user's hash class."""

@@ -14,6 +14,8 @@ PG_CLASS: Final = 1259
 PG_AUTHID: Final = 1260
 PG_DATABASE: Final = 1262
 PG_AM: Final = 2601
+PG_AMOP: Final = 2602
+PG_AMPROC: Final = 2603
 PG_ATTRDEF: Final = 2604
 PG_CAST: Final = 2605
 PG_CONSTRAINT: Final = 2606
@@ -40,6 +42,7 @@ _CATALOGS: Final = {
     "extension": PG_EXTENSION,
     "function": PG_PROC,
     "operator": PG_OPERATOR,
+    "operator class": PG_OPCLASS,
     "relation": PG_CLASS,
     "role": PG_AUTHID,
     "schema": PG_NAMESPACE,

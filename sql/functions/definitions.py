@@ -19,8 +19,10 @@ from sql.catalog.catalog import Catalog, VirtualTable
 from sql.catalog.collations import user_collation_id
 from sql.catalog.descriptor import ForeignKey, Index, IndexKey, Table, View
 from sql.catalog.extensions import Extension
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.user_types import Domain
 from sql.functions.context import ExecutionContext
+from sql.functions.hash_classes import class_name
 from sql.functions.implementation import implements
 from sql.functions.partition_texts import referenced_bound
 from sql.functions.reg import RegResolver
@@ -131,6 +133,9 @@ def _class_text(key: IndexKey, catalog: Catalog | None) -> str:
     chosen = key.chosen_class
     if chosen is None or not (key.operator_class or chosen.options):
         return key.operator_class and f" {quote_identifier(key.operator_class)}"
+    own = None if catalog is None else catalog.snapshot.get(chosen.class_id)
+    if catalog is not None and isinstance(own, HashClass):
+        return f" {class_name(catalog, own)}"
     name = quote_identifier(chosen.name)
     extension = None if catalog is None else catalog.snapshot.get(chosen.extension_id)
     home = extension.home_id if isinstance(extension, Extension) else 0

@@ -13,6 +13,7 @@ from sql.catalog import system_oids as oids
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.collation_names import collation_by_id, shown_collation
 from sql.catalog.descriptor import Sequence, Table, View, is_materialized
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.key_triggers import find_trigger
 from sql.catalog.listed_parts import listed_parts
 from sql.catalog.row_types import attributes_in
@@ -20,6 +21,7 @@ from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.catalog.text_search import KINDS
 from sql.catalog.text_search_names import object_by_oid, shown_name
 from sql.catalog.user_types import Composite, Domain
+from sql.functions.hash_classes import class_name
 from sql.functions.implementation import implements
 from sql.functions.listed import built_in_casts, cast_of, operator_by_oid, routine_by_oid
 from sql.functions.object_names import qualified, signature_text, type_place, type_text
@@ -136,6 +138,17 @@ def _routine(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     return _overload(catalog, found, "function" if found.kind == "window" else found.kind)
 
 
+def _operator_class(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = catalog.snapshot.get(oid)
+    if not isinstance(found, HashClass):
+        return None
+    schema = catalog.schema_name(found.schema_id)
+    identity = f"{class_name(catalog, found, in_full=True)} USING hash"
+    description = f"operator class {class_name(catalog, found)} for access method hash"
+    names = "hash", schema, found.name
+    return ObjectIdentity(found.NAMES, schema, found.name, identity, description, names)
+
+
 def _operator(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     found = operator_by_oid(catalog.snapshot, oid)
     return None if found is None else _overload(catalog, found, "operator")
@@ -227,6 +240,7 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
     oids.PG_TYPE: ("type", _type),
     oids.PG_PROC: ("routine", _routine),
     oids.PG_OPERATOR: ("operator", _operator),
+    oids.PG_OPCLASS: ("operator class", _operator_class),
     oids.PG_CAST: ("cast", _cast),
     oids.PG_COLLATION: ("collation", _collation),
     **{

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sql.ast.query import ColumnRef
 from sql.catalog.key_orders import collate_clause, is_outdated, ordered_type
 from sql.errors import ObjectNotInPrerequisiteState
+from sql.functions.hash_classes import class_hasher
 from sql.functions.reg import RegResolver
 from sql.functions.value_hashes import LONG, hasher
 from sql.types.base import NO_TYPMOD
@@ -56,6 +57,8 @@ class PartitionKey(NamedTuple):
     """``expression`` with the key's COLLATE, if it has one."""
     ordered_type: SqlType
     """``type``, or a collated one where bytes do not decide."""
+    class_id: int = 0
+    """A user's hash class, whose function nobody can call who only plans."""
 
     def ordered(self, value: Datum) -> Any:
         """Return a value that is not NULL as bounds hold it."""
@@ -101,7 +104,12 @@ class Bounds:
             self._fill_lists(catalog, bounded)
             ids = [*self.by_value.values(), self.null_id]
         else:
-            self._hashers = [hasher(key.ordered_type) for key in self.keys]
+            self._hashers = [
+                class_hasher(catalog, table, key.class_id)
+                if key.class_id
+                else hasher(key.ordered_type)
+                for key in self.keys
+            ]
             bounded.sort(key=attrgetter("modulus", "remainder"))
             for each in bounded:
                 self.by_modulus.setdefault(each.modulus, {})[each.remainder] = each.table_id
@@ -199,7 +207,10 @@ def _key(table: Table, key: IndexKey) -> PartitionKey:
     compared = collate_clause(expression, key.collation) if key.collation else expression
     by = ordered_type(key, sql_type)
     order = sort_key(by)
-    return PartitionKey(expression, key.position, sql_type, typmod, collation, order, compared, by)
+    class_id = 0 if key.chosen_class is None else key.chosen_class.class_id
+    return PartitionKey(
+        expression, key.position, sql_type, typmod, collation, order, compared, by, class_id
+    )
 
 
 def bound_text(catalog: Catalog, value: Datum, sql_type: SqlType) -> str | None:

@@ -11,9 +11,11 @@ from sql.ast.drops import DropDetail, ObjectKind
 from sql.ast.routines import (
     AlterEventTrigger,
     AlterOperator,
+    ClassItem,
     CreateAggregate,
     CreateCast,
     CreateEventTrigger,
+    CreateHashClass,
     CreateOperator,
     DefinitionItem,
 )
@@ -84,11 +86,45 @@ class DefinitionParser(RoleParser):
             return AlterOperator(name, detail, self._definition_items(), self.span(start))
         return self.parse_common_change(start, "operator", name, detail)
 
-    def skip_operator_class(self, start: int) -> Statement:
-        """CREATE and ALTER of operator classes and families, which nodedb has not."""
+    def skip_operator_family(self, start: int) -> Statement:
+        """CREATE and ALTER of operator families, which nodedb has not."""
         if self.at_end():
             raise self.unexpected()
         return self.skip_statement(" ".join(self.kinds[start : self.pos]).upper(), start)
+
+    def parse_create_operator_class(self, start: int) -> Statement:
+        """CREATE OPERATOR CLASS; one of hash alone, in no family and not its type's default."""
+        name = self.parse_dotted_name()
+        is_default = self.accept("default")
+        self.expect_all("for", "type")
+        type_name = self.parse_shown_type()
+        self.expect("using")
+        method = self.parse_name()
+        if method != "hash":
+            return self.skip_statement(f"CREATE OPERATOR CLASS ... USING {method}", start)
+        if is_default or self.accept("family"):
+            clause = "DEFAULT" if is_default else "FAMILY"
+            return self.skip_statement(f"CREATE OPERATOR CLASS ... {clause}", start)
+        self.expect("as")
+        return CreateHashClass(name, type_name, self.parse_list(self._class_item), self.span(start))
+
+    def _class_item(self) -> ClassItem:
+        is_operator = self.expect_any(("operator", "function")) == "operator"
+        number, at = self.parse_integer(), self.pos
+        if is_operator:
+            name, detail = self.parse_any_operator(), DropDetail()
+            if self.kinds[self.pos] == "(":
+                self.pos = at
+                name, detail = self.parse_operator_signature()
+            return ClassItem(is_operator, number, name, detail)
+        if self.accept("("):  # The types that it serves can only be the class's own.
+            self.parse_list(self.parse_shown_type)
+            self.expect(")")
+        return ClassItem(is_operator, number, *self.parse_routine_signature())
+
+    def parse_alter_operator_class(self, start: int) -> Statement:
+        """ALTER OPERATOR CLASS."""
+        return self.parse_common_change(start, "operator class", *self.parse_object("using method"))
 
     def parse_create_cast(self, start: int) -> CreateCast:
         """CREATE CAST."""
@@ -176,10 +212,10 @@ PRODUCTIONS: Final[Productions] = {
     },
     "alter language": DefinitionParser.parse_alter_language,
     "alter procedural language": DefinitionParser.parse_alter_language,
-    "create operator class": DefinitionParser.skip_operator_class,
-    "create operator family": DefinitionParser.skip_operator_class,
-    "alter operator class": DefinitionParser.skip_operator_class,
-    "alter operator family": DefinitionParser.skip_operator_class,
+    "create operator class": DefinitionParser.parse_create_operator_class,
+    "create operator family": DefinitionParser.skip_operator_family,
+    "alter operator class": DefinitionParser.parse_alter_operator_class,
+    "alter operator family": DefinitionParser.skip_operator_family,
     "alter trigger": DefinitionParser.parse_rename_on_relation,
     "alter rule": DefinitionParser.parse_rename_on_relation,
 }

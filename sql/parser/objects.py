@@ -444,8 +444,11 @@ class ObjectParser(DropParser):
         elif self.accept_words("text", "search"):
             kind = TEXT_SEARCH_KINDS[self.expect_any(TEXT_SEARCH_KINDS)]
             name = self.parse_dotted_name()
+        elif self.accept_all("operator", "class"):
+            kind = "operator class"
+            name, detail = self.parse_object("using method")
         elif word in _COMMENT_FORMS and not (
-            word == "operator" and self.kinds[self.pos + 1] in ("class", "family")
+            word == "operator" and self.kinds[self.pos + 1] == "family"
         ):
             self.pos += 1
             kind, form = _COMMENT_FORMS[word]

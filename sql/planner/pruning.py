@@ -196,7 +196,7 @@ class Pruner:
 
 def compares_plainly(key: PartitionKey) -> bool:
     """Tell whether a key's bounds are in the order that the operators of its type have."""
-    return not is_collated(key.ordered_type)
+    return not key.class_id and not is_collated(key.ordered_type)
 
 
 def key_expressions(catalog: Catalog, scan: b.HierarchyScan, table: Table) -> list[Any]:

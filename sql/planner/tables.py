@@ -7,7 +7,7 @@ bound by the binder.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -20,11 +20,9 @@ from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Index
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
-from sql.functions.context import MemoryBudget
-from sql.functions.programs import IndexSession
+from sql.functions.entry_context import EntryContext
 from sql.planner.codegen import Writer, positions, seal
 from sql.planner.walk import substitute
-from sql.types.io import DEFAULT_CONTEXT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,26 +30,6 @@ if TYPE_CHECKING:
     from sql.binder import bound as b
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
-
-_ENTRY_BYTES_MAX: Final = 1 << 30
-"""What a function in an index expression may make of one row."""
-
-
-class _EntryContext:
-    """What immutable expressions take from the statement that runs them: no session's settings."""
-
-    format: Final = DEFAULT_CONTEXT
-    memory: Final = MemoryBudget(_ENTRY_BYTES_MAX)
-    store: Final = None
-    may_wait: Final = True
-
-    def __init__(self, table: Table) -> None:
-        self.session = IndexSession(table)
-        self.relations = (table.id,)
-
-    @property
-    def catalog(self) -> Catalog:
-        return self.session.programs.catalog
 
 
 def target_access(target: b.TargetTable) -> TableAccess:
@@ -87,7 +65,7 @@ def _maker(
             codes.append(writer.emit(expression).code)
     writer.line(f"return ({', '.join(codes)},)")
     compiled = seal(writer, "make(r, context)")
-    make, context = compiled.call, _EntryContext(target.table)
+    make, context = compiled.call, EntryContext(target.table)
     return lambda row: make(row, context)
 
 

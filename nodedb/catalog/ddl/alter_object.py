@@ -37,6 +37,7 @@ from sql.catalog.base import TypeDescriptor
 from sql.catalog.collation_names import collation_in
 from sql.catalog.collations import Collation
 from sql.catalog.descriptor import AnyDescriptor, Table, View
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.routines import EventTrigger, Routine, UserOperator
 from sql.catalog.text_search import TextSearchObject
 from sql.catalog.triggers import Trigger
@@ -70,7 +71,7 @@ async def alter_object(
     match statement:
         case Rename():
             require_owner(env, found)
-            if isinstance(found, Routine | TextSearchObject | Collation):
+            if isinstance(found, Routine | TextSearchObject | Collation | HashClass):
                 require_create(env, found.schema_id, found.name)
             _put_as(env, replace(found, name=statement.new_name), is_moved=False)
         case SetSchema():

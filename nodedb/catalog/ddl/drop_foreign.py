@@ -1,4 +1,4 @@
-"""DROP of what nodedb never has: conversions, servers, operator classes....
+"""DROP of what nodedb never has: conversions, servers, operator families....
 
 All that exists of these kinds is built in, and stays. The rest is missing, which IF EXISTS turns
 into a notice: migrations and dumps begin with such statements.
@@ -43,7 +43,6 @@ _IN_SCHEMAS: Final = frozenset(
     (
         "conversion",
         "foreign table",
-        "operator class",
         "operator family",
         "statistics",
     )
@@ -86,7 +85,7 @@ def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDe
     if kind == "foreign table" and (found := find_any(env, name)) is not None:
         raise not_a(kind, found, name.name, to_drop=True)
     shown = f'{_NOUNS.get(kind, kind)} "{name.name}"'
-    if kind in ("operator class", "operator family"):
+    if kind == "operator family":
         if detail.method not in _BUILT_IN["access method"]:
             raise UndefinedObject(f'access method "{detail.method}" does not exist')
         text = f'{shown} does not exist for access method "{detail.method}"'

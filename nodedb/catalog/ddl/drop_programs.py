@@ -118,6 +118,8 @@ def _absence(kind: str, name: QualifiedName, detail: DropDetail) -> str:
         shown = f'"{name.name}" for relation "{written_name(detail.relation)}"'
     elif kind in ROUTINE_KINDS:
         shown = f"{written_name(name)}({','.join(types)})"
+    elif kind == "operator class":
+        return f'{kind} "{name.name}" does not exist for access method "{detail.method}"'
     elif kind == "cast":
         shown = f"from type {' to type '.join(types)}"
     else:

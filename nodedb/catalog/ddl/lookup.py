@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, TypeGuard
 
 from msgspec.structs import replace
 
+from nodedb.catalog.ddl.hash_classes import find_hash_class
 from nodedb.catalog.ddl.languages import find_language
 from nodedb.catalog.ddl.objects import find_any, programs_of, require_owner, undefined
 from nodedb.catalog.ddl.routine_names import (
@@ -45,7 +46,7 @@ PART_KINDS: Final = frozenset(("trigger", "rule"))
 OBJECT_KINDS: Final = (
     ROUTINE_KINDS
     | TYPE_KINDS
-    | {"operator", "cast", "collation", "event trigger", "language", *KINDS}
+    | {"operator", "operator class", "cast", "collation", "event trigger", "language", *KINDS}
 )
 """What ``find_object`` finds."""
 
@@ -62,6 +63,8 @@ def find_object(
         return object_named(env.catalog, KINDS[kind], name_parts(name))
     if kind == "collation":
         return collation_named(env.catalog, name_parts(name))
+    if kind == "operator class":
+        return find_hash_class(env, name, detail.method)
     if kind == "operator":
         return operator_for(env, name, operand_oids(env, detail))
     if kind == "language":

@@ -32,6 +32,7 @@ from sql.catalog.descriptor import (
     is_plain_table,
 )
 from sql.catalog.extensions import Extension
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.text_search import TextSearchObject
@@ -47,6 +48,7 @@ from sql.errors import (
     UndefinedObject,
     WrongObjectType,
 )
+from sql.functions.hash_classes import class_name
 from sql.functions.object_names import signature_text
 from sql.functions.reg import RegResolver
 
@@ -168,6 +170,8 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
         return f"{descriptor.NAMES} {text_search_names.shown_name(env.catalog, descriptor)}"
     if isinstance(descriptor, Collation):
         return f"collation {shown_collation(env.catalog, descriptor.id)}"
+    if isinstance(descriptor, HashClass):
+        return f"operator class {class_name(env.catalog, descriptor)} for access method hash"
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.errors import DatatypeMismatch, InvalidSchemaName, UndefinedObject
+from sql.errors import DatatypeMismatch, FeatureNotSupported, InvalidSchemaName, UndefinedObject
+from sql.functions.hash_classes import class_named
 from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
@@ -92,6 +93,8 @@ def check_operator_class(env: DdlEnvironment, written: str, method: str, key_typ
     schema, _, name = written.rpartition(".")
     if schema and env.catalog.schema_id(schema) is None:
         raise InvalidSchemaName(f'schema "{schema}" does not exist')
+    if method == "hash" and class_named(env.catalog, schema, name) is not None:
+        raise FeatureNotSupported(f'operator class "{written}" is supported in partition keys only')
     is_known = name in _SPECIAL or name in _POLYMORPHIC or name.removesuffix("_ops") in _PLAIN
     if schema not in ("", "pg_catalog") or method not in _METHODS or not is_known:
         raise UndefinedObject(

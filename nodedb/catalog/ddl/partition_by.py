@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.binding import bind_over
+from nodedb.catalog.ddl.hash_classes import with_own_class
 from nodedb.catalog.ddl.index_classes import with_class
 from nodedb.catalog.ddl.key_collations import ordered_key, with_collation, without_clauses
 from nodedb.catalog.ddl.rewrite import columns_in, storable
@@ -149,6 +150,8 @@ def _expression(
 def _with_class(
     env: DdlEnvironment, key: IndexKey, sql_type: SqlType, method: str, written: str
 ) -> IndexKey:
+    if method == "hash" and (own := with_own_class(env, key, sql_type, written)) is not None:
+        return own
     try:
         if method == "hash" and not written:
             hasher(sql_type)

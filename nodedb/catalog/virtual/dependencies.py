@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.catalog.virtual.index_classes import extension_class_oid, members_of
+from nodedb.catalog.virtual.index_classes import extension_class_oid, members_of, support_functions
 from nodedb.catalog.virtual.references import (
     Reference,
     column_references,
@@ -24,11 +24,14 @@ from sql.ast.walk import walk
 from sql.catalog.base import SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.extensions import Extension
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.partitioned_indexes import all_indexes, find_index
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.row_types import attributes_in
 from sql.catalog.system_oids import (
     LANGUAGE_OIDS,
+    PG_AMOP,
+    PG_AMPROC,
     PG_ATTRDEF,
     PG_CLASS,
     PG_CONSTRAINT,
@@ -107,6 +110,13 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
         case UserCast() | EventTrigger():
             yield own, "n", users_objects(PG_TYPE, *subject.signature)
             yield own, "n", users_objects(PG_PROC, subject.function_id)
+        case HashClass():
+            yield own, "n", users_objects(PG_TYPE, subject.type_oid)
+            if subject.operator_id:
+                yield Reference(PG_AMOP, subject.id), "i", [own]
+            for row in support_functions(subject):
+                yield Reference(PG_AMPROC, row["oid"]), "i", [own]
+                yield Reference(PG_AMPROC, row["oid"]), "n", users_objects(PG_PROC, row["amproc"])
         case TextSearchObject():
             needed = filter(None, (snapshot.get(need.on) for need in subject.needed))
             yield own, "n", [Reference(catalog_of(each), each.id) for each in needed]
@@ -237,6 +247,9 @@ def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     yield own, "n", users_objects(PG_TYPE, table.of_type)
     yield own, "a" if table.is_partition else "n", users_objects(PG_CLASS, *table.parent_ids)
     if table.partitioning is not None:
+        chosen = filter(None, (key.chosen_class for key in table.partitioning.keys))
+        classes = users_objects(PG_OPCLASS, *(each.class_id for each in chosen))
+        yield Reference(PG_CLASS, table.id), "n", classes
         trees = [key.expression for key in table.partitioning.keys]
         yield own, "n", tree_references(snapshot, *trees)
         keys = _columns(table, (k.position for k in table.partitioning.keys if k.position >= 0))

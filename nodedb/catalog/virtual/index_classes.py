@@ -1,4 +1,4 @@
-"""Access methods, operator families and operator classes: the built-in ones, and extensions'.
+"""Access methods, operator families and operator classes: built in, extensions' and users'.
 
 An extension's have no descriptors. Their OIDs follow from their places in its module.
 
@@ -15,6 +15,7 @@ from nodedb.catalog.virtual.static import default_operator_class, static_rows
 from sql.catalog.access_methods import METHOD_OIDS, installed_modules
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.extensions import EXTENSIONS, Extension
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.modules import load_module
 from sql.catalog.system_oids import PG_AM, PG_OPCLASS, PG_OPFAMILY
 from sql.types.catalog import type_by_name
@@ -31,6 +32,7 @@ _FIRST_OID: Final = 4_200_000_000
 """Above those of descriptors, and of what is derived from them."""
 _CATALOGS: Final = (PG_AM, PG_OPFAMILY, PG_OPCLASS)
 _PLACES_MAX: Final = 1000
+_UNSEEDED_OFFSET: Final = 1 << 30
 
 
 def _oid(module: str, catalog: int, place: int) -> int:
@@ -81,6 +83,8 @@ def extension_class_oid(key: IndexKey, method: str) -> int:
 
 def class_oid(view: CatalogView, key: IndexKey, sql_type: SqlType, method: str) -> int:
     """Return the OID of the class of an index key of a type."""
+    if key.chosen_class is not None and key.chosen_class.class_id:
+        return key.chosen_class.class_id
     if found := extension_class_oid(key, method):
         return found
     if name := key.operator_class if key.chosen_class is None else key.chosen_class.name:
@@ -122,6 +126,18 @@ def pg_opfamily(view: CatalogView) -> Iterator[Record]:
 def pg_opclass(view: CatalogView) -> Iterator[Record]:
     """Operator classes."""
     yield from static_rows("pg_opclass")
+    for own in view.defined(HashClass):
+        yield {
+            "oid": own.id,
+            "opcmethod": METHOD_OIDS["hash"],
+            "opcname": own.name,
+            "opcnamespace": own.schema_id,
+            "opcowner": own.owner,
+            "opcfamily": 0,
+            "opcintype": own.type_oid,
+            "opcdefault": False,
+            "opckeytype": 0,
+        }
     for extension, place, each in _classes(view):
         yield {
             "oid": _oid(extension.name, PG_OPCLASS, place),
@@ -134,6 +150,47 @@ def pg_opclass(view: CatalogView) -> Iterator[Record]:
             "opcdefault": each.is_default,
             "opckeytype": 0,
         }
+
+
+@system_table("pg_amop")
+def pg_amop(view: CatalogView) -> Iterator[Record]:
+    """List the operators of classes; that of a user's class has the class's OID."""
+    yield from static_rows("pg_amop")
+    for own in view.defined(HashClass):
+        if own.operator_id:
+            yield {
+                "oid": own.id,
+                "amopfamily": 0,
+                "amoplefttype": own.type_oid,
+                "amoprighttype": own.type_oid,
+                "amopstrategy": 1,
+                "amoppurpose": "s",
+                "amopopr": own.operator_id,
+                "amopmethod": METHOD_OIDS["hash"],
+                "amopsortfamily": 0,
+            }
+
+
+def support_functions(own: HashClass) -> Iterator[Record]:
+    """Yield a user's class's rows of pg_amproc."""
+    functions = (1, own.function_id, own.id + _UNSEEDED_OFFSET), (2, own.seeded_id, own.id)
+    for number, function_id, oid in functions:
+        if function_id:
+            yield {
+                "oid": oid,
+                "amprocfamily": 0,
+                "amproclefttype": own.type_oid,
+                "amprocrighttype": own.type_oid,
+                "amprocnum": number,
+                "amproc": function_id,
+            }
+
+
+@system_table("pg_amproc")
+def pg_amproc(view: CatalogView) -> Iterator[Record]:
+    """List the functions of users' classes."""
+    for own in view.defined(HashClass):
+        yield from support_functions(own)
 
 
 def _type_oid(view: CatalogView, extension: Extension, name: str) -> int:

@@ -56,15 +56,6 @@ def static_rows(table: str) -> tuple[Record, ...]:
     return tuple(result)
 
 
-def _register(table: str) -> None:
-    @built_in_table(table)
-    def rows() -> tuple[Record, ...]:
-        return static_rows(table)
-
-
-_register("pg_amop")
-
-
 @cache
 def _operator_classes() -> dict[tuple[int, int], int]:
     return {

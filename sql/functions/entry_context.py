@@ -1,0 +1,34 @@
+"""The context of what is computed for a table without a statement: index entries, hashes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from sql.functions.context import MemoryBudget
+from sql.functions.programs import IndexSession
+from sql.types.io import DEFAULT_CONTEXT
+
+if TYPE_CHECKING:
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import Table
+
+_ENTRY_BYTES_MAX: Final = 1 << 30
+"""What a function in an index expression may make of one row."""
+
+
+class EntryContext:
+    """What immutable expressions take from the statement that runs them: no session's settings."""
+
+    format: Final = DEFAULT_CONTEXT
+    memory: Final = MemoryBudget(_ENTRY_BYTES_MAX)
+    store: Final = None
+    may_wait: Final = True
+
+    def __init__(self, table: Table) -> None:
+        self.session = IndexSession(table)
+        self.relations = (table.id,)
+
+    @property
+    def catalog(self) -> Catalog:
+        """That of whoever runs the table's routines."""
+        return self.session.programs.catalog
