@@ -135,9 +135,8 @@ class SessionPrograms:
             return cursor.fields, () if count is None else cursor.fetch(count)
 
         host.refresh()
-        found: tuple[RowFields, Sequence[Row]]
-        found = host.run(Activation(context, is_volatile=True), run, ())
-        return found
+        fields, rows = host.run(Activation(context, is_volatile=True), run, ())
+        return fields, rows
 
     # Triggers
 

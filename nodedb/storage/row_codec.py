@@ -192,20 +192,12 @@ def _batch_decoder(
     wanted = [conversion if n in columns else None for n, conversion in enumerate(conversions)]
     convert = _rows_function([one and one.from_stored for one in wanted])
     rest = [None if types[n] is catalog.NUMERIC else one for n, one in enumerate(wanted)]
-    length = max(columns) + 1
-    convert_rest: Callable[[Any], list[Row]] | None = None
-    if count - length >= _SKIPPED_MIN:
-        fields = [(f"v{number}", kind) for number, kind in enumerate(expected[:length])]
-        # Whatever stands behind the fields of a structure is passed over, not made.
-        shape: Any = msgspec.defstruct("Row", fields, array_like=True, gc=False)
-        convert_rest = _fields_function([one and one.from_stored for one in rest], columns)
-    else:
-        shape = tuple[tuple(expected)]  # type: ignore[misc]
-        if any(rest):
-            convert_rest = _rows_function([one and one.from_stored for one in rest])
-    fast = msgspec.msgpack.Decoder(list[shape], ext_hook=_refuse_reference).decode
+    from_stored = [one and one.from_stored for one in rest]
+    is_by_fields = count - max(columns) - 1 >= _SKIPPED_MIN
+    fast, convert_rest = _typed_decoder(expected, from_stored, columns, is_by_fields=is_by_fields)
 
     def decode(values: Sequence[bytes], skip: int) -> list[Row]:
+        nonlocal fast, convert_rest, is_by_fields
         payloads = map(itemgetter(slice(skip, None)), values) if skip else values
         data = b"".join((_ARRAY32(_ARRAY32_TAG, len(values)), *payloads))
         rows: Any
@@ -213,6 +205,12 @@ def _batch_decoder(
             rows = fast(data)
         except (msgspec.ValidationError, HasLongValues, _HasStamp):
             # Rows of another version of the table, a datum in a form of its own, or an extension.
+            if not is_by_fields and STAMP_HEAD in data:
+                is_by_fields = True  # That passes over stamps, of which more will come.
+                fast, convert_rest = _typed_decoder(
+                    expected, from_stored, columns, is_by_fields=True
+                )
+                return decode(values, skip)
             rows = _decode_many(data)
             if STAMP_HEAD in data:
                 rows = [row[:-1] if is_stamp(row[-1]) else row for row in rows]
@@ -221,6 +219,27 @@ def _batch_decoder(
         return rows if convert_rest is None else convert_rest(rows)
 
     return decode
+
+
+def _typed_decoder(
+    expected: Sequence[Any],
+    from_stored: Sequence[Callable[[Any], Any] | None],
+    columns: frozenset[int],
+    *,
+    is_by_fields: bool,
+) -> tuple[Callable[[bytes], Any], Callable[[Any], list[Row]] | None]:
+    """Return the decoder of an array of rows with these types, and what has to follow it."""
+    convert: Callable[[Any], list[Row]] | None = None
+    if is_by_fields:
+        fields = [(f"v{number}", kind) for number, kind in enumerate(expected[: max(columns) + 1])]
+        # Whatever stands behind the fields of a structure is passed over, not made.
+        shape: Any = msgspec.defstruct("Row", fields, array_like=True, gc=False)
+        convert = _fields_function(from_stored, columns)
+    else:
+        shape = tuple[tuple(expected)]  # type: ignore[misc]
+        if any(from_stored):
+            convert = _rows_function(from_stored)
+    return msgspec.msgpack.Decoder(list[shape], ext_hook=_refuse_reference).decode, convert
 
 
 def _without_references(rows: list[Row], columns: frozenset[int]) -> list[Row]:

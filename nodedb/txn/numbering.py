@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 ENDED_MAX: Final = 100_000
-_EPOCH_SECONDS: Final = 1_700_000_000
+_FIRST_SECOND: Final = 1_700_000_000
 _FROZEN: Final = (1, 2)
 """PostgreSQL's numbers of what is committed for everybody."""
 
@@ -35,7 +35,7 @@ class TransactionNumbers:
 
     def _base_in(self, life: int) -> int:
         if life != self._life:
-            seconds = self._clock.wall_us() // 1_000_000 - _EPOCH_SECONDS
+            seconds = self._clock.wall_us() // 1_000_000 - _FIRST_SECOND
             self._life, self._base = life, max(seconds << 32, self._base + (1 << 32))
         return self._base
 

@@ -1,6 +1,6 @@
 """What the system columns of a row say, for one statement (ADR 0076).
 
-A part of ``nodedb.txn.store.StatementStore``. Implements ``sql.functions.system_columns.Versions``.
+A part of ``nodedb.txn.store.StatementStore``. Implements ``sql.functions.system_columns.RowFacts``.
 Guarantee: an ``xmin`` that a transaction is shown of its own row is the one that others see once
 it has committed, because its rows of that table are then stamped (``stamp_rows``).
 """

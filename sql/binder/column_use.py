@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING
 
 from sql.binder.bound import (
     BoundStatement,
+    CallExpr,
     ColumnVar,
     ConflictPlan,
+    HierarchyScan,
     InsertPlan,
     ProjectPlan,
     Scan,
@@ -22,6 +24,7 @@ from sql.binder.bound import (
 )
 from sql.binder.tree import children
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.functions.system_columns import CTID, of_member
 
 if TYPE_CHECKING:
     from sql.binder.bound import LogicalPlan, OutputColumn
@@ -38,6 +41,8 @@ class _Uses:
         self.places: dict[int, tuple[int, int]] = {}
         self.used: dict[tuple[int, str], set[int]] = {}
         self.scanned: set[int] = set()
+        self.keys: dict[int, Table] = {}
+        """By the column that has the keys of their partitions' or heirs' rows."""
 
     def know(self, relation: int, columns: tuple[OutputColumn, ...]) -> None:
         """Note where each column id of a table comes from."""
@@ -71,6 +76,11 @@ def column_privileges(bound: BoundStatement) -> tuple[ColumnPrivilege, ...]:
         if type(node) is ColumnVar and node.id in uses.places:
             relation, position = uses.places[node.id]
             uses.used.setdefault((relation, "r"), set()).add(position)
+        elif type(node) is CallExpr and node.function is of_member(CTID):
+            # It spells a member's key, which may be any columns.
+            key = node.args[1]
+            if type(key) is ColumnVar and (table := uses.keys.get(key.id)) is not None:
+                uses.used.setdefault((table.id, "r"), set()).update(range(len(table.columns)))
     result: list[ColumnPrivilege] = []
     of_views = ((relation, letters) for _, relation, letters in bound.view_privileges)
     for relation, letters in (*bound.privileges, *of_views):
@@ -125,6 +135,8 @@ def _note_node(uses: _Uses, node: object, inserted: dict[int, tuple[int, ...]]) 
     if isinstance(node, Scan):
         uses.know(node.table.id, node.columns[: len(node.table.columns)])
         uses.scanned.add(node.table.id)
+        if isinstance(node, HierarchyScan):
+            uses.keys[node.key.id] = node.table
     elif isinstance(node, InsertPlan):
         uses.know(node.target.table.id, node.target.row_columns)
         uses.write(node.target, "a", list(inserted.get(node.target.table.id, ())))

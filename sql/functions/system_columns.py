@@ -29,7 +29,7 @@ _BIASES: Final = {INT2: 1 << 31 | 1, INT4: 1 << 31 | 1, INT8: _WIDE}
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
 
 
-class Versions(Protocol):
+class RowFacts(Protocol):
     """What a statement's store knows of rows besides their values."""
 
     def own_xid(self, tables: Iterable[Table]) -> int:
@@ -57,8 +57,8 @@ class Versions(Protocol):
         """Return the clustering key of such bytes; None if they are none of this table."""
 
 
-def _versions(context: ExecutionContext) -> Versions:
-    return cast("Versions", context.store)
+def _versions(context: ExecutionContext) -> RowFacts:
+    return cast("RowFacts", context.store)
 
 
 def _table(context: ExecutionContext, table_id: int) -> Table:

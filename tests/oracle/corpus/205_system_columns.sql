@@ -66,3 +66,13 @@ delete from names where ctid in (select ctid from names order by name limit 1) r
 create table old_events (at date) inherits (events);
 insert into old_events values ('old', 1), ('old', 1);
 select count(distinct (tableoid, ctid)), count(xmin) from events;
+-- A ctid spells the key, so the privilege on other columns is not enough.
+create role place_reader;
+grant select (n) on events to place_reader;
+grant select (c) on pairs to place_reader;
+set role place_reader;
+select ctid from events;
+select ctid from pairs;
+reset role;
+drop owned by place_reader;
+drop role place_reader;
