@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.catalog.text_search import built_in_objects
 from sql.types.catalog import REGCONFIG, REGDICTIONARY
+from sql.types.collated import is_collated
 from sql.types.io import text_output
 from sql.types.typmod import format_type
 
@@ -125,6 +126,8 @@ class Deparser:
             escaped = str(operand.value).replace("'", "''")
             return f"'{escaped}'::{format_type(expression.type, typmod)}"
         inner = self.write(expression.operand)
+        if is_collated(expression.type):
+            return inner
         if not inner.startswith("("):
             inner = f"({inner})"
         return f"{inner}::{format_type(expression.type, typmod)}"

@@ -15,7 +15,9 @@ from sql.functions.collated import under_c
 from sql.functions.letter_case import case_functions
 from sql.functions.patterns import like_matcher
 from sql.functions.registry import AggregateFunction, Function, Operator
+from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
+from sql.types.collated import CollationKey
 from sql.types.compare import sort_key
 from sql.types.locales import ASCII, SIMPLE, Locale
 
@@ -89,7 +91,7 @@ def extreme_by(aggregate: AggregateFunction, collated: SqlType) -> AggregateFunc
     )
 
 
-def _refusal(function: Function) -> Callable[..., Any] | None:
+def _refusal(function: Function, locale: Locale) -> Callable[..., Any] | None:
     """Return what stands for a function that looks into texts, which needs equal bytes."""
     name = function.name
     purpose = next((noun for names, noun in _MATCHING if names.fullmatch(name)), "")
@@ -99,10 +101,19 @@ def _refusal(function: Function) -> Callable[..., Any] | None:
         return None
     message = f"nondeterministic collations are not supported for {purpose or 'substring searches'}"
 
-    def refuse(*args: Datum, **keywords: Any) -> Any:
-        if name in _SPLITTING and not (args[0] and args[1]):
-            return function.implementation(*args, **keywords)
-        raise FeatureNotSupported(message)
+    key = CollationKey(locale, None)
+
+    def refuse(*args: Datum, **_keywords: Any) -> Any:
+        if name not in _SPLITTING or (args[0] and args[1]):
+            raise FeatureNotSupported(message)
+        parts = function.implementation(*args[:2])
+        if not args[0] or args[2:] in ((), (None,)):
+            return parts
+        is_array = isinstance(parts, ArrayValue)
+        kept = [
+            None if key(p) == key(args[2]) else p for p in (parts.elements if is_array else parts)
+        ]
+        return ArrayValue(tuple(kept)) if is_array else kept
 
     return refuse
 
@@ -120,7 +131,7 @@ def function_under(function: Function, locale: Locale) -> Function:
     """Return a built-in function of texts, other than a comparison, under a locale."""
     if not function.arg_types or function.arg_types[0].category != "S":
         return function
-    implementation = None if locale.is_deterministic else _refusal(function)
+    implementation = None if locale.is_deterministic else _refusal(function, locale)
     if implementation is None and locale.case == ASCII:
         return under_c(function)
     if implementation is None and locale.case != SIMPLE:

@@ -36,6 +36,7 @@ from sql.planner.walk import (
     same_expression,
 )
 from sql.types.catalog import BOOL, INT8, NUMERIC
+from sql.types.collated import is_collated
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -273,7 +274,7 @@ def _in_two_steps(
 
     parts, groups, totals, results = [], [], [], list[Any]()
     for column, expression in plan.groups:
-        (own, variable), (total, result) = column_like(column.type), column_like(column.type)
+        (own, variable), (total, result) = column_like(expression.type), column_like(column.type)
         parts.append((own, expression))
         groups.append((total, variable))
         results.append(result)
@@ -287,7 +288,8 @@ def _in_two_steps(
         elif aggregate.code not in _OF_THEMSELVES:
             return None
         is_counted = call.type is INT8 and aggregate is not call.aggregate
-        own, variable = column_like(call.type)
+        labels = (each for each in aggregate.arg_types if is_collated(each))
+        own, variable = column_like(next(labels, call.type))
         total, result = column_like(NUMERIC if is_counted else call.type)
         first = replace(first, aggregates=(*first.aggregates, (own, call)))
         totals.append((total, b.AggregateCall(aggregate, (variable,), total.type)))

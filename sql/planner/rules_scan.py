@@ -236,7 +236,7 @@ def plan_virtual_scan(
     found = [
         s
         for s in sargables([c for c in conditions if not has_subquery(c)], set(by_id))
-        if s.comparison in {"=", "in"}
+        if s.comparison in {"=", "in"} and s.column in by_id
     ]
     best = min(found, key=lambda s: s.comparison != "=", default=None)
     key = _key_of_pattern(conditions, by_id)

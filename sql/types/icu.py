@@ -30,6 +30,11 @@ _LEVEL_END: Final = b"\x01"
 _PRINTABLE: Final = "".join(map(chr, range(0x20, 0x7F)))
 _ALPHABETS: Final = (_PRINTABLE + "".join(map(chr, range(0xC0, 0x100))), _PRINTABLE)
 _DIGITS: Final = re.compile(r"\d+")
+_UMLAUTS: Final = {
+    ord(umlaut): f"{pair}\u0362"
+    for umlaut, pair in zip("äöüÄÖÜ", ("ae", "oe", "ue", "Ae", "Oe", "Ue"), strict=True)
+}
+"""In a German phone book each is two letters, with an accent that comes after all usual ones."""
 _idle: Final[list[Any]] = []
 """Connections. A statement may be suspended amid its use of one, so each use takes its own."""
 _database: Final[list[Any]] = []
@@ -58,6 +63,10 @@ def library_keys(tag: str, texts: Sequence[str]) -> list[bytes]:
     rows = connection.execute(query, [list(texts)]).fetchall()
     _idle.append(connection)
     return [bytes.fromhex(key) for (key,) in rows]
+
+
+def _library_tag(tag: str) -> str:
+    return tag.replace("-kn-true", "").replace("-co-phonebk", "").removesuffix("-u")
 
 
 def _counted(digits: re.Match[str]) -> str:
@@ -95,7 +104,8 @@ class SortKeys:
     def __init__(self, tag: str) -> None:
         self._is_numeric = "-kn-true" in tag
         self._is_identical = "-ks-identic" in tag
-        self._tag = tag.replace("-kn-true", "").removesuffix("-u")
+        self._is_phone_book = "-co-phonebk" in tag
+        self._tag = _library_tag(tag)
         self._kept: dict[str, bytes] = {}
         self._alphabets: list[_Alphabet | None] = []
 
@@ -113,10 +123,16 @@ class SortKeys:
             self._alphabets.append(found)
         return self._alphabets[0]
 
+    def _spelled(self, text: str) -> str:
+        """Return a text written so that the library follows the options that it does not know."""
+        if self._is_phone_book and not text.isascii():
+            text = unicodedata.normalize("NFC", text).translate(_UMLAUTS)
+        return _DIGITS.sub(_counted, text) if self._is_numeric else text
+
     def key(self, text: str) -> bytes:
         """Return a key without zero bytes; texts that the order holds equal have the same."""
         alphabet = self._alphabet()
-        spelled = _DIGITS.sub(_counted, text) if self._is_numeric else text
+        spelled = self._spelled(text)
         if alphabet is not None and alphabet.has_all(spelled):
             key = alphabet.key(spelled, self._asked(spelled.translate(alphabet.shapes)))
         else:
@@ -128,8 +144,7 @@ class SortKeys:
     def prepare(self, texts: Iterable[str]) -> None:
         """Ask in one call for what ``key`` will need of these, at most ``BATCH_TEXTS``."""
         alphabet = self._alphabet()
-        if self._is_numeric:
-            texts = [_DIGITS.sub(_counted, text) for text in texts]
+        texts = map(self._spelled, texts)
         if alphabet is not None:
             texts = [t.translate(alphabet.shapes) if alphabet.has_all(t) else t for t in texts]
         missing = {t for t in texts if t not in self._kept and len(t) <= KEPT_CHARACTERS_MAX}
@@ -160,6 +175,6 @@ def order_version(tag: str) -> str:
     """Return the library's series, and a checksum of the keys that it gives to a probe."""
     characters = "".join(map(chr, (*range(1, 0xD800), *range(0xE000, 0x20000))))
     pairs = "".join(map("".join, product(_PRINTABLE, repeat=2)))
-    keys = library_keys(tag.replace("-kn-true", "").removesuffix("-u"), [characters, pairs])
+    keys = library_keys(_library_tag(tag), [characters, pairs])
     series = ".".join(importlib.import_module("duckdb").__version__.split(".")[:2])
     return f"{series}.{crc32(b''.join(keys)):08x}"

@@ -98,12 +98,15 @@ def _parts(name: str) -> tuple[list[str], dict[str, str]]:
 def icu_order(name: str) -> str:
     """Return a locale's order as a tag of one spelling; 0A000 for what cannot be honoured."""
     subtags, options = _parts(name)
+    kept = []
+    if subtags[0] == "de" and options.get("co") in ("phonebk", "phonebook"):
+        kept += ("co", "phonebk")
+        del options["co"]
     for key, noun in _REFUSED.items():
         if options.get(key, "standard") != "standard":
             raise FeatureNotSupported(
                 f'the {noun} "{options[key]}" of ICU locale "{name}" is not supported'
             )
-    kept = []
     for key in sorted(options.keys() & _OPTIONS.keys()):
         value = _OPTIONS[key].get(options[key])
         if value is None:

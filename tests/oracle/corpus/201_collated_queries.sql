@@ -75,3 +75,5 @@ PREPARE found(text) AS SELECT id FROM w WHERE ci = $1 ORDER BY id;
 EXECUTE found('aPFEL');
 CREATE EXTENSION citext;
 SELECT s FROM unnest(ARRAY['b', 'Ä', 'C']::citext[]) s WHERE s < 'c' COLLATE "de-x-icu" ORDER BY s COLLATE "de-x-icu";
+CREATE COLLATION phone_book (provider = icu, locale = 'de@collation=phonebook');
+SELECT s FROM unnest(ARRAY['Müller', 'Mueller', 'Muffler', 'MÜLLER', 'Muller', 'Mudd']) s ORDER BY s COLLATE phone_book;

@@ -101,3 +101,7 @@ SET enable_partitionwise_aggregate = on;
 SET enable_partitionwise_join = on;
 SELECT count(*) FROM apart WHERE s = 'a' GROUP BY s;
 SELECT count(*) FROM apart a JOIN apart b USING (s);
+SELECT count(*) FROM apart GROUP BY s;
+SELECT min(s COLLATE "en-x-icu"), max(s COLLATE "en-x-icu") FROM apart;
+SELECT count(*) FROM pg_class WHERE relname = 'APART' COLLATE nocase;
+SELECT string_to_array('aXb' COLLATE nocase, NULL, 'x');
