@@ -1,4 +1,4 @@
-"""Joins and aggregations that are done partition by partition, where the session asks for that.
+"""What is done partition by partition: searches, and on request joins and aggregations.
 
 Tables with the same bounds whose keys are all compared for equality join in pairs of partitions.
 Groups that have all the keys lie in one partition each. Other groups are computed in each
@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.executor.hierarchy import HierarchyNode, PartChoice
+from sql.executor.hierarchy import HierarchyNode, MergedHierarchyNode, PartChoice
 from sql.functions.builtin import REGISTRY
 from sql.functions.partition_bounds import bounds_of
 from sql.functions.tables import SIGNATURE_BY_KEY
@@ -22,11 +22,13 @@ from sql.planner import estimate as est
 from sql.planner.codegen import value_function
 from sql.planner.joins import plan_join
 from sql.planner.lazy_parts import LazyParts, PartRequest
-from sql.planner.plan import code
+from sql.planner.members import member_plan
+from sql.planner.plan import code, sort_specs
 from sql.planner.pruning import Pruner, compares_plainly, key_expressions
 from sql.planner.reach import scan_conditions
 from sql.planner.restrictions import UNKNOWN
 from sql.planner.rules_aggregate import plan_aggregate
+from sql.planner.rules_row import plan_sort
 from sql.planner.walk import (
     conjuncts,
     free_columns,
@@ -34,12 +36,13 @@ from sql.planner.walk import (
     is_volatile,
     rewrite,
     same_expression,
+    substitute,
 )
 from sql.types.catalog import BOOL, INT8, NUMERIC
 from sql.types.collated import is_collated
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from sql.executor.node import PlanNode
     from sql.functions.partition_bounds import Bounds
@@ -100,6 +103,46 @@ def plan_aggregate_by_parts(
     return self.plan(last, conditions, needed, want)
 
 
+def plan_sort_by_parts(
+    self: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int], want: Want
+) -> PlanNode:
+    """Plan ORDER BY; a hierarchy's nearest rows are merged of what its members' indexes find."""
+    scan = _searched_hierarchy(plan) if want.first_rows else None
+    order = () if scan is None else self.order_keys(plan.keys)
+    if scan is None or not order or not _is_apart(self, plan, conditions):
+        return plan_sort(self, plan, conditions, needed, want)
+    wanted = needed | {key[0] for key in order}
+    layout = [column.id for column in plan.columns if column.id in wanted]
+    pruner = Pruner(self, scan, scan_conditions(plan)[id(scan)][1])
+
+    def logical(number: int, planner: Planner) -> Any:
+        alias = f"{scan.alias}_{number + 1}"
+        member = member_plan(scan, pruner.members[number], alias, planner.new_column_id)
+        return rewrite(plan, lambda node: member if node is scan else None)
+
+    request = PartRequest(conditions, layout, want)
+    choice = _places_left(pruner, range(len(pruner.members)))
+    node = MergedHierarchyNode(layout, LazyParts(self, request, logical), choice)
+    node.order, node.specs = order, sort_specs(plan.keys)
+    node.keys = tuple(layout.index(key[0]) for key in order)
+    node.details.append(("Sort Key", list(plan.keys)))
+    return _estimated(self, node, request, logical, (scan,))
+
+
+def _searched_hierarchy(plan: b.SortPlan) -> b.HierarchyScan | None:
+    """Return the scan below a sort by an operator's result, if an index may have that order."""
+    source = plan.input
+    while isinstance(source, b.FilterPlan | b.ProjectPlan):
+        source = source.input
+    if type(source) is not b.HierarchyScan or type(plan.input) is not b.ProjectPlan:
+        return None
+    pairs = zip(plan.input.columns, plan.input.expressions, strict=True)
+    key = substitute(plan.keys[0].expression, {column.id: each for column, each in pairs})
+    if type(key) is not b.CallExpr or key.operator is None:
+        return None
+    return source if any(each.has_unordered_indexes for each in source.hierarchy.members) else None
+
+
 def _is_apart(planner: Planner, plan: Any, conditions: list[Any]) -> bool:
     """Tell whether something can be planned later, by another planner."""
     whole = plan, tuple(conditions)
@@ -107,6 +150,8 @@ def _is_apart(planner: Planner, plan: Any, conditions: list[Any]) -> bool:
 
 
 def _is_among(expression: Any, others: Sequence[Any]) -> bool:
+    if is_collated(expression.type):
+        return False  # Texts that are equal under it may lie in several partitions.
     plain = est.unlabelled(expression)
     return any(same_expression(plain, est.unlabelled(other)) for other in others)
 
@@ -203,10 +248,21 @@ def _append(
     logical = partial(_part, plan, ids)
     choice = _choice(planner, parted, plan, conditions, ids)
     node = HierarchyNode(layout, LazyParts(planner, request, logical), choice)
-    trial = planner.trial()
+    return _estimated(planner, node, request, logical, parted.scans)
+
+
+def _estimated(
+    planner: Planner,
+    node: HierarchyNode,
+    request: PartRequest,
+    logical: Callable[[int, Planner], Any],
+    scans: Sequence[b.HierarchyScan],
+) -> PlanNode:
+    """Give a node the estimates and the names of its first part."""
+    trial, choice = planner.trial(), node.choice
     sample = request.plan(trial, logical(next(iter(choice.candidates), 0), trial))
     planner.names.update(trial.names)
-    for scan in parted.scans:
+    for scan in scans:
         planner.names.update((c.id, f"{scan.alias}.{c.name}") for c in scan.columns)
     count = max(1, len(choice.candidates))
     node.rows, node.width = sample.rows * count, sample.width
@@ -236,7 +292,11 @@ def _choice(
         for place, child_id in enumerate(ids[id(leader)])
         for member in leader.hierarchy.narrowed(child_id).members
     }
-    places = [place_of[member.id] for member in pruner.members]
+    return _places_left(pruner, [place_of[member.id] for member in pruner.members])
+
+
+def _places_left(pruner: Pruner, places: Sequence[int]) -> PartChoice:
+    """Return the choice of the parts that members are in, by values that are known early."""
     known = [at for at, each in enumerate(pruner.expressions) if est.is_evaluable(each)]
 
     def pick(values: Sequence[Any]) -> list[int]:

@@ -17,7 +17,7 @@ from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.planner.value_sets import NOT_NULL, ONLY_NULL, ValueSet
 from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import BOOL, DATE, TIMESTAMP, TIMESTAMPTZ, is_row
+from sql.types.catalog import BOOL, DATE, RECORD, TIMESTAMP, TIMESTAMPTZ, is_row
 from sql.types.compare import compatible, sort_key
 
 if TYPE_CHECKING:
@@ -188,7 +188,7 @@ def _comparison(operator: Any, *, negated: bool) -> str:
 
 
 def _is_alike(one: SqlType, other: SqlType) -> bool:
-    return compatible(one, other) and not is_row(one)
+    return compatible(one, other) and one is not RECORD
 
 
 def _converted(value: Any, target: SqlType) -> b.CallExpr:
@@ -201,6 +201,8 @@ def _set(comparison: str, value: Datum, order: Callable[[Datum], Any] | None) ->
     key = value if order is None else order(value)
     if comparison == "=":
         return ValueSet({key: value})
+    if comparison == "<>" and type(value) is bool:
+        return ValueSet({not value: not value})
     if comparison == "<>":
         return ValueSet(excluded=frozenset((key,)))
     end = key, len(comparison) == 2

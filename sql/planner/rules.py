@@ -7,7 +7,11 @@ from typing import TYPE_CHECKING, Final
 from sql.binder import bound as b
 from sql.planner.merge import plan_merge
 from sql.planner.modify import plan_modify
-from sql.planner.partitionwise import plan_aggregate_by_parts, plan_join_by_parts
+from sql.planner.partitionwise import (
+    plan_aggregate_by_parts,
+    plan_join_by_parts,
+    plan_sort_by_parts,
+)
 from sql.planner.rules_hierarchy import plan_hierarchy_scan
 from sql.planner.rules_row import (
     plan_distinct,
@@ -15,7 +19,6 @@ from sql.planner.rules_row import (
     plan_limit,
     plan_project,
     plan_project_set,
-    plan_sort,
     plan_window,
 )
 from sql.planner.rules_scan import (
@@ -46,7 +49,7 @@ HANDLERS: Final[dict[type, Handler]] = {
     b.AggregatePlan: plan_aggregate_by_parts,
     b.WindowPlan: plan_window,
     b.DistinctPlan: plan_distinct,
-    b.SortPlan: plan_sort,
+    b.SortPlan: plan_sort_by_parts,
     b.LimitPlan: plan_limit,
     b.SetOperationPlan: plan_set_operation,
     b.WithPlan: plan_with,

@@ -5,14 +5,13 @@ The largest member that may be read is planned at once, as a *sample*: estimates
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
 from sql.binder import bound as b
-from sql.catalog.descriptor import TableStatistics
+from sql.errors import SqlError
 from sql.executor.hierarchy import HierarchyNode, MergedHierarchyNode, PartChoice
 from sql.executor.scan import EmptyNode
 from sql.planner import estimate as est
@@ -30,6 +29,7 @@ from sql.planner.walk import (
     is_volatile,
     used_columns,
 )
+from sql.planner.whole_statistics import as_one_table
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
@@ -56,7 +56,8 @@ def plan_hierarchy_scan(
     if not candidates:
         nothing = EmptyNode([column.id for column in scan.columns if column.id in needed])
         return self.filter_once(nothing, [b.Const(False, BOOL)])  # noqa: FBT003
-    largest = max((pruner.members[number] for number in candidates), key=est.table_rows)
+    likely = _likely(self, pruner) or candidates
+    largest = max((pruner.members[number] for number in likely), key=est.table_rows)
     logical = member_plan(scan, largest, scan.alias, self.new_column_id)
     if len(candidates) == 1:
         node = self.plan(logical, conditions, needed, want)
@@ -116,11 +117,10 @@ class _Appender:
     def plan(self, conditions: list[Any], needed: set[int], want: Want) -> PlanNode:
         """Return the node of all members, with the conditions that they cannot take above it."""
         planner, scan, members = self._planner, self._scan, self._pruner.members
-        rows = sum(est.table_rows(members[number]) for number in self._candidates)
         columns = scan.columns[: len(scan.table.columns)]
-        whole = _as_one_table(scan.table, member_scan(self._sample).table, rows)
+        whole = as_one_table(scan.table, members, member_scan(self._sample).table)
         planner.origins.add(b.TableScan(whole, columns, scan.alias))
-        handed = [self._without_subquery(c) if has_subquery(c) else c for c in conditions]
+        handed = list(map(self._for_members, conditions))
         above = [c for c, each in zip(conditions, handed, strict=True) if each is None]
         order = [b.SortItem(_column(scan, c), d, n) for c, d, n in want.order if c in self._own]
         if len(order) < len(want.order):
@@ -128,6 +128,7 @@ class _Appender:
         wanted = needed | used_columns((tuple(above), tuple(order)))
         layout = [column.id for column in scan.columns if column.id in wanted]
         request = PartRequest([each for each in handed if each is not None], layout, want)
+        rows = est.table_rows(whole) * est.combined(request.conditions, planner.origins)
         trial = planner.trial()
         sample = request.plan(trial, self._sample)
         has_order = bool(order) and trial.satisfies(sample, want.order)
@@ -176,8 +177,15 @@ class _Appender:
         choice = PartChoice(candidates, code(compiled), pick, tuple(self._slots), is_early)
         return choice, compiled.sub_plans
 
-    def _without_subquery(self, condition: Any) -> Any | None:
-        """Return a comparison with a sub-query as one with its value, which the node computes."""
+    def _for_members(self, condition: Any) -> Any | None:
+        """Return a condition as the members take it, None if it stays above them.
+
+        One without columns does: it may guard the values that choose members. A comparison with a
+        sub-query becomes one with its value, which the node computes.
+        """
+        if not has_subquery(condition):
+            is_once = not used_columns(condition) & self._own and not is_volatile(condition)
+            return None if is_once else condition
         if type(condition) is b.ScalarArrayExpr:
             operands: Sequence[Any] = condition.left, condition.array
         elif type(condition) is b.CallExpr and condition.operator is not None:
@@ -208,10 +216,23 @@ class _Appender:
             default = 1 / len(self._candidates) if is_late else est.RANGE_DEFAULT
             measure = partial(_share_picked, pruner.pick, len(self._candidates))
             share = self._planner.origins.share(pruner.expressions, measure, default, "members")
-        times = max(1.0, share * rows / est.table_rows(member_scan(self._sample).table))
-        node.rows, node.width = sample.rows * times, sample.width
+        read = share * sum(est.table_rows(pruner.members[number]) for number in self._candidates)
+        times = max(1.0, read / est.table_rows(member_scan(self._sample).table))
+        node.rows, node.width = max(1.0, min(rows, read)), sample.width
         node.startup_cost = sample.startup_cost
-        node.total_cost = sample.total_cost * times
+        node.total_cost = max(sample.total_cost * times, node.rows * 2 * est.CPU_TUPLE)
+
+
+def _likely(planner: Planner, pruner: Pruner) -> list[int]:
+    """Return the members that the values leave for which the plan is made, if there are any."""
+    known = planner.origins.values
+    if known is not None:
+        with suppress(SqlError):  # It is for the execution to fail, if it comes to that.
+            values = (
+                known.evaluate(e) if est.is_evaluable(e) else UNKNOWN for e in pruner.expressions
+            )
+            return pruner.pick(list(values))
+    return []
 
 
 def _share_picked(
@@ -238,18 +259,3 @@ def _member(
 def _column(scan: b.HierarchyScan, column_id: int) -> b.ColumnVar:
     column = next(each for each in scan.columns if each.id == column_id)
     return b.ColumnVar(column.id, column.type, column.typmod)
-
-
-def _as_one_table(root: Table, sample: Table, rows: float) -> Table:
-    """Return the root as if it had all rows; its values lie as the sample's, unless known."""
-    if root.partitioning is not None and root.statistics is not None:
-        columns = root.statistics.columns
-    else:
-        names = root.column_by_name
-        columns = tuple(
-            msgspec.structs.replace(each, position=names[name].position)
-            for each in (() if sample.statistics is None else sample.statistics.columns)
-            if (name := sample.columns[each.position].name) in names
-        )
-    statistics = TableStatistics(rows=round(rows), columns=columns)
-    return msgspec.structs.replace(root, statistics=statistics)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.errors import SqlError
 from sql.executor.columnar import REFUSAL, ColumnarNode, ColumnQuery, NotByColumns
 from sql.executor.cte import WithNode
 from sql.planner.columnar.relations import QueryTranslator, is_sorted
@@ -81,7 +83,8 @@ def _members(
     values = pruner.constants
     if context is not None:
         evaluate = evaluator(context)
-        values = [evaluate(e) if is_evaluable(e) else UNKNOWN for e in pruner.expressions]
+        with suppress(SqlError):  # It is for the query to fail, if it comes to that.
+            values = [evaluate(e) if is_evaluable(e) else UNKNOWN for e in pruner.expressions]
     return [pruner.members[number] for number in pruner.pick(values)]
 
 

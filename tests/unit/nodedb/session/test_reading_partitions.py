@@ -1,0 +1,85 @@
+"""What a query over partitions locks, and that its plan follows the changes of the hierarchy."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.unit.nodedb.session.session_world import Sessions, User
+
+PARTITIONS = 14
+POINT = "SELECT n FROM t WHERE id = $1"
+STRETCH = "SELECT n FROM t WHERE id >= $1 AND id < $1 + 1"
+
+
+@pytest.fixture
+def users() -> tuple[User, User]:
+    sessions = Sessions()
+    reader, other = sessions.user(), sessions.user()
+    other.run("CREATE TABLE t (id int PRIMARY KEY, n int) PARTITION BY RANGE (id)")
+    for number in range(PARTITIONS):
+        bound = f"FROM ({number * 10}) TO ({number * 10 + 10})"
+        other.run(f"CREATE TABLE t{number} PARTITION OF t FOR VALUES {bound}")
+    other.run(f"INSERT INTO t SELECT g, -g FROM generate_series(0, {PARTITIONS * 10 - 1}) g")
+    return reader, other
+
+
+@pytest.mark.parametrize("query", [POINT, STRETCH])
+def test_a_query_locks_the_parent_and_what_it_reads(users: tuple[User, User], query: str) -> None:
+    reader, other = users
+    reader.run("BEGIN")
+    assert reader.run(query.replace("$1", "25")) == [(-25,)]
+    held = "SELECT relation::regclass::text FROM pg_locks WHERE relation > 16000 ORDER BY 1"
+    assert other.run(held) == [("t",), ("t2",)]
+
+
+@pytest.mark.parametrize("query", [POINT, STRETCH])
+@pytest.mark.parametrize(
+    ("change", "rows"),
+    [
+        ("DROP TABLE t2", []),
+        ("TRUNCATE t2; INSERT INTO t2 VALUES (25, 1)", [(1,)]),
+        (
+            "ALTER TABLE t DETACH PARTITION t2; CREATE TABLE new (n int, id int NOT NULL);"
+            "INSERT INTO new VALUES (7, 25);"
+            "ALTER TABLE t ATTACH PARTITION new FOR VALUES FROM (20) TO (30)",
+            [(7,)],
+        ),
+    ],
+)
+def test_a_query_that_has_waited_sees_the_change(
+    users: tuple[User, User], query: str, change: str, rows: list[tuple[int]]
+) -> None:
+    reader, other = users
+    reader.run(f"PREPARE q (int) AS {query}")
+    assert reader.run("EXECUTE q (25)") == [(-25,)]
+    other.run(f"BEGIN; {change}")
+    waiting = reader.start("EXECUTE q (25)")
+    assert not waiting.done
+    other.run("COMMIT")
+    assert waiting.result() == rows
+
+
+def test_a_row_that_was_waited_for_shows_its_newest_version(users: tuple[User, User]) -> None:
+    reader, other = users
+    other.run("BEGIN; UPDATE t SET n = 1 WHERE id = 19; UPDATE t SET n = NULL WHERE id = 20")
+    waiting = reader.start("SELECT id, n FROM t WHERE id IN (19, 20, 21) AND n < 5 FOR UPDATE")
+    assert not waiting.done
+    other.run("COMMIT")
+    assert waiting.result() == [(19, 1), (21, -21)]
+
+
+def test_temporary_heirs_are_read_by_their_own_session_only() -> None:
+    sessions = Sessions()
+    one, other = sessions.user(), sessions.user()
+    one.run("CREATE TABLE t (n int); CREATE TEMP TABLE own () INHERITS (t)")
+    one.run("INSERT INTO own VALUES (1)")
+    assert one.run("SELECT n FROM t") == [(1,)]
+    assert other.run("SELECT n FROM t") == []
+
+
+def test_estimates_go_by_the_partitions_that_are_read(users: tuple[User, User]) -> None:
+    reader, _ = users
+    reader.run("".join(f"ANALYZE t{number};" for number in range(PARTITIONS)))
+    reader.run("PREPARE q (int) AS SELECT * FROM t WHERE id >= $1")
+    top = reader.run("EXPLAIN EXECUTE q (70)")[0][0]
+    assert 50 < int(top.partition("rows=")[2].split()[0]) < 90, top
