@@ -150,8 +150,6 @@ def _is_apart(planner: Planner, plan: Any, conditions: list[Any]) -> bool:
 
 
 def _is_among(expression: Any, others: Sequence[Any]) -> bool:
-    if is_collated(expression.type):
-        return False  # Texts that are equal under it may lie in several partitions.
     plain = est.unlabelled(expression)
     return any(same_expression(plain, est.unlabelled(other)) for other in others)
 

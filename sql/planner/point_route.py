@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from sql.functions.partition_bounds import bounds_of
 from sql.planner.access import sargables
 from sql.planner.given_values import given_value
+from sql.planner.pruning import can_look_up
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -62,7 +63,7 @@ def _finder_in(table: Table, fixed: dict[str, Given], catalog: Catalog) -> Finde
     bounds = bounds_of(catalog, table)
     names = [table.columns[key.position].name for key in bounds.keys if key.position >= 0]
     values = [fixed[name] for name in names if name in fixed]
-    if len(values) < len(bounds.keys):
+    if len(values) < len(bounds.keys) or not can_look_up(bounds):
         return None
     find = bounds.find
     if len(values) > 1:

@@ -109,7 +109,7 @@ class Pruner:
         bounds, tables = bounds_of(planner.catalog, table), scan.hierarchy.tables
         children = tuple(each for each in bounds.ids if each in tables)
         level = _Level(bounds, (-1,) * len(bounds.keys), children)
-        if not planner.avoids(PRUNING) and not bounds.outdated_name:
+        if not planner.avoids(PRUNING) and can_look_up(bounds):
             keys = key_expressions(planner.catalog, scan, table)
             plain = tuple(map(self._subject, keys))
             subjects = tuple(map(self._as_bounds_compare, bounds.keys, keys))
@@ -192,6 +192,11 @@ class Pruner:
                 return False
         below = (each for each in children if each in self._levels)
         return all(self._is_ordered(each, column_id, is_null_last) for each in below)
+
+
+def can_look_up(bounds: Bounds) -> bool:
+    """Tell whether partitions are found by values without a running statement, and rightly."""
+    return not bounds.outdated_name and not any(key.class_id for key in bounds.keys)
 
 
 def compares_plainly(key: PartitionKey) -> bool:
