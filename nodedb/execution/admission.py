@@ -50,7 +50,9 @@ async def new_context(
                 session.node.ensure_room()
             if session.settings.is_read_only and not plan.writes_only_temporary(session.catalog()):
                 session.check_writable(plan.written_name)
-        await lock_relations(session, plan, parameters)
+        # COPY has the plan of an INSERT, but no values for it.
+        has_values = len(parameters) >= len(plan.bound.parameters)
+        await lock_relations(session, plan, parameters if has_values else None)
     if session.node.transactions.has_lives and _needs_timestamp(session, transaction, plan):
         if plan is not None and plan.reads_rows_and_catalog:
             await _catch_up_between_changes(session, transaction)
@@ -211,12 +213,14 @@ async def lock_relations(
 ) -> bool:
     """Lock the plan's tables in the mode its statement needs, until the transaction ends.
 
-    Tells whether it had to wait: who held them may have changed them. A query whose
+    Tells whether it had to wait: who held them may have changed them. A statement whose
     ``parameters`` are known does not lock the partitions that these rule out.
     """
     has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations
     if reach is not None and parameters is not None and plan.is_read_only:
         relations = reach.relations(parameters)
+    elif reach is not None and parameters is not None and plan.bound.kind != "select":
+        relations = reach.relations(parameters) + plan.key_relations
     mode = table_mode(plan)
     transaction = session.block.transaction
     assert transaction is not None

@@ -56,6 +56,17 @@ def checked_relations(
     return found
 
 
+def bounding_relations(bound: BoundStatement, snapshot: CatalogSnapshot) -> set[int]:
+    """Return the tables that have the bounds of the partitions which are written."""
+    found: set[int] = set()
+    for table in _written(bound, snapshot, {"a", "w"}):
+        above: Table | None = table
+        while above is not None and above.is_partition and above.parent_ids[0] not in found:
+            found.add(above.parent_ids[0])
+            above = snapshot.table(above.parent_ids[0])
+    return found
+
+
 def _written(bound: BoundStatement, snapshot: CatalogSnapshot, wanted: set[str]) -> Iterator[Table]:
     """Yield the tables of which some privileges are asked, and those below that it reaches."""
     privileges = [*bound.privileges, *[entry[1:] for entry in bound.view_privileges]]

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.catalog.ddl.options import WRITER_NODE
 from nodedb.gateway.asked_catalog import Answers, AskedCatalog
-from nodedb.gateway.key_relations import cascaded_relations, checked_relations
+from nodedb.gateway.key_relations import bounding_relations, cascaded_relations, checked_relations
 from nodedb.gateway.placement import (
     Placement,
     checks_call_routines,
@@ -91,6 +91,7 @@ class PreparedPlan:
     """A bound and planned query or DML statement."""
 
     __slots__ = (
+        "_bounding",
         "_checks_by_routines",
         "_may_be_gateway",
         "_placement",
@@ -103,6 +104,7 @@ class PreparedPlan:
         "is_point_read",
         "is_read_only",
         "is_writing",
+        "key_relations",
         "lock_relations",
         "materialized",
         "plan",
@@ -142,6 +144,9 @@ class PreparedPlan:
         checked = checked_relations(bound, catalog.snapshot, cascaded) if self.is_writing else set()
         self.checked_relations = tuple(sorted(checked - set(relations)))
         """Tables in which foreign keys look rows up."""
+        self.key_relations = (*cascaded, *sorted(checked.intersection(relations)))
+        """Those of ``lock_relations`` that foreign keys need, whichever partitions are written."""
+        self._bounding = bounding_relations(bound, catalog.snapshot) if self.is_writing else set()
 
         found = map(catalog.snapshot.get, bound.relations)
         self.materialized = tuple(view for view in found if is_materialized(view))
@@ -180,6 +185,7 @@ class PreparedPlan:
         Then it is as if it had held its locks since it was planned.
         """
         needed = (*self.lock_relations, *self.checked_relations, *self.bound.routines)
+        needed += tuple(self._bounding)
         return later is planned_in or all(later.get(n) == planned_in.get(n) for n in needed)
 
     def checks_by_routines(self, catalog: SessionCatalog) -> bool:

@@ -18,6 +18,7 @@ from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import codec_of
 from sql.binder.bound import OneRow, ProjectPlan, SubqueryExpr
 from sql.binder.tree import walk
+from sql.errors import SqlError
 from sql.executor.node import row_bytes
 from sql.executor.pace import Pace, paced
 from sql.functions.long_calls import TakesLong
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
-    from sql.planner.physical import PhysicalPlan
+    from sql.planner.physical import PhysicalPlan, PointPlan
     from sql.programs.host import RowReceiver
     from sql.types.base import Row
 
@@ -61,6 +62,7 @@ class NestedPlan:
         self._point: Any = plan.plan.point or plan.plan.awaiting_point
         if self._point is not None and self._point.needs_foreign_keys:
             self._point = None
+        self._route = plan.plan.route
         self._declined_count = 0
         self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
 
@@ -98,7 +100,8 @@ class NestedPlan:
     ) -> StatementOutcome:
         """Run it in an admitted context; rows go to ``take``, or else into the outcome."""
         session = self._session
-        outcome = None if self._point is None else await self._run_point(context, take)
+        single = self._point if self._route is None else self._point_of_partition(context)
+        outcome = None if single is None else await self._run_point(single, context, take)
         if outcome is None:
             outcome = await self._run_operators(context, limit, take)
         transaction = session.block.transaction
@@ -107,11 +110,20 @@ class NestedPlan:
             await constraints.check_statement(session)
         return outcome
 
+    def _point_of_partition(self, context: ExecutionContext) -> PointPlan | None:
+        assert self._route is not None
+        try:
+            found = self._route.plan_of(self._route.find(context.parameters), context.catalog)
+        except SqlError:
+            return None  # It is for operators to fail.
+        # A row that is awaited cannot be made again, should it turn out not to fit.
+        return None if found is None or found.needs_foreign_keys or found.make_row_async else found
+
     async def _run_point(
-        self, context: ExecutionContext, take: RowReceiver | None
+        self, plan: Any, context: ExecutionContext, take: RowReceiver | None
     ) -> StatementOutcome | None:
         """Read or write one row; None if it takes operators, and nothing is written."""
-        plan, store = self._point, context.store
+        store = context.store
         if plan.kind == "get":
             key = plan.make_key(context)
             row = None if key is None else await store.get(plan.table, key)
@@ -127,7 +139,7 @@ class NestedPlan:
             except (TakesLong, NotAtHand):
                 self._declined_count += 1
                 if self._declined_count == _DECLINED_MAX:
-                    self._point = None
+                    self._point = self._route = None
                 return None
             finally:
                 context.may_wait = True

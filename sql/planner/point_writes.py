@@ -33,7 +33,7 @@ def write_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
     table, find = plan.target.table, None
     if isinstance(plan, b.InsertPlan):
         hierarchy = Hierarchy(catalog.snapshot, table)
-        find = _inserted_finder(plan, hierarchy, catalog)
+        find = None if plan.conflict else inserted_finder(plan, hierarchy, catalog)
     else:
         scan, conditions = filtered(plan.input)
         if not isinstance(scan, b.HierarchyScan):
@@ -61,8 +61,9 @@ def _is_simple(plan: _Write) -> bool:
     )
 
 
-def _inserted_finder(plan: b.InsertPlan, hierarchy: Hierarchy, catalog: Catalog) -> Finder | None:
-    if plan.conflict is not None or not isinstance(plan.input, b.OneRow):
+def inserted_finder(plan: b.InsertPlan, hierarchy: Hierarchy, catalog: Catalog) -> Finder | None:
+    """Return what gives the partition of an INSERT's one row; None unless parameters tell."""
+    if not isinstance(plan.input, b.OneRow):
         return None
     values = {
         c.name: given_value(plan.values[c.position]) for c in plan.target.table.visible_columns

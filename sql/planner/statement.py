@@ -18,6 +18,7 @@ from sql.planner.pruning import PRUNING
 from sql.planner.reach import reach_of
 from sql.planner.rules import HANDLERS
 from sql.planner.semijoin import apply_semi_joins
+from sql.planner.write_reach import write_reach
 
 if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement
@@ -50,6 +51,7 @@ def plan_statement(
                 plan.reach = reach_of(bound, planner.trial())
         if point is None and bound.kind != "select" and not planner.avoids(PRUNING):
             plan.route = write_route(bound, catalog)
+            plan.reach = write_reach(bound, planner) if values is None else None
         if point is None and may_gain(bound, planner, root):
             other = ColumnarPlanner(catalog, HANDLERS, apply_semi_joins, values, avoided)
             other.has_hierarchies = bool(planner.hierarchies)

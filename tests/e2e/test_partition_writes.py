@@ -140,3 +140,29 @@ def test_a_move_that_is_taken_back_troubles_nobody(
 
     play(some_node, script)
     assert session.execute("SELECT * FROM high").fetchall() == [(1, 22, 11)]
+
+
+def test_a_write_waits_only_for_partitions_that_it_may_touch(node: NodeProcess) -> None:
+    writer, holder = node.connect(), node.connect()
+    writer.execute("CREATE TABLE log (day int PRIMARY KEY, n serial) PARTITION BY LIST (day)")
+    for day in range(14):
+        writer.execute(f"CREATE TABLE log_{day} PARTITION OF log FOR VALUES IN ({day})")
+    holder.execute("BEGIN; LOCK log_0")
+    writer.execute("SET lock_timeout = 20")
+    for text in (
+        "INSERT INTO log VALUES (1) ON CONFLICT DO NOTHING",
+        "UPDATE log SET n = 0 WHERE day > 0",
+        "DO $$ BEGIN UPDATE log SET n = 1 WHERE day = 1; INSERT INTO log VALUES (2, 2); END $$",
+        "DELETE FROM log WHERE day IN (2, 3)",
+    ):
+        writer.execute(text)
+    for text in (
+        "INSERT INTO log VALUES (0)",
+        "INSERT INTO log VALUES (0, 0)",
+        "UPDATE log SET day = 0 WHERE day = 1",
+        "DELETE FROM log WHERE day < 2",
+    ):
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            writer.execute(text)
+    holder.execute("COMMIT")
+    assert writer.execute("TABLE log").fetchall() == [(1, 1)]
