@@ -505,6 +505,7 @@ class UniqueViolation(SqlError):
     sqlstate = "23505"
     key: tuple[int, tuple[int, ...]] | None = None
     """Of what the detail tells: a table's id, and positions of columns (-1: an expression)."""
+    detail_without_key = ""
 
 
 class CheckViolation(SqlError):

@@ -8,7 +8,7 @@ Source: PostgreSQL docs, "Privileges", "Role Membership", "Predefined Roles".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
@@ -30,11 +30,12 @@ from sql.catalog.routines import ProceduralLanguage, Routine
 from sql.functions.system_acl import RELATION_READERS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     from sql.catalog.catalog import VirtualTable
     from sql.catalog.snapshot import CatalogSnapshot
 
+RelationT = TypeVar("RelationT", bound=Table | View)
 PUBLIC: Final = 0
 LETTERS: Final = "arwdDxtXUCTc"
 NAME_TO_LETTER: Final = {
@@ -299,6 +300,26 @@ def _predefined(descriptor: Descriptor, roles: frozenset[int]) -> set[str]:
 def columns_of(relation: Descriptor) -> tuple[Column, ...] | tuple[ViewColumn, ...]:
     """Return the columns of a table or view, each with a list of its own, by position."""
     return relation.columns if isinstance(relation, (Table, View)) else ()
+
+
+def column_acls(relation: Descriptor) -> dict[int, tuple[AclItem, ...]]:
+    """Return the lists that columns have, by position; a system column's by its number."""
+    found = {at: column.acl for at, column in enumerate(columns_of(relation)) if column.acl}
+    return found | dict(relation.system_acls) if isinstance(relation, Table) else found
+
+
+def with_column_acls(relation: RelationT, lists: Mapping[int, tuple[AclItem, ...]]) -> RelationT:
+    """Return a table or view in which some columns have other lists."""
+    columns = tuple(
+        msgspec.structs.replace(column, acl=lists[at] or None) if at in lists else column
+        for at, column in enumerate(relation.columns)
+    )
+    changed = msgspec.structs.replace(relation, columns=columns)
+    if isinstance(relation, Table):
+        merged = sorted({**dict(relation.system_acls), **lists}.items())
+        system = tuple((number, items) for number, items in merged if number < 0 and items)
+        return msgspec.structs.replace(changed, system_acls=system)
+    return changed
 
 
 def places_of(relation: Descriptor) -> list[int]:

@@ -26,6 +26,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from nodedb.catalog.acl import column_acls
 from nodedb.catalog.bootstrap import bootstrap_catalog
 from nodedb.kv.locks import (
     ACCESS_EXCLUSIVE,
@@ -118,9 +119,11 @@ def _needed_objects(descriptor: AnyDescriptor) -> set[int]:
                 needed |= {default.database_id, default.schema_id}
                 lists.append(default.acl)
         case Table() | View():
-            lists.extend(column.acl for column in descriptor.columns if column.acl)
+            lists.extend(column_acls(descriptor).values())
         case _:
             pass
+    if isinstance(descriptor, Table):
+        needed.update(*(policy.role_ids for policy in descriptor.policies))
     for items in lists:
         for item in items:
             needed |= {item.grantee, item.grantor}

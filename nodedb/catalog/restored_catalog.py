@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from nodedb.catalog.acl import columns_of
+from nodedb.catalog.acl import column_acls
 from nodedb.catalog.derived import contents
 from nodedb.catalog.renumber import renumbered
 from nodedb.catalog.saved import STAGING_DATABASE
@@ -310,7 +310,9 @@ class RestoredCatalog:
                 found.update(role for item in items or () for role in (item.grantee, item.grantor))
 
         for item in self._objects():
-            note(item.owner, item.acl, *(column.acl for column in columns_of(item)))
+            note(item.owner, item.acl, *column_acls(item).values())
+            if isinstance(item, Table):
+                found.update(*(policy.role_ids for policy in item.policies))
         for role in self._saved.all(Role):
             for default in role.default_acls:
                 if default.database_id in self._databases:

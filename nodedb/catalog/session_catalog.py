@@ -71,6 +71,7 @@ class SessionCatalog:
         session_id: int = 0,
         virtual_tables: VirtualTables | None = None,
         is_replica: bool = False,
+        applies_policies: bool = True,
     ) -> None:
         self.snapshot = snapshot
         database = snapshot.get(database_id)
@@ -79,6 +80,7 @@ class SessionCatalog:
         self.database_name = database.name
         self.user_id = user_id
         self.is_replica = is_replica
+        self.applies_policies = applies_policies
         self.search_path = search_path
         self.session_id = session_id
         self._domain_checks: dict[SqlType, ValueCheck] = {}
@@ -119,6 +121,7 @@ class SessionCatalog:
             session_id=self.session_id,
             virtual_tables=self.virtual_tables,
             is_replica=self.is_replica,
+            applies_policies=self.applies_policies,
         )
 
     @property
@@ -376,10 +379,10 @@ class SessionCatalog:
         """
         if self.has_privilege(relation, privilege):
             return
-        columns = acl.columns_of(relation)
+        lists = acl.column_acls(relation)
         roles = acl.roles_of(self.snapshot, self.user_id, self.database_id)
         granted = [
-            privilege in acl.held_on_column(columns[position].acl, roles)
+            privilege in acl.held_on_column(lists.get(position), roles)
             for position in positions or acl.places_of(relation)
         ]
         if not (all(granted) if positions else any(granted)):

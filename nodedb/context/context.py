@@ -337,6 +337,7 @@ class SessionContext:
                 session_id=self.process_id,
                 virtual_tables=self.node.virtual_tables,
                 is_replica=self.settings.is_replica,
+                applies_policies=self.settings.applies_policies,
             )
             self._catalog_key = key
             self.point_context = None

@@ -37,6 +37,7 @@ from sql.binder.bound import RulePlan
 from sql.binder.view_target import as_table
 from sql.catalog.descriptor import Column, Table, View, is_materialized
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
+from sql.catalog.row_security import is_restricted
 from sql.errors import (
     DuplicateColumn,
     FeatureNotSupported,
@@ -171,6 +172,7 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
     table = _copy_table(session, statement)
     columns = _columns(table, statement.columns)
     names = [column.name for column in columns]
+    _refuse_policies(session, table)
     sink = RowSink(session, table, columns, statement.where)
     insert = q.Insert(
         table=statement.table,  # type: ignore[arg-type]  # checked by _copy_table
@@ -200,6 +202,17 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
     result = Result("COPY 0")
     result.copy_in = _CopyIn(session, sink, columns, parsed, context)
     return result
+
+
+def _refuse_policies(session: SessionContext, table: Table) -> None:
+    """Refuse COPY FROM under row security (0A000); with row_security off planning does."""
+    catalog = session.catalog()
+    if is_restricted(catalog, table) and catalog.applies_policies:
+        if not any(catalog.has_column_privilege(table, "a", c.position) for c in table.columns):
+            catalog.check_privilege(table, "a")
+        raise FeatureNotSupported(
+            "COPY FROM not supported with row-level security", hint="Use INSERT statements instead."
+        )
 
 
 def _check_freeze(session: SessionContext, table: Table) -> None:

@@ -23,13 +23,16 @@ from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
 from sql.binder.user_routines import own_operators
 from sql.catalog.key_orders import collate_clause
+from sql.catalog.row_security import is_restricted
 from sql.errors import CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation
+from sql.executor.join import run_code
 from sql.functions.collated import collatable, collation_of_type
 from sql.functions.column_rights import may_read_key
 from sql.functions.context import ExecutionContext
 from sql.planner.codegen import batch_function
 from sql.planner.exclusion import plan_exclusions
 from sql.planner.modify import verify_rows_function
+from sql.planner.plan import code
 from sql.planner.tables import bind_defaults, bind_target, table_access
 from sql.planner.walk import is_volatile
 from sql.types.base import Row
@@ -248,11 +251,28 @@ async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
     return rows[0] if rows else None
 
 
+async def _is_violated(session: SessionContext, table: Table, check: Check) -> bool:
+    catalog = session.catalog()
+    if not is_restricted(catalog, table):
+        return await _first_row(session, table, q.Not(check.expression)) is not None
+    # Not by a query: policies would hide rows from it.
+    alone = msgspec.structs.replace(table, checks=(check,), indexes=())
+    target = bind_target(alone, catalog, catalog.user_id)
+    layout = [column.id for column in target.row_columns]
+    compute = code(batch_function([], [target.checks[0].expression], layout, None))
+    cursor, context = await _scan(session, table)
+    while batch := await cursor.next_batch():
+        if (False,) in await run_code(compute, batch, context):
+            return True
+        await session.checkpoint()
+    return False
+
+
 async def validate_check(session: SessionContext, table: Table, check: Check) -> None:
     """Raise CheckViolation (23514) if a row makes the check false."""
     if table.partitioning is not None:
         return  # Each partition has the check too.
-    if await _first_row(session, table, q.Not(check.expression)) is not None:
+    if await _is_violated(session, table, check):
         raise CheckViolation(
             f'check constraint "{check.name}" of relation "{table.name}" is violated by some row',
             schema=session.catalog().schema_name(table.schema_id),
@@ -301,7 +321,7 @@ def _refers(catalog: Catalog, referenced: Column, own: str) -> q.Expression:
 
 
 def _may_read_all(catalog: SessionCatalog, table: Table) -> bool:
-    return catalog.has_privilege(table, "r")
+    return catalog.has_privilege(table, "r") and not is_restricted(catalog, table)
 
 
 async def validate_foreign_key(

@@ -238,9 +238,9 @@ class PreparedPlan:
         be allowed to. Each time where a table is written at one node only (25006).
         """
         for relation_id, letters in self.bound.privileges:
-            self._check_privilege(catalog, relation_id, letters)
+            self._check_privilege(catalog, relation_id, letters, 0)
         for owner, relation_id, letters in self.bound.view_privileges:
-            self._check_privilege(catalog.as_role(owner), relation_id, letters)
+            self._check_privilege(catalog.as_role(owner), relation_id, letters, owner)
         check_execute(catalog, self.bound.routines)
         self.checked_privileges = not self._has_writer_node(catalog)
 
@@ -261,7 +261,9 @@ class PreparedPlan:
                     )
         return found
 
-    def _check_privilege(self, catalog: SessionCatalog, relation_id: int, letters: str) -> None:
+    def _check_privilege(
+        self, catalog: SessionCatalog, relation_id: int, letters: str, reader: int
+    ) -> None:
         relation = catalog.snapshot.get(relation_id)
         if relation is None:
             catalog.check_system_privilege(relation_id, letters)
@@ -269,16 +271,16 @@ class PreparedPlan:
         if not isinstance(relation, (Table, View, SequenceDescriptor)):
             return
         if isinstance(relation, (Table, View)) and not catalog.has_privilege(relation, letters):
-            self._check_column_privileges(catalog, relation, letters)
+            self._check_column_privileges(catalog, relation, letters, reader)
         else:
             catalog.check_privilege(relation, letters)
 
     def _check_column_privileges(
-        self, catalog: SessionCatalog, table: Table | View, letters: str
+        self, catalog: SessionCatalog, table: Table | View, letters: str, reader: int
     ) -> None:
         """Accept grants on every column the statement uses in place of one on the relation."""
         found = False
-        for relation_id, letter, positions in column_privileges(self.bound):
+        for relation_id, letter, positions in column_privileges(self.bound, reader):
             if relation_id == table.id and letter in letters:
                 catalog.check_column_privileges(table, letter, positions)
                 found = True

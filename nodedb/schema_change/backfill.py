@@ -199,10 +199,12 @@ def _put_entry(
 
 def is_duplicated(error: UniqueViolation, table: Table, schema_name: str) -> UniqueViolation:
     """Say it as index creation does: existing rows collide."""
-    return UniqueViolation(
+    said = UniqueViolation(
         f'could not create unique index "{error.constraint}"',
         detail=error.detail.replace(" already exists.", " is duplicated."),
         schema=schema_name,
         table=table.name,
         constraint=error.constraint,
     )
+    said.key, said.detail_without_key = error.key, "Duplicate keys exist."
+    return said

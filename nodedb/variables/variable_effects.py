@@ -26,6 +26,7 @@ class EffectiveSettings(ABC):
     """The variables' values in the form in which statements use them; ``EFFECTS`` keeps them."""
 
     __slots__ = (
+        "applies_policies",
         "as_of",
         "avoided_methods",
         "client_min_messages",
@@ -67,6 +68,7 @@ class EffectiveSettings(ABC):
 
     def __init__(self) -> None:
         self.is_read_only = False
+        self.applies_policies = True
         self.is_replica = False
         """``session_replication_role`` is replica: other triggers and rules fire."""
         self.is_standby = False
@@ -184,14 +186,20 @@ def _renew_meaning(settings: EffectiveSettings) -> None:
     """Have statements planned again that were planned for another search path, or other rules."""
     rules, avoided = settings.rules, settings.avoided_methods
     path, is_replica = settings.search_path, settings.is_replica
-    is_usual = rules is STANDARD and not avoided and not is_replica
-    settings.meaning = path if is_usual else (path, rules, avoided, is_replica)
+    applies_policies = settings.applies_policies
+    is_usual = rules is STANDARD and not avoided and not is_replica and applies_policies
+    settings.meaning = path if is_usual else (path, rules, avoided, is_replica, applies_policies)
     settings.search_path_version += 1
 
 
 def _set_replication_role(settings: EffectiveSettings, value: str) -> None:
     """Have statements planned again: their plans say which triggers and rules fire."""
     settings.is_replica = value == "replica"
+    _renew_meaning(settings)
+
+
+def _set_row_security(settings: EffectiveSettings, value: str) -> None:
+    settings.applies_policies = value == "on"
     _renew_meaning(settings)
 
 
@@ -362,6 +370,7 @@ EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
     "nodedb.read_consistency": lambda s, v: setattr(s, "read_level", parse_level(v)),
     "role": lambda s, _: s.on_role_change(),
     "session_authorization": lambda s, _: s.on_role_change(),
+    "row_security": _set_row_security,
     "session_replication_role": _set_replication_role,
     "transaction_read_only": lambda s, v: setattr(s, "is_read_only", v == "on"),
     "in_hot_standby": lambda s, v: s.set_standby(v == "on"),

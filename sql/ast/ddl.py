@@ -316,10 +316,7 @@ class OwnerTo(Node, frozen=True):
 
 
 class RowSecurity(Node, frozen=True):
-    """``ENABLE | DISABLE | FORCE | NO FORCE ROW LEVEL SECURITY``.
-
-    0A000 at execution, except DISABLE.
-    """
+    """``ENABLE | DISABLE | FORCE | NO FORCE ROW LEVEL SECURITY``."""
 
     kind: str
 

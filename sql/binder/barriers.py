@@ -1,4 +1,4 @@
-"""Views WITH (security_barrier): their users' conditions must not see the rows that they hide.
+"""Security barriers, of views and policies: users' conditions must not see the rows they hide.
 
 A routine can show its arguments in a notice, a cast or a division in its error.
 
@@ -11,8 +11,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.tree import children, walk
+from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
+    from collections.abc import Container, Sequence
+
     from sql.catalog.descriptor import View
 
 _SILENT: Final = (b.ColumnVar, b.BoolExpr, b.NullTestExpr, b.BooleanTestExpr)
@@ -25,15 +28,37 @@ def is_barrier(view: View) -> bool:
     return not dict(view.options).get("security_barrier", "false").lower().startswith(_FALSE)
 
 
-def is_leakproof(condition: Any) -> bool:
-    """Tell whether a condition shows nothing of its columns but its value: comparisons do."""
-    if not any(type(node) is b.ColumnVar for node in walk(condition)):
+def is_leakproof(condition: Any, own: Container[int] | None = None) -> bool:
+    """Tell whether a condition shows nothing of its columns but its value: comparisons do.
+
+    With ``own`` only the columns of these ids are secret.
+    """
+    if not _reads(condition, own):
         return True
     match condition:
+        case b.CallExpr() if condition.function.is_leakproof:
+            is_silent = True
         case b.CallExpr() | b.ScalarArrayExpr():
-            is_silent = condition.operator is not None and bool(condition.operator.comparison)
+            operator = condition.operator
+            is_silent = operator is not None and bool(
+                operator.comparison or operator.function.is_leakproof
+            )
+        case b.SubqueryExpr():
+            is_silent = own is not None and not _reads(condition.plan, own)
         case b.CastExpr():
             is_silent = condition.method == "relabel" and condition.typmod < 0
         case _:
             is_silent = isinstance(condition, _SILENT)
-    return is_silent and all(map(is_leakproof, children(condition)))
+    return is_silent and all(is_leakproof(each, own) for each in children(condition))
+
+
+def _reads(tree: Any, own: Container[int] | None) -> bool:
+    return any(type(n) is b.ColumnVar and (own is None or n.id in own) for n in walk(tree))
+
+
+def in_order(conditions: Sequence[b.BoundExpr]) -> b.BoundExpr:
+    """Return the AND of conditions of which each is computed only where those before are true."""
+    result = conditions[-1]
+    for condition in reversed(conditions[:-1]):
+        result = b.CaseExpr(None, ((condition, result),), None, BOOL)
+    return result

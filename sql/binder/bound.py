@@ -529,6 +529,22 @@ class FilterPlan:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
+class GuardedPlan:
+    """A table's rows for which its policies' ``conditions`` are true, tested in that order.
+
+    No condition that is not leakproof may see another row (``sql.planner.guards``).
+    """
+
+    input: LogicalPlan
+    conditions: tuple[BoundExpr, ...]
+
+    @property
+    def columns(self) -> tuple[OutputColumn, ...]:
+        """The input's."""
+        return self.input.columns
+
+
+@dataclass(frozen=True, slots=True, eq=False)
 class ProjectPlan:
     """Computes ``expressions`` (parallel to ``columns``); nothing else of the input goes on."""
 
@@ -763,6 +779,9 @@ class TargetTable:
     index_predicates: dict[int, BoundExpr] = field(default_factory=dict)
     view_checks: tuple[ViewCheck, ...] = ()
     written: set[int] = field(default_factory=set)
+    insert_policy: BoundExpr | None = None
+    update_policy: BoundExpr | None = None
+    """Row security: they raise for a new row that it refuses, before the checks see that."""
     origin: OutputColumn | None = None
     """Where partitions or heirs are written too: ``tableoid`` of the row that is written."""
     shown: Table | None = None
@@ -898,6 +917,7 @@ LogicalPlan = Union[
     FunctionScan,
     ProjectSet,
     FilterPlan,
+    GuardedPlan,
     ProjectPlan,
     JoinPlan,
     AggregatePlan,
@@ -941,6 +961,8 @@ class BoundStatement:
     """(relation id, positions) that INSERTs write; ``column_privileges`` reads it."""
     view_columns: tuple[tuple[tuple[int, str], set[int]], ...] = ()
     """((view id, aclitem letter), positions) that are written, or read as they are."""
+    readers: tuple[tuple[int, int], ...] = ()
+    """(id of a scan's first column, the role that reads it); role 0 is the user."""
     row_keys: tuple[tuple[int, int, int, bool], ...] = ()
     """(relation id, start, end, of a hierarchy) of the last columns, which a cursor keeps to
     itself: the keys of the rows that it stands on; of a hierarchy ``origin`` and ``key``."""

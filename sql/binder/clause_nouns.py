@@ -32,6 +32,7 @@ CLAUSE_NOUNS = {
     "groups": "window GROUPS",
     "on conflict": "ON CONFLICT DO UPDATE",
     "trigger when": "trigger WHEN conditions",
+    "policy": "policy expressions",
     "call": "CALL arguments",
     "from subquery": "FROM clause of their own query level",
 }

@@ -573,6 +573,12 @@ class _Pass:
                 for check in node.checks
             ),
             generated=tuple((at, self.expression(e)) for at, e in node.generated),
+            view_checks=tuple(
+                replace(check, expression=self.expression(check.expression))
+                for check in node.view_checks
+            ),
+            insert_policy=node.insert_policy and self.expression(node.insert_policy),
+            update_policy=node.update_policy and self.expression(node.update_policy),
             index_expressions={
                 index: tuple(self.expression(key) for key in keys)
                 for index, keys in node.index_expressions.items()

@@ -24,6 +24,7 @@ from sql.binder.bound import (
 )
 from sql.binder.tree import children
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.catalog.policies import POLICY_ROW
 from sql.functions.system_columns import CTID, of_member
 
 if TYPE_CHECKING:
@@ -47,27 +48,31 @@ class _Uses:
     def know(self, relation: int, columns: tuple[OutputColumn, ...]) -> None:
         """Note where each column id of a table comes from."""
         for position, column in enumerate(columns):
-            self.places[column.id] = (relation, position)
+            if column.column_number:  # The hidden key has no privileges.
+                self.places[column.id] = (relation, position)
 
     def write(self, target: TargetTable, letter: str, positions: list[int]) -> None:
         """Note columns of a table that is written."""
         self.used.setdefault((target.table.id, letter), set()).update(positions)
 
 
-def column_privileges(bound: BoundStatement) -> tuple[ColumnPrivilege, ...]:
+def column_privileges(bound: BoundStatement, role_id: int = 0) -> tuple[ColumnPrivilege, ...]:
     """Return what ``bound.privileges`` asks of tables, per column.
 
     DELETE has no column form: it is not in the result. SELECT ... FOR UPDATE asks for any column.
-    A column that a view's query reads counts as read by the statement too when both name the
-    same table.
+    ``role_id`` is a view's owner, or 0 for the user: what others read in FROM is left out.
     """
     uses = _Uses()
     nodes = _nodes(bound.plan)
     inserted = dict(bound.insert_columns)
     asked = {relation for relation, _ in bound.privileges}
     asked.update(relation for _, relation, _ in bound.view_privileges)
+    others = {column for column, reader in bound.readers if reader != role_id}
     for node in nodes:
-        _note_node(uses, node, inserted)
+        if isinstance(node, Scan) and node.columns[0].id in others:
+            uses.know(0, node.columns)
+        else:
+            _note_node(uses, node, inserted)
         if type(node) is ProjectPlan:
             _note_view(uses, node, asked)
     for (view, letter), positions in bound.view_columns:
@@ -92,12 +97,15 @@ def column_privileges(bound: BoundStatement) -> tuple[ColumnPrivilege, ...]:
 
 
 def _nodes(plan: LogicalPlan) -> list[object]:
-    """Return everything in a plan but the checks and generated columns of its targets."""
+    """Return everything in a plan but what checks and policies read of their own tables."""
     found: list[object] = []
     stack: list[object] = [plan]
     while stack:
         node = stack.pop()
         if type(node) is TargetTable:
+            stack.extend(filter(None, (node.insert_policy, node.update_policy)))
+            continue
+        if type(node) is ColumnVar and node.qualifier == POLICY_ROW:
             continue
         found.append(node)
         if type(node) is ProjectPlan:

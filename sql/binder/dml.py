@@ -60,6 +60,7 @@ from sql.binder.cte import bind_with
 from sql.binder.dispatch import bind
 from sql.binder.from_clause import bind_from, bind_table, scan_table
 from sql.binder.outputs import output_expression
+from sql.binder.policy_writes import with_policies
 from sql.binder.scope import Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, Recorder, Tracker, var_of
 from sql.binder.subscript_target import Slot, slot_of
@@ -100,10 +101,7 @@ def bind_insert(
     table = destination.table
     destination.require(state, "a")
     columns = insert_columns(node, destination)
-    state.insert_columns[table.id] = tuple(c.position for c in columns) if node.source else ()
     target = destination.target(state, writes_row=True)
-    target.written.update(state.insert_columns[table.id])
-    destination.note_columns(state, "a", target.written)
     alias = node.alias or destination.name
     row = destination.item(state, target.columns, alias, user_alias=bool(node.alias))
     scope.all_items = [row]  # Not visible in the source, but errors know of it.
@@ -111,6 +109,9 @@ def bind_insert(
         source, given = _insert_source(state, node, columns, scope, destination)
     else:
         source, given = _event_source(state, node, columns, scope, destination, event)
+    state.insert_columns[table.id] = (*state.insert_columns.get(table.id, ()), *given)
+    target.written.update(given)
+    destination.note_columns(state, "a", target.written)
     if state.recorder is not None:
         state.recorder.relations[id(node)] = destination.relation_id
         named = node.columns or tuple(destination.columns)[: len(given)]
@@ -125,7 +126,8 @@ def bind_insert(
     row.is_inserted, row.may_conflict = True, conflict is not None
     returning, outputs = _bind_returning(state, node.returning, scope, [row], destination, hidden)
     values = with_row_id(target, values, returning)
-    plan: LogicalPlan = InsertPlan(target, source, values, conflict, returning, outputs)
+    insert = InsertPlan(target, source, values, conflict, returning, outputs)
+    plan = with_policies(state, destination, insert, stop_at)
     if definitions:
         plan = WithPlan(definitions, plan)
     return BoundQuery(plan, outputs)
@@ -549,7 +551,8 @@ def bind_update(
     _require_read(state, destination, tracker, scope, [asked, *(e for _, e in assignments)])
     target.written.update(position for position, _ in assignments)
     destination.note_columns(state, "w", target.written)
-    result: LogicalPlan = UpdatePlan(target, scan, plan, assignments, condition, returning, outputs)
+    update = UpdatePlan(target, scan, plan, assignments, condition, returning, outputs)
+    result = with_policies(state, destination, update, stop_at)
     if definitions:
         result = WithPlan(definitions, result)
     return BoundQuery(result, outputs)
@@ -642,7 +645,8 @@ def bind_delete(
     returning, outputs = _bind_returning(
         state, node.returning, scope, list(scope.items), destination
     )
-    result: LogicalPlan = DeletePlan(target, scan, plan, condition, returning, outputs)
+    delete = DeletePlan(target, scan, plan, condition, returning, outputs)
+    result = with_policies(state, destination, delete, stop_at)
     if definitions:
         result = WithPlan(definitions, result)
     return BoundQuery(result, outputs)

@@ -234,6 +234,7 @@ def _unqualified_other(state: BindState, node: ColumnRef, scope: Scope) -> Bound
             if item.columns_visible and not item.lateral_only:
                 system = system_column(item, name, span)
                 if system is not None:
+                    state.note_system_column(item, name)
                     return system
         level = level.parent
     relation = find_item(scope, name, span)
@@ -253,6 +254,7 @@ def _qualified(state: BindState, parts: tuple[str, ...], span: Span, scope: Scop
             return version_column(state, level, item, name, span)
         system = system_column(item, name, span)
         if system is not None:
+            state.note_system_column(item, name)
             return system
         notation = _column_function(state, whole_row(state, level, item, span), name, span)
         if notation is not None:

@@ -45,11 +45,12 @@ from sql.binder.dispatch import bind
 from sql.binder.from_functions import bind_functions
 from sql.binder.locking import handed_on
 from sql.binder.operators import EQUALS, make_operator
+from sql.binder.policies import guarded_read
 from sql.binder.sampling import bind_sample
 from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over, renamed_by
 from sql.binder.state import BindState, BoundQuery, RecordShape, var_of
 from sql.catalog.catalog import BindableRelation, VirtualTable, relation_oid
-from sql.catalog.descriptor import Table, View
+from sql.catalog.descriptor import SYSTEM_COLUMN_NUMBERS, Table, View
 from sql.catalog.hierarchy import Hierarchy, has_members
 from sql.catalog.user_types import Composite
 from sql.errors import (
@@ -108,6 +109,7 @@ def bind_from_item(
         plan, item = bind_table(state, node, scope)
         if node.sample is not None:
             plan = bind_sample(state, node, plan, scope)
+        plan = guarded_read(state, plan, item, scope)
     elif isinstance(node, SubqueryRef):
         plan, item = _bind_subquery(state, node, scope)
     elif isinstance(node, FunctionRef):
@@ -246,6 +248,7 @@ def scan_table(
     state.relations[table_id] = None
     if privilege:
         state.require(table_id, privilege)
+        state.readers[columns[0].id] = state.view_owner
     scan: Scan = TableScan(table, tuple(columns), shown)
     if whole and has_members(table):
         scan = _with_members(state, scan)
@@ -271,6 +274,7 @@ def _with_members(state: BindState, scan: Scan) -> HierarchyScan:
     state.relations.update(dict.fromkeys(hierarchy.tables))
     more = (("tableoid", OID), ("ctid", ANY), ("*", ANY))
     columns = (*scan.columns, *(state.new_column(*each) for each in more))
+    state.origins[columns[-2].id] = scan.table.id, SYSTEM_COLUMN_NUMBERS["ctid"]
     return HierarchyScan(scan.table, columns, scan.alias, hierarchy)
 
 

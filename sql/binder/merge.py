@@ -19,7 +19,6 @@ from sql.binder.bound import (
     FilterPlan,
     InsertPlan,
     JoinPlan,
-    LogicalPlan,
     MergeClause,
     MergePlan,
     OneRow,
@@ -39,6 +38,7 @@ from sql.binder.dml import (
     spread_row,
 )
 from sql.binder.from_clause import bind_from, find_relation
+from sql.binder.policy_writes import with_policies
 from sql.binder.scope import Scope
 from sql.binder.state import BindState, BoundQuery
 from sql.binder.view_target import find_destination
@@ -126,7 +126,7 @@ def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuer
     target = _Target(destination, scan, table, source=sources)
     target.both = scope.items
     clauses = tuple(_bind_clause(state, clause, target, scope) for clause in node.clauses)
-    plan: LogicalPlan = MergePlan(table, scan, joined, condition, clauses)
+    plan = with_policies(state, destination, MergePlan(table, scan, joined, condition, clauses))
     if definitions:
         plan = WithPlan(definitions, plan)
     return BoundQuery(plan, ())
@@ -177,7 +177,7 @@ def _bind_insert(state: BindState, node: Insert, target: _Target, scope: Scope) 
         if state.recorder is not None:
             named = node.columns or tuple(destination.columns)[: len(row)]
             state.recorder.column_names[id(node)] = named
-        positions = {column.position for column in columns}
+        positions = set(given)
         target.table.written.update(positions)
         state.insert_columns[destination.table.id] = tuple({*written, *positions})
     values = insert_values(state, node, destination, given)

@@ -47,6 +47,7 @@ from sql.binder.rule_events import (
     WritePlan,
     bind_rule_condition,
     bind_unruled,
+    columns_asked,
     columns_used,
     event_of,
     with_values,
@@ -367,10 +368,10 @@ def _returned_row(plan: WritePlan) -> list[int]:
 def _note_columns(state: BindState, plan: WritePlan) -> None:
     """Note the columns that a statement needs privileges on: no plan may be left to tell."""
     condition = None if isinstance(plan, InsertPlan) else plan.condition
-    table_id, used = plan.target.table.id, columns_used(condition, *plan.returning)
+    table_id, used = plan.target.table.id, columns_asked(condition, *plan.returning)
     read = {position for position, column in enumerate(_returned_row(plan)) if column in used}
     if isinstance(plan, UpdatePlan):
-        used = columns_used(condition, *(value for _, value in plan.assignments))
+        used = columns_asked(condition, *(value for _, value in plan.assignments))
         own = plan.scan.columns[: len(plan.target.row_columns)]
         read.update(position for position, column in enumerate(own) if column.id in used)
     state.view_columns.setdefault((table_id, "r"), set()).update(read)

@@ -29,6 +29,7 @@ from sql.binder.dml import bind_delete, bind_insert, bind_update
 from sql.binder.scope import Item, Scope
 from sql.binder.state import BoundQuery, var_of
 from sql.binder.tree import transform, transform_children, walk
+from sql.catalog.policies import POLICY_ROW
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -91,6 +92,12 @@ def columns_used(*nodes: Any) -> set[int]:
     return {each.id for each in below if isinstance(each, ColumnVar)}
 
 
+def columns_asked(*nodes: Any) -> set[int]:
+    """Return those of them that the statement names, and not only a policy."""
+    below = (each for node in nodes if node is not None for each in walk(node))
+    return {c.id for c in below if isinstance(c, ColumnVar) and c.qualifier != POLICY_ROW}
+
+
 def _row_item(table: Table, alias: str, values: Sequence[BoundExpr | None]) -> Item:
     """Make OLD or NEW of values that are parallel to the table's columns; None is NULL."""
     columns = table.visible_columns
@@ -129,7 +136,7 @@ def event_of(plan: WritePlan, *, is_row_named: bool) -> BoundItems:
     if isinstance(plan, UpdatePlan):
         assigned = dict(plan.assignments)
         items.append(_new_item(plan.target, [assigned.get(p, v) for p, v in enumerate(old)]))
-    if is_row_named or not columns_used(plan.condition).isdisjoint(c.id for c in plan.scan.columns):
+    if is_row_named or columns_asked(plan.condition) & {c.id for c in plan.scan.columns}:
         return BoundItems(plan.input, items)
     return BoundItems(_without_target(plan.input), items)
 

@@ -15,6 +15,8 @@ from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, Pa
 from sql.binder.scope import Item, note_lateral, qualifier_of
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.collation_names import database_locale
+from sql.catalog.descriptor import SYSTEM_COLUMN_NUMBERS
+from sql.catalog.policies import POLICY_ROW
 from sql.errors import AmbiguousParameter, IndeterminateDatatype, InvalidObjectDefinition
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
@@ -119,9 +121,11 @@ class BindState:
         "forbidden_column",
         "forbidden_subquery",
         "insert_columns",
+        "is_definition",
         "is_stored",
         "late_error",
         "next_id",
+        "open_policies",
         "open_rules",
         "open_views",
         "operators",
@@ -129,6 +133,7 @@ class BindState:
         "parameters",
         "pending",
         "privileges",
+        "readers",
         "record_shapes",
         "recorder",
         "registry",
@@ -173,8 +178,14 @@ class BindState:
         self.view_privileges: dict[tuple[int, int, str], None] = {}
         self.view_columns: dict[tuple[int, str], set[int]] = {}
         self.view_owner = 0
+        self.readers: dict[int, int] = {}
+        """Who reads a table in FROM, by its first column's id: a view's owner, 0 the user."""
         self.open_rules: set[tuple[int, str]] = set()
         self.open_views: set[int] = set()
+        self.open_policies: frozenset[int] = frozenset()
+        """Tables whose policies are being bound."""
+        self.is_definition = False
+        """What is bound will be stored or described, and never run: no policy applies to it."""
         self.volatile = False
         self.collated = database_locale(catalog) != PLAIN
         self.insert_columns: dict[int, tuple[int, ...]] = {}
@@ -206,6 +217,9 @@ class BindState:
         self.relations |= inner.relations
         self.privileges |= inner.privileges
         self.view_privileges |= inner.view_privileges
+        for key, positions in inner.view_columns.items():
+            self.view_columns.setdefault(key, set()).update(positions)
+        self.readers |= inner.readers
         self.routines |= inner.routines
         self.volatile |= inner.volatile
         self.collated |= inner.collated
@@ -245,6 +259,12 @@ class BindState:
             self.view_privileges[self.view_owner, relation_id, letters] = None
         else:
             self.privileges[relation_id, letters] = None
+
+    def note_system_column(self, item: Item, name: str) -> None:
+        """Note that the statement reads a system column, which has privileges of its own."""
+        if item.relation_id >= FIRST_USER_ID and item.alias != POLICY_ROW:
+            read = self.view_columns.setdefault((item.relation_id, "r"), set())
+            read.add(SYSTEM_COLUMN_NUMBERS[name])
 
     def enter_view(self, view: View) -> None:
         """Note that a view's query is about to be bound; 42P17 when that goes on already."""

@@ -172,6 +172,7 @@ def finish_statement(
         view_privileges=tuple(state.view_privileges),
         insert_columns=tuple(state.insert_columns.items()),
         view_columns=tuple(state.view_columns.items()),
+        readers=tuple(state.readers.items()),
         row_keys=state.row_keys,
         routines=tuple(state.routines),
         runs_routines=runs_routines,

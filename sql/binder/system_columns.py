@@ -70,6 +70,7 @@ def version_column(state: BindState, level: Scope, item: Item, name: str, span: 
     """Bind such a column; 0A000 where its row is not one of a table."""
     if item.is_event or level.clause == "trigger when":
         raise FeatureNotSupported(f'system column "{name}" is not supported here', span=span)
+    state.note_system_column(item, name)
     if item.scan is not None:
         function = _READ[name]
         if name == "xmax" and level.clause == "returning" and item is level.items[0]:

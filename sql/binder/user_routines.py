@@ -171,6 +171,7 @@ def _function(routine: Routine, schema: str, call: RoutineCall) -> Function:
         call=call,
         cost=routine.cost,
         rows=routine.rows,
+        is_leakproof=routine.leakproof,
     )
     if routine.library:
         code, needs_context, needs_types = load_module(routine.library).find(routine.source)

@@ -73,7 +73,7 @@ def qualify_view_query(
     """
     _refuse(query)
     state = new_state(catalog, registry, ())
-    state.fixed_parameters = True
+    state.fixed_parameters = state.is_definition = True
     recorder = state.recorder = Recorder()
     bound = state.bind_query(state, query, None)
     columns = bound.columns
@@ -93,6 +93,7 @@ def output_collations(
     Nothing for a query over views that select from each other: it cannot run either.
     """
     state = new_state(catalog, registry, ())
+    state.is_definition = True
     try:
         bound = state.bind_query(state, query, None)
     except InvalidObjectDefinition:

@@ -113,6 +113,8 @@ class Destination:
     defaults: dict[int, Expression] = field(default_factory=dict)
     only: bool = False
     """Whether the rows of the table's partitions or heirs are left alone."""
+    is_read: bool = False
+    """Whether the statement reads any column of what it writes."""
     scan: Scan | None = None
     """Of an UPDATE or DELETE, once it is bound: views may show its system columns."""
 
@@ -140,6 +142,7 @@ class Destination:
 
     def require(self, state: BindState, letters: str) -> None:
         """Note a privilege: the user's on what is named, each view's owner's on what it reads."""
+        self.is_read |= letters == "r"
         owner = state.view_owner
         for layer in self.layers:
             state.require(layer.view.id, letters)

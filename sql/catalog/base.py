@@ -25,7 +25,7 @@ WHOLE: Final = -1
 """In place of a column's position: the relation as such."""
 
 PartKind = Literal[
-    "object", "column", "default", "constraint", "index", "trigger", "rule", "statistics"
+    "object", "column", "default", "constraint", "index", "trigger", "rule", "statistics", "policy"
 ]
 
 

@@ -60,6 +60,8 @@ class Catalog(Protocol):
     user_id: int
     is_replica: bool
     """Whether session_replication_role is replica: it decides which triggers and rules apply."""
+    applies_policies: bool
+    """Whether row_security is on; else what a policy would affect is refused."""
 
     @property
     def explicit_path(self) -> tuple[int, ...]:

@@ -38,6 +38,7 @@ from sql.catalog.extensions import Extension
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.operator_classes import ChosenClass
 from sql.catalog.partitions import PartitionEntry
+from sql.catalog.policies import Policy  # noqa: TC001 (decoded)
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
 from sql.catalog.schedules import CronSchedule
 from sql.catalog.text_search import (
@@ -78,6 +79,16 @@ PRIMARY_INDEX_ID: Final = 1
 """Index id of a table's clustered rows; secondary indexes count from 2."""
 PRIMARY_KEY_PLACE: Final = -2
 """In place of a column's position: a view depends on the table's primary key."""
+
+
+SYSTEM_COLUMN_NUMBERS: Final = {
+    "ctid": -1,
+    "xmin": -2,
+    "cmin": -3,
+    "xmax": -4,
+    "cmax": -5,
+    "tableoid": -6,
+}
 
 
 class DefaultAcl(msgspec.Struct, frozen=True, array_like=True):
@@ -458,6 +469,12 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     replica_index: int = 0
     clustered_index: int = 0
     """The OID of the index of CLUSTER ON."""
+    has_row_security: bool = False
+    forces_row_security: bool = False
+    """Whether its policies bind its owner too."""
+    policies: tuple[Policy, ...] = ()
+    system_acls: tuple[tuple[int, tuple[AclItem, ...]], ...] = ()
+    """Privileges on system columns, by their numbers."""
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""
@@ -517,6 +534,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
         for each in self.statistics_objects:
             trees = (key.expression for key in each.keys)
             yield from tree_needs(*trees, kind="statistics", part=each.id)
+        for policy in sorted(self.policies, key=lambda each: each.id):
+            yield from policy.needs()
         yield from _needs_of_programs(self)
 
 

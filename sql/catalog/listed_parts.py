@@ -8,6 +8,7 @@ from sql.catalog.descriptor import Table, View
 from sql.catalog.system_oids import (
     PG_CLASS,
     PG_CONSTRAINT,
+    PG_POLICY,
     PG_REWRITE,
     PG_STATISTIC_EXT,
     PG_TRIGGER,
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class ListedPart(NamedTuple):
-    """An index, constraint, trigger, rule or statistics object; ``class_id`` is its catalog."""
+    """An index, constraint, trigger, rule, policy or statistics object, with its catalog."""
 
     class_id: int
     oid: int
@@ -57,6 +58,8 @@ def _table_parts(table: Table) -> Iterator[ListedPart]:
             yield ListedPart(
                 PG_CONSTRAINT, index.constraint_id, index.name, index.constraint_comment
             )
+    for policy in table.policies:
+        yield ListedPart(PG_POLICY, policy.id, policy.name, policy.comment)
     for each in table.statistics_objects:
         yield ListedPart(PG_STATISTIC_EXT, each.id, each.name, each.comment)
     for key in table.foreign_keys:

@@ -69,6 +69,7 @@ def _part_ids(owner: Descriptor) -> Iterator[int]:
     """Yield the OIDs of what is stored inside a descriptor, indexes and labels aside."""
     if isinstance(owner, Table):
         yield from _table_part_ids(owner)
+        yield from (policy.id for policy in owner.policies)
     if isinstance(owner, Table | View):
         for trigger in owner.triggers:
             yield from filter(None, (trigger.id, trigger.constraint_id))

@@ -8,6 +8,7 @@ from typing import Final
 from sql.catalog.descriptor import Descriptor
 from sql.catalog.routines import PYTHON_LANGUAGE
 
+PG_DEFAULT_ACL: Final = 826
 PG_TYPE: Final = 1247
 PG_PROC: Final = 1255
 PG_CLASS: Final = 1259
@@ -27,6 +28,7 @@ PG_REWRITE: Final = 2618
 PG_TRIGGER: Final = 2620
 PG_OPFAMILY: Final = 2753
 PG_EXTENSION: Final = 3079
+PG_POLICY: Final = 3256
 PG_STATISTIC_EXT: Final = 3381
 PG_COLLATION: Final = 3456
 PG_EVENT_TRIGGER: Final = 3466

@@ -61,6 +61,9 @@ class ModifyNode(PlanNode):
         self.alias = ""
         self.operations: dict[str, frozenset[int]] = {}
         self.view_check: LoopCode | None = None
+        self.policy_check: LoopCode | None = None
+        self.conflict_policy_check: LoopCode | None = None
+        """Row security for new rows, and for those that ON CONFLICT DO UPDATE makes."""
         self.returning = returning
 
     def set_operations(self, operations: dict[str, frozenset[int]]) -> None:
@@ -81,6 +84,8 @@ class ModifyNode(PlanNode):
     ) -> None:
         """Ask of new rows what another node does, whose table may lay them out otherwise."""
         self.view_check = adapt(named.view_check)
+        self.policy_check = adapt(named.policy_check)
+        self.conflict_policy_check = adapt(named.conflict_policy_check)
 
     def begin(self, context: ExecutionContext) -> ChangeNotes | None:
         """Begin an execution; None if nobody cares what it writes."""
@@ -124,7 +129,7 @@ class ModifyNode(PlanNode):
         The standard tests these last: a row that only they refuse is returned with the fault, so
         that it is written, and meets the unique indexes, before the fault is raised.
         """
-        done, fault = await self.target.verified(rows, context)
+        done, fault = await self.target.permitted(self.policy_check, rows, context)
         if self.view_check is not None:
             inside, outside = await until_fault(self.view_check, done, context)
             if outside is not None:
@@ -233,7 +238,7 @@ class InsertNode(ModifyNode):
     ) -> list[Row]:
         if conflict.tests:
             conflict = replace(conflict, arbiters=await conflict.chosen(context), tests={})
-        rows, fault = await self.target.verified(rows, context)
+        rows, fault = await self.target.permitted(self.policy_check, rows, context)
         done = []
         for row in rows:
             result = await self._insert_one(row, conflict, context, changes)
@@ -299,7 +304,10 @@ class InsertNode(ModifyNode):
                 detail="The result tuple would appear in a different partition than the original "
                 "tuple.",
             )
-        new = await run_code(target.verify, new, context)
+        verified, fault = await target.permitted(self.conflict_policy_check, (new,), context)
+        if fault is not None:
+            raise fault
+        new = verified[0]
         await target.update([existing], [new], context)
         if self.view_check is not None:
             await run_code(self.view_check, new, context)

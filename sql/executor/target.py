@@ -75,6 +75,8 @@ class TargetCode:
     """Of a partition: whether a row is within its bounds."""
     move: Callable[[list[Row], list[Row], ExecutionContext], Awaitable[None]] | None = None
     """Takes rows to other partitions for a referential action, where that may do so."""
+    complete: Callable[[], LoopCode] | None = None
+    """Returns what only fills a row's generated columns, if it has any."""
 
     @property
     def table(self) -> Table:
@@ -90,6 +92,19 @@ class TargetCode:
         a duplicate key of an earlier row is reported rather than a NULL of a later one.
         """
         return await until_fault(self.verify, rows, context)
+
+    async def permitted(
+        self, policy: LoopCode | None, rows: Sequence[Row], context: ExecutionContext
+    ) -> tuple[list[Row], SqlError | None]:
+        """Verify rows likewise, each after row security has passed it."""
+        if policy is None:
+            return await self.verified(rows, context)
+        fault = None
+        if self.complete is not None:
+            rows, fault = await until_fault(self.complete(), rows, context)
+        passed, refusal = await until_fault(policy, rows, context)
+        done, violation = await self.verified(rows[: len(passed)], context)
+        return done, violation or refusal or fault
 
     async def insert(self, rows: Sequence[Row], context: ExecutionContext) -> None:
         """Store verified rows; 23505, 23P01."""

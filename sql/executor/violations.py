@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
+from sql.catalog.row_security import is_restricted
 from sql.errors import (
     CheckViolation,
     NotNullViolation,
@@ -37,6 +38,8 @@ def failing_row(
     Who may not read the whole table sees the columns that it may read or has given a value
     (``written``), with their names, and "" if there are none.
     """
+    if context is not None and is_restricted(context.catalog, table):
+        return ""
     readable = None if context is None else readable_columns(context.catalog, table)
     if readable is None:
         return f"Failing row contains ({_texts(table.visible_columns, row, context)})."
@@ -180,4 +183,4 @@ def hide_key(catalog: Catalog, error: UniqueViolation) -> None:
     table_id, positions = error.key
     table = catalog.snapshot.table(table_id)
     if table is not None and not may_read_key(catalog, table, positions):
-        error.detail = ""
+        error.detail = error.detail_without_key

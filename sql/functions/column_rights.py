@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.catalog.row_security import is_restricted
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
@@ -15,7 +17,12 @@ if TYPE_CHECKING:
 
 
 def readable_columns(catalog: Catalog, table: Table) -> frozenset[int] | None:
-    """Return the positions of the columns that the user may read, None for all of them."""
+    """Return the positions of the columns that the user may read, None for all of them.
+
+    Under row security there are none: the values may be those of hidden rows.
+    """
+    if is_restricted(catalog, table):
+        return frozenset()
     if "r" in catalog.privileges_of(catalog.user_id, table):
         return None
     roles = catalog.roles_of(catalog.user_id) | {0}

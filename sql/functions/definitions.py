@@ -25,6 +25,7 @@ from sql.functions.context import ExecutionContext
 from sql.functions.hash_classes import class_name
 from sql.functions.implementation import implements
 from sql.functions.partition_texts import referenced_bound
+from sql.functions.policy_definitions import POLICY_TREE, policy_tree_text
 from sql.functions.reg import RegResolver
 from sql.functions.stored_text import check_text, shown, statement_text, tree_text
 from sql.parser import parse_statements
@@ -251,8 +252,10 @@ def _expression_text(
     expression: str,
     _relation: int,
     pretty: bool = False,  # noqa: FBT001, FBT002
-) -> str:
+) -> str | None:
     """Name the objects in what the system tables hold: SQL text with their OIDs."""
+    if expression.startswith(POLICY_TREE):
+        return policy_tree_text(context, expression, pretty=pretty)
     if (bound := referenced_bound(context, expression)) is not None:
         return bound
     if pretty or "CASE " in expression or quotes_all():

@@ -216,7 +216,7 @@ def _part(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
         shown = quote_identifier(name) if owner.schema_id in catalog.search_path_ids() else identity
         return ObjectIdentity(kind, schema, name, identity, f"{kind} {shown}", (schema, name))
     found = _on_relation(catalog, kind, name, owner.id)
-    return found if kind == "rule" else found._replace(type="table constraint", schema=schema)
+    return found if kind != "constraint" else found._replace(type="table constraint", schema=schema)
 
 
 def _unqualified(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
@@ -254,6 +254,7 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
     },
     oids.PG_TRIGGER: ("trigger", _trigger),
     oids.PG_REWRITE: ("rule", _rule),
+    oids.PG_POLICY: ("policy", partial(_part, oids.PG_POLICY)),
     oids.PG_CONSTRAINT: ("constraint", partial(_part, oids.PG_CONSTRAINT)),
     oids.PG_STATISTIC_EXT: ("statistics object", partial(_part, oids.PG_STATISTIC_EXT)),
     **{

@@ -9,13 +9,13 @@ from typing import Any, Final
 from sql.catalog.base import TypeDescriptor
 from sql.catalog.catalog import BindableRelation, VirtualTable
 from sql.catalog.descriptor import (
-    Column,
+    SYSTEM_COLUMN_NUMBERS,
+    AclItem,
     Descriptor,
     Schema,
     Sequence,
     Table,
     View,
-    ViewColumn,
 )
 from sql.catalog.routines import ProceduralLanguage
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
@@ -120,11 +120,14 @@ def _column_privilege(
 ) -> bool | None:
     on_table = _relation_privilege(context, role_id, target, privilege, "column")
     relation = _relation(context, target)
-    if on_table is None or not isinstance(relation, Table | View):
+    if on_table is None or not isinstance(relation, Table | View | VirtualTable):
         return on_table
-    found = _column(relation, column)
+    found = _column_acl(relation, column)
     if found is None:
-        if isinstance(column, int):
+        is_dropped = isinstance(relation, Table) and any(
+            each.dropped and each.name == column for each in relation.columns
+        )
+        if isinstance(column, int) or is_dropped:
             return None
         raise UndefinedColumn(f'column "{column}" of relation "{relation.name}" does not exist')
     if on_table:
@@ -133,17 +136,24 @@ def _column_privilege(
     return any(
         (item.grantee == 0 or item.grantee in roles)
         and letter in (item.grantable if grant else item.privileges)
-        for item in found.acl or ()
+        for item in found
         for letter, grant in _parse_privileges(privilege, "column")
     )
 
 
-def _column(relation: Table | View, wanted: Any) -> Column | ViewColumn | None:
-    """Find a column by its name or number."""
+def _column_acl(relation: Table | View | VirtualTable, wanted: Any) -> tuple[AclItem, ...] | None:
+    """Return the list of a column by its name or number, None if there is no such column."""
+    columns: list[tuple[str, int, tuple[AclItem, ...] | None]]
+    system = SYSTEM_COLUMN_NUMBERS.items()
     if isinstance(relation, Table):
-        return next((c for c in relation.visible_columns if wanted in (c.name, c.number)), None)
-    numbered = enumerate(relation.columns, 1)
-    return next((c for number, c in numbered if wanted in (c.name, number)), None)
+        columns = [(c.name, c.number, c.acl) for c in relation.visible_columns]
+        columns += ((name, n, dict(relation.system_acls).get(n)) for name, n in system)
+    elif isinstance(relation, View):
+        columns = [(c.name, n, c.acl) for n, c in enumerate(relation.columns, 1)]
+    else:
+        columns = [(name, n, None) for n, (name, _) in enumerate(relation.columns, 1)]
+        columns += ((name, n, None) for name, n in system if not relation.is_view)
+    return next((items or () for name, n, items in columns if wanted in (name, n)), None)
 
 
 def _any_column_privilege(

@@ -56,7 +56,7 @@ from sql.types.enums import invalid_label
 from sql.types.record import Fields
 from sql.types.scalar_text import oid_in
 
-_PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".]+))\s*(\.|$)')
+_PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".][^\s.]*))\s*(\.|$)')
 _TEXT_SEARCH: Final[dict[SqlType, type[TextSearchObject]]] = {
     REGCONFIG: TextSearchConfiguration,
     REGDICTIONARY: TextSearchDictionary,

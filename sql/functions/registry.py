@@ -56,6 +56,8 @@ class Function:
     cost: float = 0.0
     rows: float = 0.0
     """COST and ROWS of a user's routine."""
+    is_leakproof: bool = False
+    """A superuser has declared that it shows nothing of its arguments but its result."""
 
     @property
     def short_name(self) -> str:

@@ -44,7 +44,6 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("large", "object"),
     ("operator", "class"),
     ("operator", "family"),
-    ("policy",),
     ("publication",),
     ("server",),
     ("subscription",),
@@ -69,6 +68,7 @@ _COMMENT_FORMS: Final[dict[str, tuple[ObjectKind, str]]] = {
     "cast": ("cast", "cast"),
     "trigger": ("trigger", "on relation"),
     "rule": ("rule", "on relation"),
+    "policy": ("policy", "on relation"),
     "type": ("type", "types"),
     "domain": ("domain", "types"),
 }

@@ -17,6 +17,7 @@ from sql.parser import (
     definitions,
     enums,
     extensions,
+    policies,
     routines,
     schedules,
     text_search,
@@ -48,6 +49,7 @@ class Parser(
     routines.RoutineParser,
     text_search.TextSearchDdlParser,
     triggers.TriggerParser,
+    policies.PolicyParser,
 ):
     """Every statement."""
 
@@ -201,6 +203,7 @@ _PRODUCTIONS: Final[Productions] = {
     **extensions.PRODUCTIONS,
     **definitions.PRODUCTIONS,
     **triggers.PRODUCTIONS,
+    **policies.PRODUCTIONS,
     **text_search.PRODUCTIONS,
     **collations.PRODUCTIONS,
 }

@@ -82,10 +82,16 @@ def equality_sides(condition: Any, left: set[int], right: set[int]) -> JoinKey |
     return None
 
 
+def behind_guard(plan: Any) -> Any:
+    """Return the scan below policies; they are its node's filter, which looked-up rows pass too."""
+    return plan.input if type(plan) is b.GuardedPlan else plan
+
+
 def may_look_up(scan: Any, node: PlanNode) -> bool:
     """Tell whether a planned input is all of a table, whose rows may as well be found by key."""
-    if not isinstance(scan, b.TableScan):
+    if not isinstance(behind_guard(scan), b.TableScan):
         return False
+    scan = behind_guard(scan)
     if type(node) is IndexScanNode:
         # Read for being narrower than the table. A partial index may lack rows for its conditions.
         if all(node.index_id != index.index_id for index in usable_indexes(scan.table)):
@@ -118,6 +124,7 @@ def find_lookup(
     scan: b.TableScan, keys: Sequence[JoinKey], origins: est.ColumnOrigins
 ) -> Lookup | None:
     """Return the index of which the keys fix most columns; the clustering key if it is as good."""
+    scan = behind_guard(scan)
     by_column = {
         k.right.id: k for k in keys if isinstance(k.right, b.ColumnVar) and not k.null_safe
     }

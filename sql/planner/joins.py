@@ -26,6 +26,7 @@ from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
 from sql.planner.hierarchy_joins import plan_looked_up
 from sql.planner.join_keys import (
+    behind_guard,
     equality_sides,
     find_lookup,
     find_virtual_lookup,
@@ -648,7 +649,7 @@ def _try_index_join(
     residual = _both(conditions)
     shape = JoinShape(kind, (), left.layout, right.layout, residual, tuple(output), paired=True)
     probe = probe_function(shape, planner.plan_subquery)
-    access = table_access(planner.catalog, logical.table)
+    access = table_access(planner.catalog, behind_guard(logical).table)
     index_id = PRIMARY_INDEX_ID if index is None else index.index_id
     node = IndexJoinNode(
         output,

@@ -11,6 +11,7 @@ from sql.executor.modify import InsertNode, ModifyNode
 from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.triggers import NO_COLUMNS
 from sql.planner.codegen import condition_function, positions, row_function
+from sql.planner.guards import policy_function
 from sql.planner.modify import TargetCodes, change_node, hierarchy_node, runs_programs, scanned_ids
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.walk import used_columns
@@ -105,6 +106,7 @@ def _action(
     insert = InsertNode((), child, target, None, None)
     if members is not None:
         insert = RoutedInsertNode((), child, target, None, None, members=members)
+    insert.policy_check = policy_function(planner, change.target, change.target.insert_policy)
     return MergeAction(
         clause.is_matched,
         condition,

@@ -9,7 +9,7 @@ which the binder binds when a cascade first gets there.
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
@@ -47,6 +47,7 @@ from sql.planner.codegen import (
 )
 from sql.planner.column_use import note_handed_on
 from sql.planner.exclusion import plan_exclusions
+from sql.planner.guards import policy_function
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.routing import Routers
 from sql.planner.tables import bind_defaults, bind_target, target_access
@@ -131,6 +132,7 @@ class TargetCodes:
             triggers,
             exclusions=plan_exclusions(access, catalog),
             fits=fits,
+            complete=cache(partial(_complete_function, target)) if target.generated else None,
         )
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
@@ -146,7 +148,12 @@ def _has_routines(table: Table, catalog: Catalog) -> bool:
 
 
 def verify_function(
-    target: b.TargetTable, faults: RowFaults, router: Router | None, *, is_update: bool
+    target: b.TargetTable,
+    faults: RowFaults,
+    router: Router | None,
+    *,
+    is_update: bool,
+    policy: b.BoundExpr | None = None,
 ) -> Compiled:
     """Compile ``verify(r, context) -> row`` of a table; ``router`` knows a partition's bounds.
 
@@ -155,6 +162,8 @@ def verify_function(
     writer = Writer(None, columns=positions([c.id for c in target.row_columns]))
     _write_generated(writer, target)
     _write_bounds(writer, router if is_update else None)
+    if policy is not None:
+        writer.guard(policy, "raise AssertionError")  # It has raised already.
     _write_constraints(writer, target, faults)
     _write_bounds(writer, None if is_update else router)
     writer.line("return r")
@@ -177,6 +186,13 @@ def verify_rows_function(
             writer.line("out.append(r)")
     writer.line("return out")
     return seal(writer, "verify(rows, context)")
+
+
+def _complete_function(target: b.TargetTable) -> LoopCode:
+    writer = Writer(None, columns=positions([c.id for c in target.row_columns]))
+    _write_generated(writer, target)
+    writer.line("return r")
+    return code(seal(writer, "complete(r, context)"))
 
 
 def _write_generated(writer: Writer, target: b.TargetTable) -> None:
@@ -269,6 +285,8 @@ def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> ModifyN
     if conflict is not None and conflict.assign is not None:
         operations["UPDATE"] = conflict.changed
     node.set_operations(operations)
+    node.policy_check = policy_function(planner, plan.target, plan.target.insert_policy)
+    node.conflict_policy_check = policy_function(planner, plan.target, plan.target.update_policy)
     node.view_check = view_check_function(planner, plan.target)
     _costs(planner, node, child)
     if plan.conflict is not None:
@@ -417,6 +435,7 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
     if isinstance(node, UpdateNode):
         items = new_row(plan.target, plan.scan.columns, assignments)
         node.set_assignments(code(row_function(items, columns, planner.plan_subquery)), changed)
+        node.policy_check = policy_function(planner, plan.target, plan.target.update_policy)
         node.keys = None if made is None else (keys, code(made))
         node.view_check = view_check_function(planner, plan.target)
     _costs(planner, node, child)

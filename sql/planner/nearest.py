@@ -100,6 +100,9 @@ def _descents(plan: Any, above: Descent) -> list[Descent]:
         case b.FilterPlan():
             more = (*here.conditions, *conjuncts(plan.condition))
             return _descents(plan.input, here._replace(conditions=more))
+        case b.GuardedPlan():
+            more = (*here.conditions, *(c for each in plan.conditions for c in conjuncts(each)))
+            return _descents(plan.input, here._replace(conditions=more))
         case b.ProjectPlan():
             made = {c.id: e for c, e in zip(plan.columns, plan.expressions, strict=True)}
             distance, conditions = substitute((here.distance, here.conditions), made)

@@ -158,6 +158,7 @@ class Planner:
         """Nodes that read a table with inverted indexes, with ``applied_to`` as it was then."""
         self.hierarchies: dict[int, tuple[HierarchyFacts, PlanNode, tuple[Any, ...]]] = {}
         """By logical scan: the same of hierarchies, with their nodes."""
+        self._guarded: set[int] = set()
         self.keep: list[Any] = []
         self.calls = CallRules()
         self._last_column = _OWN_COLUMNS
@@ -282,8 +283,10 @@ class Planner:
         rows = node.rows * est.combined(conditions, self.origins)
         cost = node.rows * est.CPU_OPERATOR * len(conditions)
         stage = self.stages.get(id(node))
-        if not isinstance(node, StagedNode) or (
-            stage is not None and stage.expressions is not None
+        if (
+            not isinstance(node, StagedNode)
+            or (stage is not None and stage.expressions is not None)
+            or id(node) in self._guarded
         ):
             node = self._stage_node(node)
             stage = None
@@ -372,6 +375,12 @@ class Planner:
         """
         self.nodes.append(node)
         return node
+
+    def guard(self, node: PlanNode) -> PlanNode:
+        """Return a node whose rows policies have passed: no further condition may join its own."""
+        self._guarded.add(id(node))
+        self.searchable.pop(id(node), None)
+        return self.sealed(node)
 
     def _stage_node(self, node: PlanNode) -> StageNode:
         result = StageNode(node.layout, node)

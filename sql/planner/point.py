@@ -70,7 +70,9 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
     if not isinstance(plan, b.ProjectPlan) and _needs_operators(plan, catalog):
         return None
     if isinstance(plan, b.InsertPlan):
-        return None if _awaits(plan.returning) else _insert(plan, catalog)
+        return (
+            None if _awaits((plan.returning, plan.target.insert_policy)) else _insert(plan, catalog)
+        )
     if _awaits(plan):
         return None
     if type(plan) in {b.UpdatePlan, b.DeletePlan}:
@@ -136,6 +138,10 @@ def filtered(plan: Any) -> tuple[Any, list[Any]]:
     conditions: list[Any] = []
     while isinstance(plan, b.FilterPlan):
         conditions += conjuncts(plan.condition)
+        plan = plan.input
+    if isinstance(plan, b.GuardedPlan):
+        # They are tested in this order, each only where those before are true.
+        conditions[:0] = (part for each in plan.conditions for part in conjuncts(each))
         plan = plan.input
     return plan, conditions
 
@@ -274,7 +280,10 @@ def _row_maker(
     faults = row_faults(target, catalog)
     router = Routers(catalog).of(target.table, faults) if target.table.is_partition else None
     is_routed = target.shown is not None
-    verify = verify_function(target, faults, None if is_routed else router, is_update=bool(layout))
+    policy = target.update_policy if layout else target.insert_policy
+    verify = verify_function(
+        target, faults, None if is_routed else router, is_update=bool(layout), policy=policy
+    )
     writer = Writer(None, columns=positions(layout, "row"))
     display = writer.emit_tuple(expressions)
     triggers = plan_triggers(target.table, catalog, None if router is None else router.fits)
@@ -285,6 +294,7 @@ def _row_maker(
         display = f"{writer.constant(partial(_within, router.fits))}({display})"
     trivial = (
         (router is None or is_routed)
+        and policy is None
         and not target.generated
         and not target.checks
         and not any(c.not_null and not c.dropped and not c.hidden for c in target.table.columns)

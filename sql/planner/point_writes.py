@@ -85,6 +85,11 @@ def _of_partition(plan: _Write, partition: Table, catalog: Catalog) -> _Write:
     for position, own in places.items():
         column = target.row_columns[own]
         row[named.row_columns[position].id] = b.ColumnVar(column.id, column.type, column.typmod)
+    target = replace(
+        target,
+        insert_policy=substitute(named.insert_policy, row),
+        update_policy=substitute(named.update_policy, row),
+    )
     if isinstance(plan, b.InsertPlan):
         values: list[b.BoundExpr | None] = [None] * len(partition.columns)
         for position, own in places.items():

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.binder import bound as b
+from sql.planner.guards import plan_guarded
 from sql.planner.merge import plan_merge
 from sql.planner.modify import plan_modify
 from sql.planner.partitionwise import (
@@ -44,6 +45,7 @@ HANDLERS: Final[dict[type, Handler]] = {
     b.FunctionScan: plan_function_scan,
     b.ProjectSet: plan_project_set,
     b.FilterPlan: plan_filter,
+    b.GuardedPlan: plan_guarded,
     b.ProjectPlan: plan_project,
     b.JoinPlan: plan_join_by_parts,
     b.AggregatePlan: plan_aggregate_by_parts,

@@ -23,6 +23,7 @@ from sql.planner.codegen import (
     condition_function,
     positions,
 )
+from sql.planner.guards import guards_of
 from sql.planner.lookup import finish_scan
 from sql.planner.plan import (
     NOTHING,
@@ -218,7 +219,7 @@ def plan_lock(
     for lock in plan.locks:
         self.locked.update(dict.fromkeys([c.id for c in lock.scan.columns], lock.strength))
     # Those from above, too: of a sub-query they are tested below, on rows that may change.
-    checks = _recheck_conditions(plan) + conditions
+    checks = guards_of(plan.input, columns) + _recheck_conditions(plan) + conditions
     wanted = needed | columns | used_columns(tuple(checks))
     produced = {c.id for c in plan.columns}
     child = self.plan(plan.input, conditions, wanted & produced | needed, want)

@@ -29,6 +29,7 @@ from nodedb.catalog.ddl.options import DISTRIBUTE_BY, WRITER_NODE, check_options
 from nodedb.catalog.ddl.parents import set_parent
 from nodedb.catalog.ddl.partition_keys import refuse_altering_derived, spread_keys
 from nodedb.catalog.ddl.places import without_position
+from nodedb.catalog.ddl.policies import with_row_security
 from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row
 from nodedb.catalog.ddl.triggers import set_firing, set_firing_below
 from nodedb.catalog.ddl.view import alter_view
@@ -329,8 +330,7 @@ class _Alteration:
             case SetParent():
                 await set_parent(editor, action)
             case RowSecurity():
-                if "disable" not in action.kind.lower():
-                    raise FeatureNotSupported("row-level security is not supported")
+                self.editor.table = with_row_security(self.editor.table, action)
             case _:
                 assert_never(action)
 

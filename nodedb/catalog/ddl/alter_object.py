@@ -161,8 +161,9 @@ async def _alter_part(env: DdlEnvironment, statement: Rename | Comment) -> None:
             await _rename_below(env, relation, name, new)
         rivals = others if kind == "trigger" else (old, *others)
         if any(part.name == new.name for part in rivals) or is_view_rule(relation, kind, new.name):
+            noun = "table" if kind == "policy" else "relation"
             raise DuplicateObject(
-                f'{kind} "{new.name}" for relation "{relation.name}" already exists'
+                f'{kind} "{new.name}" for {noun} "{relation.name}" already exists'
             )
     parts = tuple(sorted((*others, new), key=lambda part: part.name))
-    env.overlay.put(replace(relation, **{f"{kind}s": parts}))
+    env.overlay.put(replace(relation, **{"policies" if kind == "policy" else f"{kind}s": parts}))

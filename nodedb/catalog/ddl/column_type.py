@@ -272,6 +272,8 @@ def refuse_readers(env: DdlEnvironment, owner: Descriptor, position: int, name: 
             reader = describe_address(env, ObjectAddress(need.kind, user.id, need.part))
             if need.kind == "trigger":
                 how = "in a trigger definition"
+            elif need.kind == "policy":
+                how = "in a policy definition"
             elif need.kind == "rule":
                 how = "by a view or rule"
             elif isinstance(user, Routine):

@@ -94,7 +94,7 @@ def dependents(snapshot: CatalogSnapshot, address: ObjectAddress) -> list[Depend
                 )
                 for below, copy in (copies_of(snapshot, table, address.part) if table else ())
             ]
-        case "default" | "rule" | "statistics":
+        case "default" | "rule" | "statistics" | "policy":
             return []
 
 
@@ -282,7 +282,7 @@ def describe_address(
         name = found.attributes[address.part].name
         return f"column {name} of composite {describe(env, found)}"
     assert isinstance(found, Table | View), address
-    if address.kind in ("trigger", "rule"):
+    if address.kind in ("trigger", "rule", "policy"):
         name = next(p.name for p in programs_of(found, address.kind) if p.id == address.part)
         return f"{address.kind} {name} on {describe(env, found)}"
     if isinstance(found, View):

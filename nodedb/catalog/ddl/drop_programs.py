@@ -5,7 +5,7 @@ Source: PostgreSQL docs, the DROP statements.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.drop_foreign import missing_context
@@ -41,10 +41,11 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import Drop
     from sql.ast.query import QualifiedName
+    from sql.catalog.base import PartKind
     from sql.catalog.catalog import BindableRelation
     from sql.types.base import SqlType
 
-DROPPED_KINDS: Final = OBJECT_KINDS - {"language"} | PART_KINDS | {"policy"}
+DROPPED_KINDS: Final = OBJECT_KINDS - {"language"} | PART_KINDS
 
 
 def find_dropped(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
@@ -94,7 +95,7 @@ def _part(env: DdlEnvironment, kind: str, name: str, holder: BindableRelation) -
         assert parent is not None, relation.name
         shown = f"trigger {name} on"
         raise required_by(f"{shown} {describe(env, relation)}", f"{shown} {describe(env, parent)}")
-    return ObjectAddress("rule" if kind == "rule" else "trigger", relation.id, part.id)
+    return ObjectAddress(cast("PartKind", kind), relation.id, part.id)
 
 
 def _require_independent(env: DdlEnvironment, sql_type: SqlType) -> None:

@@ -41,6 +41,7 @@ _PART_CATALOGS: Final = {
     "INDEX": oids.PG_CLASS,
     "TRIGGER": oids.PG_TRIGGER,
     "RULE": oids.PG_REWRITE,
+    "POLICY": oids.PG_POLICY,
     "STATISTICS": oids.PG_STATISTIC_EXT,
     "CONSTRAINT": oids.PG_CONSTRAINT,
 }
@@ -183,7 +184,7 @@ def _changed_part(
         known = set(listed_parts(old))
         replaced = {
             p.id
-            for kind in ("trigger", "rule")
+            for kind in ("trigger", "rule", "policy")
             for p in programs_of(after, kind)
             if all(p is not other for other in programs_of(old, kind))
         }

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "GRANT", "REVOKE", "ALTER DEFAULT PRIVILEGES", "Privile
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -27,6 +27,7 @@ from sql.ast.drops import DropDetail
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import (
+    SYSTEM_COLUMN_NUMBERS,
     AclItem,
     AnyDescriptor,
     DefaultAcl,
@@ -245,16 +246,17 @@ def _apply_column(
     grantees: list[int],
 ) -> Table | View:
     places = acl.places_of(table)
-    columns: list[Any] = list(acl.columns_of(table))
-    position = next((place for place in places if columns[place].name == name), None)
+    columns = acl.columns_of(table)
+    system = SYSTEM_COLUMN_NUMBERS.get(name) if isinstance(table, Table) else None
+    position = next((place for place in places if columns[place].name == name), system)
     if position is None:
         raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist')
     shown = f'column "{name}" of relation "{table.name}"'
-    items = _change(env, statement, columns[position].acl or (), table, letters, grantees, shown)
+    old = acl.column_acls(table).get(position, ())
+    items = _change(env, statement, old, table, letters, grantees, shown)
     if items is None:
         return table
-    columns[position] = msgspec.structs.replace(columns[position], acl=items or None)
-    changed = msgspec.structs.replace(table, columns=tuple(columns))
+    changed = acl.with_column_acls(table, {position: items})
     env.overlay.put(changed)
     return changed
 
@@ -264,9 +266,10 @@ def _revoke_columns(
 ) -> Table | View:
     """Take the same privileges from every column, as a table-level REVOKE does."""
     wanted = acl.ordered(set(letters) & set(acl.ALL_PRIVILEGES["column"]))
-    for column in [acl.columns_of(table)[place] for place in acl.places_of(table)]:
-        if column.acl and wanted:
-            table = _apply_column(env, statement, table, column.name, wanted, grantees)
+    names = {number: name for name, number in SYSTEM_COLUMN_NUMBERS.items()}
+    names.update(enumerate(column.name for column in table.columns))
+    for place in acl.column_acls(table) if wanted else ():
+        table = _apply_column(env, statement, table, names[place], wanted, grantees)
     return table
 
 

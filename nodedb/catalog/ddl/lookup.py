@@ -37,12 +37,13 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.drops import DropDetail
     from sql.catalog.catalog import BindableRelation
+    from sql.catalog.policies import Policy
     from sql.catalog.triggers import RewriteRule, Trigger
     from sql.types.base import SqlType
 
 ROUTINE_KINDS: Final = frozenset(("function", "procedure", "routine", "aggregate"))
 TYPE_KINDS: Final = frozenset(("type", "domain"))
-PART_KINDS: Final = frozenset(("trigger", "rule"))
+PART_KINDS: Final = frozenset(("trigger", "rule", "policy"))
 OBJECT_KINDS: Final = (
     ROUTINE_KINDS
     | TYPE_KINDS
@@ -173,8 +174,8 @@ def is_view_rule(relation: BindableRelation, kind: str, name: str) -> TypeGuard[
 
 def find_part(
     relation: BindableRelation, kind: str, name: str
-) -> tuple[Table | View, Trigger | RewriteRule]:
-    """Find a trigger or rule; UndefinedObject (42704)."""
+) -> tuple[Table | View, Trigger | RewriteRule | Policy]:
+    """Find a trigger, rule or policy; UndefinedObject (42704)."""
     for part in programs_of(relation, kind) if kind in PART_KINDS else ():
         if part.name == name and isinstance(relation, Table | View):
             return relation, part

@@ -103,6 +103,12 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
         return "a partitioned table"
     if isinstance(descriptor, Table) and descriptor.parent_ids:
         return "table inheritance"
+    if isinstance(descriptor, Table) and (
+        descriptor.has_row_security or descriptor.forces_row_security or descriptor.policies
+    ):
+        return "row security"
+    if isinstance(descriptor, Table) and descriptor.system_acls:
+        return "a privilege on a system column"
     for need in () if descriptor is None else descriptor.needs():
         if need.on in _TABLE_TYPE_NAMES:
             return f"type {_TABLE_TYPE_NAMES[need.on]}"

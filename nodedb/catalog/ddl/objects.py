@@ -55,6 +55,7 @@ from sql.functions.reg import RegResolver
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import RoleSpec
+    from sql.catalog.policies import Policy
     from sql.catalog.triggers import RewriteRule, Trigger
     from sql.span import Span
 
@@ -177,8 +178,10 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"
 
 
-def programs_of(relation: object, kind: str) -> tuple[Trigger | RewriteRule, ...]:
-    """Return a relation's triggers, or its rules."""
+def programs_of(relation: object, kind: str) -> tuple[Trigger | RewriteRule | Policy, ...]:
+    """Return a relation's triggers, its rules, or its policies."""
+    if kind == "policy":
+        return relation.policies if isinstance(relation, Table) else ()
     if not isinstance(relation, Table | View):
         return ()
     return relation.triggers if kind == "trigger" else relation.rules

@@ -141,9 +141,8 @@ def give(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None
         )
 
     changed = msgspec.structs.replace(descriptor, owner=new_owner, acl=handed(descriptor.acl))
-    if isinstance(changed, (Table, View)) and any(c.acl for c in changed.columns):
-        columns = tuple(msgspec.structs.replace(c, acl=handed(c.acl)) for c in changed.columns)
-        changed = msgspec.structs.replace(changed, columns=columns)
+    if isinstance(changed, (Table, View)) and (lists := acl.column_acls(changed)):
+        changed = acl.with_column_acls(changed, {at: handed(v) or () for at, v in lists.items()})
     if isinstance(changed, Table):
         changed = msgspec.structs.replace(
             changed,

@@ -96,6 +96,11 @@ def _table_without(table: Table, addresses: list[ObjectAddress]) -> Table:
                 for key in each.keys
             )
         ),
+        policies=tuple(
+            each
+            for each in table.policies
+            if ObjectAddress("policy", table.id, each.id) not in addresses
+        ),
         columns=tuple(columns),
         indexes=tuple(kept),
         checks=tuple(c for c in table.checks if c.id not in gone_constraints),

@@ -15,6 +15,7 @@ from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.dependency import drop_objects
 from nodedb.catalog.ddl.objects import describe, named_role, role_id, skip_missing
 from nodedb.catalog.ddl.owner import give, require_create_schema
+from nodedb.catalog.ddl.policies import leave_policies
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     AclItem,
@@ -267,7 +268,7 @@ def _all_objects(env: DdlEnvironment) -> list[AnyDescriptor]:
 
 def _acl_mentions(descriptor: AnyDescriptor, number: int) -> bool:
     lists = [descriptor.acl or ()]
-    lists.extend(column.acl or () for column in acl.columns_of(descriptor))
+    lists.extend(acl.column_acls(descriptor).values())
     return any(number in (item.grantee, item.grantor) for items in lists for item in items)
 
 
@@ -280,13 +281,18 @@ def _mentions(env: DdlEnvironment, number: int) -> list[str]:
     elsewhere: dict[int, int] = {}
     for item in _all_objects(env):
         owned = item.owner == number
-        if not owned and not _acl_mentions(item, number):
+        has_privileges = _acl_mentions(item, number)
+        policies = item.policies if isinstance(item, Table) else ()
+        targeting = [policy.name for policy in policies if number in policy.role_ids]
+        if not (owned or has_privileges or targeting):
             continue
         database = env.overlay.snapshot.database_of(item)
         if database not in (0, env.catalog.database_id):
             elsewhere[database] = elsewhere.get(database, 0) + 1
             continue
-        here.append(f"{'owner of' if owned else 'privileges for'} {describe(env, item)}")
+        if owned or has_privileges:
+            here.append(f"{'owner of' if owned else 'privileges for'} {describe(env, item)}")
+        here += (f"target of policy {name} on {describe(env, item)}" for name in targeting)
     lines = here
     role = env.overlay.snapshot.role_by_id(number)
     for other in env.overlay.snapshot.all(Role):
@@ -319,7 +325,8 @@ async def grant_role(env: DdlEnvironment, statement: GrantRole) -> str:
     user = current_role(env)
     if statement.is_alter and not (user.superuser or user.create_role):
         raise InsufficientPrivilege("permission denied")
-    grantor = None if statement.granted_by is None else role_id(env, statement.granted_by)
+    granted_by = statement.granted_by if statement.is_grant else None  # REVOKE does not look at it.
+    grantor = None if granted_by is None else role_id(env, granted_by)
     for spec in statement.roles:
         parent = named_role(env, spec.name) if spec.kind == "name" else None
         parent_id = parent.id if parent is not None else role_id(env, spec)
@@ -511,6 +518,7 @@ async def drop_owned(env: DdlEnvironment, statement: DropOwned) -> str:
         and env.overlay.snapshot.database_of(item) == env.catalog.database_id
         and not (isinstance(item, Sequence) and item.owned_by)
     ]
+    roots += await leave_policies(env, ids)
     if roots:
         await drop_objects(env, roots, cascade=statement.behavior == "cascade")
     for item in _all_objects(env):
@@ -535,10 +543,7 @@ def _without_grantees(item: AnyDescriptor, ids: set[int]) -> AnyDescriptor:
             return None
         return tuple(i for i in items if i.grantee not in ids and i.grantor not in ids)
 
-    if isinstance(item, Table):
-        columns = tuple(msgspec.structs.replace(c, acl=kept(c.acl)) for c in item.columns)
-        item = msgspec.structs.replace(item, columns=columns)
-    if isinstance(item, View):
-        shown = tuple(msgspec.structs.replace(c, acl=kept(c.acl)) for c in item.columns)
-        item = msgspec.structs.replace(item, columns=shown)
+    if isinstance(item, Table | View):
+        lists = acl.column_acls(item)
+        item = acl.with_column_acls(item, {at: kept(items) or () for at, items in lists.items()})
     return msgspec.structs.replace(item, acl=kept(item.acl))

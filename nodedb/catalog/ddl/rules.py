@@ -271,6 +271,9 @@ async def _check_convertible(env: DdlEnvironment, table: Table) -> None:
         )
     if table.indexes or table.primary_name:
         raise ObjectNotInPrerequisiteState(f"{refused} has indexes")
+    if table.has_row_security or table.policies:
+        what = "enabled" if table.has_row_security else "policies"
+        raise ObjectNotInPrerequisiteState(f"{refused} has row security {what}")
     if table.heir_ids or table.parent_ids:
         kind = "child" if table.heir_ids else "parent"
         raise ObjectNotInPrerequisiteState(f"{refused} has {kind} tables")

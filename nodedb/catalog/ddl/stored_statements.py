@@ -1,4 +1,4 @@
-"""Rules, conditions of triggers and standard bodies of routines follow their relations' names.
+"""Rules, policies, conditions of triggers and bodies of routines follow their relations' names.
 
 What they read is dealt with as in views (``nodedb.catalog.ddl.view_queries``). Here is what views
 have not: relations that are written, EXCLUDED, OLD and NEW.
@@ -28,6 +28,7 @@ from sql.ast.query import (
 )
 from sql.ast.walk import transform, walk
 from sql.catalog.descriptor import Table, View
+from sql.catalog.policies import POLICY_ROW, PolicyCondition
 from sql.catalog.routines import Routine
 
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ def follow_column_rename(
         return replace(node, table=replace(node.table, relation_id=-node.table.relation_id))
 
     def change(tree: Any, owner_id: int) -> Any:
-        rows = frozenset(("old", "new") if owner_id == relation_id else ())
+        rows = frozenset(("old", "new", POLICY_ROW) if owner_id == relation_id else ())
         hidden: Any = transform(_ColumnRenaming(relation_id, old, new).node(tree, rows), hide)
         return transform(column_renamed(hidden, relation_id, columns, old, new), hide)
 
@@ -118,6 +119,15 @@ def _changed(owner: Table | View, change: Callable[[Any, int], Any]) -> Table | 
     def tree(node: Node | None) -> Any:
         return None if node is None else change(node, owner.id)
 
+    def condition(old: PolicyCondition | None) -> PolicyCondition | None:
+        return old and replace(old, expression=tree(old.expression))
+
+    if isinstance(owner, Table) and owner.policies:
+        policies = (
+            replace(each, using=condition(each.using), check=condition(each.check))
+            for each in owner.policies
+        )
+        owner = replace(owner, policies=tuple(policies))
     return replace(
         owner,
         triggers=tuple(replace(each, condition=tree(each.condition)) for each in owner.triggers),

@@ -26,6 +26,7 @@ from sql.binder.view_target import as_table
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, View, is_plain_table
 from sql.catalog.hierarchy import Hierarchy
+from sql.catalog.policies import Policy
 from sql.catalog.snapshot import constraint_names
 from sql.catalog.triggers import RewriteRule, Trigger
 from sql.errors import (
@@ -47,7 +48,7 @@ if TYPE_CHECKING:
     from sql.ast.query import Expression, QualifiedName
     from sql.ast.triggers import SetFiring, TransitionName
 
-PartT = TypeVar("PartT", Trigger, RewriteRule)
+PartT = TypeVar("PartT", Trigger, RewriteRule, Policy)
 
 
 def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> Table | View:
@@ -66,7 +67,7 @@ def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> 
 
 
 def with_part(parts: tuple[PartT, ...], new: PartT) -> tuple[PartT, ...]:
-    """Return triggers or rules in order, with one more or one replaced."""
+    """Return triggers, rules or policies in order, with one more or one replaced."""
     by_id = {each.id: each for each in parts} | {new.id: new}
     return tuple(sorted(by_id.values(), key=attrgetter("name")))
 

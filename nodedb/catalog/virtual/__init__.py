@@ -18,6 +18,7 @@ def virtual_tables() -> VirtualTables:
         index_classes,
         information_schema,
         partitions,
+        policies,
         privileges,
         registry,
         relations,
@@ -35,5 +36,5 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
-    assert all((collations, index_classes, partitions, text_search))
+    assert all((collations, index_classes, partitions, policies, text_search))
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

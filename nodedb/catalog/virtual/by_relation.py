@@ -10,6 +10,7 @@ from __future__ import annotations
 from operator import is_
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from nodedb.catalog.acl import column_acls
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Relation, Sequence, Table, View
 from sql.catalog.extensions import Extension
@@ -127,8 +128,7 @@ class RowsByRelation:
             return *view.schemas, *view.snapshot.all(ProceduralLanguage)
         if subject is None:
             return view.roles
-        columns = subject.columns if isinstance(subject, Table | View) else ()
-        return view.roles if subject.acl or any(column.acl for column in columns) else ()
+        return view.roles if subject.acl or column_acls(subject) else ()
 
 
 def _targets(view: CatalogView, subject: Descriptor) -> tuple[int, ...]:

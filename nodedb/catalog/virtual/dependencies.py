@@ -39,6 +39,7 @@ from sql.catalog.system_oids import (
     PG_LANGUAGE,
     PG_NAMESPACE,
     PG_OPCLASS,
+    PG_POLICY,
     PG_PROC,
     PG_REWRITE,
     PG_TRIGGER,
@@ -245,6 +246,12 @@ def _default(
 def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     own = Reference(PG_CLASS, table.id)
     yield own, "n", users_objects(PG_TYPE, table.of_type)
+    for each in table.policies:
+        policy = Reference(PG_POLICY, each.id)
+        yield policy, "a", [own]
+        for condition in each.conditions:
+            yield policy, "n", column_references(snapshot, condition.depends_on)
+            yield policy, "n", tree_references(snapshot, condition.expression)
     yield own, "a" if table.is_partition else "n", users_objects(PG_CLASS, *table.parent_ids)
     if table.partitioning is not None:
         chosen = filter(None, (key.chosen_class for key in table.partitioning.keys))

@@ -176,6 +176,8 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
         yield {
             **_class_row(table.id, table.name, table.schema_id, table.owner, kind, numbers),
             "reloftype": table.of_type,
+            "relrowsecurity": table.has_row_security,
+            "relforcerowsecurity": table.forces_row_security,
             "relhasrules": stored is not None or bool(table.rules),
             "relispopulated": stored is None or stored.is_populated,
             "relam": 0 if kind == "p" else HEAP,
@@ -301,7 +303,8 @@ def pg_attribute(view: CatalogView) -> Iterator[Record]:
         for name, type_oid, number in _SYSTEM_COLUMNS:
             sql_type = type_by_oid(type_oid)
             assert sql_type is not None
-            yield {**_attribute(table.id, name, sql_type, number), "attnotnull": True}
+            granted = {"attacl": view.acl(dict(table.system_acls).get(number))}
+            yield {**_attribute(table.id, name, sql_type, number), "attnotnull": True, **granted}
         for column in table.columns:
             if not column.hidden:
                 yield _column(view, table, column)

@@ -7,13 +7,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.catalog.acl import column_acls
 from nodedb.catalog.virtual.registry import Record, live_table, system_table
-from sql.catalog.descriptor import FIRST_USER_ID, PUBLIC_SCHEMA_ID, Database, Role
-from sql.catalog.system_oids import PG_AUTHID, PG_DATABASE, catalog_of
+from nodedb.catalog.virtual.relations import attribute_numbers
+from sql.catalog.descriptor import FIRST_USER_ID, PUBLIC_SCHEMA_ID, AclItem, Database, Role, Table
+from sql.catalog.system_oids import PG_AUTHID, PG_DATABASE, PG_DEFAULT_ACL, PG_POLICY, catalog_of
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.functions.context import ExecutionContext
@@ -159,18 +161,41 @@ def _comment(oid: int, class_id: int, text: str) -> Record:
 
 @system_table("pg_shdepend")
 def pg_shdepend(view: CatalogView) -> Iterator[Record]:
-    """Owners of the objects of this database."""
-    for item in (*view.subjects, *view.schemas):
-        if item.owner >= FIRST_USER_ID and item.id != PUBLIC_SCHEMA_ID:
+    """List the roles that objects of this database mention."""
+    for (class_id, oid, number), kind, role_ids in _mentioned_roles(view):
+        for role_id in sorted(each for each in role_ids if each >= FIRST_USER_ID):
             yield {
                 "dbid": view.database_id,
-                "classid": catalog_of(item),
-                "objid": item.id,
-                "objsubid": 0,
+                "classid": class_id,
+                "objid": oid,
+                "objsubid": number,
                 "refclassid": PG_AUTHID,
-                "refobjid": item.owner,
-                "deptype": "o",
+                "refobjid": role_id,
+                "deptype": kind,
             }
+
+
+def _mentioned_roles(view: CatalogView) -> Iterator[tuple[tuple[int, int, int], str, set[int]]]:
+    """Yield (object, deptype, roles): owners, those in lists of privileges, and of policies."""
+
+    def listed(items: Iterable[AclItem], owner: int) -> set[int]:
+        return {role_id for each in items for role_id in (each.grantee, each.grantor)} - {owner}
+
+    for item in (*view.subjects, *view.schemas):
+        own = catalog_of(item), item.id, 0
+        if item.id != PUBLIC_SCHEMA_ID:
+            yield own, "o", {item.owner}
+        yield own, "a", listed(item.acl or (), item.owner)
+        for at, items in column_acls(item).items():
+            number = at if at < 0 else attribute_numbers(item, [at])[0]
+            yield (*own[:2], number), "a", listed(items, item.owner)
+        for policy in item.policies if isinstance(item, Table) else ():
+            yield (PG_POLICY, policy.id, 0), "r", set(policy.role_ids)
+    for role in view.snapshot.all(Role):
+        for entry in role.default_acls:
+            if entry.database_id == view.database_id:
+                yield (PG_DEFAULT_ACL, entry.id, 0), "o", {role.id}
+                yield (PG_DEFAULT_ACL, entry.id, 0), "a", listed(entry.acl, role.id)
 
 
 @system_table("pg_default_acl")

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from nodedb.catalog.acl import owns
 from nodedb.catalog.virtual.registry import Record, live_table, system_table
 from nodedb.catalog.virtual.relations import vector
 from sql.catalog.descriptor import GroupStatistics, Role, StatisticsObject, Table
-from sql.functions.column_rights import readable_columns
+from sql.catalog.row_security import is_restricted
 from sql.functions.statistics_objects import key_texts
 from sql.functions.stored_text import stored_text, with_names
 from sql.types.array import AnyArrayValue, ArrayValue
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
+    from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
 
 
@@ -53,19 +55,24 @@ def pg_statistic_ext(view: CatalogView) -> Iterator[Record]:
             }
 
 
+def _is_owner(catalog: Catalog, table: Table) -> bool:
+    return owns(catalog.snapshot, catalog.user_id, table.owner, catalog.database_id)
+
+
 def _found(
     context: ExecutionContext, view: CatalogView
 ) -> Iterator[tuple[Record, Table, StatisticsObject]]:
-    """Yield what is known of columns that one may read, with what both views show of it."""
+    """Yield what is known of one's own tables, with what both views show of it."""
     for table in view.tables:
         if not any(each.found for each in table.statistics_objects):
             continue
-        readable = readable_columns(context.catalog, table)
+        # Also values that expressions have made are shown, so it takes more than SELECT.
+        if not _is_owner(context.catalog, table) or is_restricted(context.catalog, table):
+            continue
         owner = view.snapshot.get(table.owner)
         assert isinstance(owner, Role), table
         for each in table.statistics_objects:
-            positions = {key.position for key in each.keys}
-            if each.found is None or (readable is not None and not positions <= set(readable)):
+            if each.found is None:
                 continue
             schema = view.schema_names[table.schema_id]
             shown = {

@@ -38,6 +38,7 @@ def pg_tables(view: CatalogView) -> Iterator[Record]:
                 indexed=bool(table.primary_name or table.indexes),
             ),
             "hasrules": bool(table.rules),
+            "rowsecurity": table.has_row_security,
             "hastriggers": bool(table.triggers or table.foreign_keys or table.referenced_by),
         }
 
