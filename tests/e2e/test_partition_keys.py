@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import secrets
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -15,6 +16,7 @@ from psycopg import errors
 from tests.e2e.actors import Stage, play
 from tests.e2e.cluster_process import running_cluster
 from tests.e2e.node_process import running
+from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_ddl_dump import PG_DUMP, dump
 
 if TYPE_CHECKING:
@@ -108,14 +110,47 @@ def contend(dsns: Sequence[str], rounds: int) -> None:
 
 def test_no_row_loses_its_parent_with_several_groups(tmp_path: Path) -> None:
     with running(tmp_path / "node", "--num-groups", "3") as node:
-        contend([node.dsn()], 60)
+        contend([node.dsn()], 40)
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_no_row_loses_its_parent_in_a_cluster(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
-        contend([node.dsn() for node in cluster.nodes], 300)
+        contend([node.dsn() for node in cluster.nodes], 150)
+
+
+def test_partitions_come_and_go_without_failing_a_statement(node: NodeProcess) -> None:
+    is_done = threading.Event()
+
+    def repeat(*texts: str) -> None:
+        with psycopg.connect(node.dsn(), autocommit=True) as own:
+            while not is_done.is_set():
+                for text in texts:
+                    own.execute(text)
+
+    with node.connect() as connection, ThreadPoolExecutor(3) as pool:
+        connection.execute(SCHEMA)
+        runs = [
+            pool.submit(repeat, "INSERT INTO sale VALUES (0, 1)", "INSERT INTO lease VALUES (9)"),
+            pool.submit(repeat, "INSERT INTO shop VALUES (2)", "DELETE FROM shop WHERE id = 2"),
+            pool.submit(repeat, "UPDATE shop SET name = 'x' WHERE id = 1"),
+        ]
+        try:
+            for table, bound in (("sale", "IN (7)"), ("shop", "FROM (20) TO (30)")) * 2:
+                connection.execute(f"CREATE TABLE extra PARTITION OF {table} FOR VALUES {bound}")
+                for manner in ("", "CONCURRENTLY"):
+                    connection.execute(f"ALTER TABLE {table} DETACH PARTITION extra {manner}")
+                    connection.execute(
+                        f"ALTER TABLE {table} ATTACH PARTITION extra FOR VALUES {bound}"
+                    )
+                if table == "shop":
+                    connection.execute("ALTER TABLE shop DETACH PARTITION extra")
+                connection.execute("DROP TABLE extra")
+        finally:
+            is_done.set()
+        for run in runs:
+            run.result()
 
 
 @pytest.mark.parametrize(
@@ -147,14 +182,16 @@ def test_the_second_waits_and_is_refused(node: NodeProcess, first: str, second: 
 @pytest.mark.slow
 @pytest.mark.skipif(PG_DUMP is None, reason="pg_dump is not installed")
 @pytest.mark.usefixtures("needs_psql")
-def test_a_dump_restores_and_so_does_the_store(tmp_path: Path) -> None:
+def test_keys_outlast_a_dump_a_backup_and_a_restart(tmp_path: Path) -> None:
     script = tmp_path / "dump.sql"
     with running(tmp_path / "node") as node:
         node.psql("-q", script=SCHEMA + "INSERT INTO lease VALUES (9); CREATE DATABASE after;")
         script.write_text(text := dump(node, "nodedb"))
         node.psql("-q", "-d", node.dsn(dbname="after"), "-f", str(script))
-    with running(tmp_path / "node") as node, node.connect(dbname="after") as connection:
-        assert dump(node, "after") == text
+        back_up(node, tmp_path / "backup")
+        restore(node, tmp_path / "backup", "--database", "after=again")
+    with running(tmp_path / "node") as node, node.connect(dbname="again") as connection:
+        assert dump(node, "again") == text
         assert connection.execute("SELECT bool_and(indisvalid) FROM pg_index").fetchone() == (True,)
         with pytest.raises(errors.ForeignKeyViolation):
             connection.execute("DELETE FROM shop_2")

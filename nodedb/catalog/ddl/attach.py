@@ -19,7 +19,7 @@ from nodedb.catalog.ddl.inheritance import inherited_check
 from nodedb.catalog.ddl.objects import find_any, require_table, undefined
 from nodedb.catalog.ddl.parents import adopt, disown
 from nodedb.catalog.ddl.partition_entries import NewBound
-from nodedb.catalog.ddl.partition_keys import partition_detaching
+from nodedb.catalog.ddl.partition_keys import lock_key_ends, partition_detaching
 from nodedb.catalog.ddl.partition_links import current, leave_parent, lock_default
 from nodedb.catalog.ddl.partition_rows import NEW_PARTITION, is_implied, require_rows
 from nodedb.catalog.ddl.partition_triggers import disown_triggers
@@ -79,6 +79,7 @@ async def attach_partition(env: DdlEnvironment, statement: AttachPartition) -> N
     # Its own bound is a part of what the rows must satisfy: it is not attached elsewhere meanwhile.
     for ancestor in reversed(partition_ancestors(env.catalog, parent)):
         await env.lock_table(ancestor.id, "access share")
+    await lock_key_ends(env, parent, stops_readers=False)
     await env.lock_table(parent.id, "share update exclusive")
     env.require_unused(parent, "ALTER TABLE")
     bound = NewBound(env, parent, statement.bound)
@@ -142,6 +143,8 @@ async def detach_partition(env: DdlEnvironment, statement: DetachPartition) -> N
     if parent is None:
         return
     assert parent.partitioning is not None
+    if statement.mode != "finalize":
+        await lock_key_ends(env, parent, stops_readers=not statement.mode)
     await env.lock_table(
         parent.id, "share update exclusive" if statement.mode else "access exclusive"
     )

@@ -159,7 +159,7 @@ async def remove_keys(env: DdlEnvironment, table_id: int, ids: Collection[int]) 
     env.overlay.put(replace(table, foreign_keys=kept))
     left = {key.referenced_table_id for key in table.foreign_keys}
     for target_id in sorted(left - {key.referenced_table_id for key in kept}):
-        await env.lock_table(target_id, "share row exclusive")
+        await env.lock_object(target_id)
         target = current(env, target_id)
         others = tuple(each for each in target.referenced_by if each != table_id)
         env.overlay.put(replace(target, referenced_by=others))

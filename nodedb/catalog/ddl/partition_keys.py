@@ -28,6 +28,7 @@ from nodedb.catalog.ddl.partition_indexes import (
 from sql.catalog.derived_keys import all_derived, declared_key
 from sql.catalog.partitioned_indexes import all_indexes, family_of
 from sql.errors import InvalidTableDefinition, ObjectNotInPrerequisiteState, WrongObjectType
+from sql.functions.partition_bounds import bounds_of
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
@@ -36,12 +37,29 @@ if TYPE_CHECKING:
 
 __all__ = [
     "inherit_indexes",
+    "lock_key_ends",
     "partition_attached",
     "partition_detaching",
     "refuse_altering_derived",
     "require_droppable",
     "spread_keys",
 ]
+
+
+async def lock_key_ends(env: DdlEnvironment, parent: Table, *, stops_readers: bool) -> None:
+    """Stop the writers at both ends of a table's foreign keys, before its partitions change.
+
+    Referenced tables come first, and all before any lock that ``stops_readers``: a statement holds
+    the table that it writes while it waits for the other end, and must not be waited for by then.
+    """
+    if parent.partitioning is None:
+        return
+    ends = [key.referenced_table_id for key in parent.foreign_keys if not key.only_acts]
+    holders = [number for number, _ in _keys_acting_for(env.overlay.snapshot, parent)]
+    if holders and (stops_readers or bounds_of(env.catalog, parent).default_id):
+        ends.append(parent.id)
+    for table_id in dict.fromkeys((*ends, *holders)):
+        await lock_family(env, table_id, "share row exclusive")
 
 
 async def partition_attached(env: DdlEnvironment, partition_id: int, *, is_new: bool) -> None:

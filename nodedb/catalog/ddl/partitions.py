@@ -14,7 +14,7 @@ from nodedb.catalog.ddl.inheritance import Heritage
 from nodedb.catalog.ddl.objects import find_any, require_owner, undefined
 from nodedb.catalog.ddl.options import DISTRIBUTE_BY
 from nodedb.catalog.ddl.partition_entries import NewBound
-from nodedb.catalog.ddl.partition_keys import partition_attached
+from nodedb.catalog.ddl.partition_keys import lock_key_ends, partition_attached
 from nodedb.catalog.ddl.partition_links import current, lock_default
 from nodedb.catalog.ddl.partition_rows import DEFAULT_PARTITION, require_rows
 from nodedb.catalog.ddl.partition_triggers import inherit_triggers
@@ -76,6 +76,7 @@ class NewPartition:
                 f'inherited relation "{name.name}" is not a table or foreign table'
             )
         require_owner(env, parent)
+        await lock_key_ends(env, parent, stops_readers=True)
         await env.lock_table(parent.id, "access exclusive")
         env.require_unused(parent, "CREATE TABLE .. PARTITION OF")
         require_same_lifetime(table, parent, "create")
