@@ -130,11 +130,11 @@ def _note_view(uses: _Uses, node: ProjectPlan, asked: set[int]) -> None:
             uses.scanned.add(column.table_oid)
 
 
-def _arbiter_columns(table: Table, conflict: ConflictPlan) -> list[int]:
+def arbiter_columns(table: Table, arbiters: tuple[int, ...]) -> list[int]:
     """Return the columns whose values ON CONFLICT compares."""
-    found = list(table.clustering_key) if PRIMARY_INDEX_ID in conflict.arbiters else []
+    found = list(table.clustering_key) if PRIMARY_INDEX_ID in arbiters else []
     for index in table.indexes:
-        if index.index_id in conflict.arbiters:
+        if index.index_id in arbiters:
             found.extend(key.position for key in index.keys if key.position >= 0)
     return found
 
@@ -149,7 +149,7 @@ def _note_node(uses: _Uses, node: object, inserted: dict[int, tuple[int, ...]]) 
         uses.know(node.target.table.id, node.target.row_columns)
         uses.write(node.target, "a", list(inserted.get(node.target.table.id, ())))
         if isinstance(node.conflict, ConflictPlan):
-            uses.write(node.target, "r", _arbiter_columns(node.target.table, node.conflict))
+            uses.write(node.target, "r", arbiter_columns(node.target.table, node.conflict.arbiters))
         if isinstance(node.conflict, ConflictPlan) and node.conflict.action == "update":
             uses.know(node.target.table.id, node.conflict.existing_columns)
             uses.know(node.target.table.id, node.conflict.excluded_columns)

@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import Collate, ColumnRef, ConflictTarget, OnConflict
 from sql.binder.assignments import bind_assignments
-from sql.binder.bound import BoolExpr, BoundExpr, ConflictPlan, TargetTable
+from sql.binder.bound import BoolExpr, BoundExpr, ColumnVar, ConflictPlan, TargetTable
 from sql.binder.coerce import coerce_to_boolean
+from sql.binder.column_use import arbiter_columns
 from sql.binder.dispatch import bind
 from sql.binder.implication import proof
 from sql.binder.scope import Item, Scope
 from sql.binder.table_target import row_columns
-from sql.binder.tree import expression_key
+from sql.binder.tree import expression_key, walk
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
 from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.errors import InvalidColumnReference, SqlSyntaxError, UndefinedObject, WrongObjectType
@@ -56,6 +57,8 @@ def bind_conflict(
         arbiters, tests = _infer(state, node.target, target, destination, alias)
     if arbiters:
         destination.require(state, "r")
+        if destination.is_view:
+            destination.note_columns(state, "r", arbiter_columns(table, arbiters))
     if node.action == "nothing":
         return ConflictPlan("nothing", arbiters, tests=tuple(tests.items()))
     destination.require(state, "w")
@@ -80,6 +83,12 @@ def bind_conflict(
         where = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
         if state.recorder is not None:
             state.recorder.bound[id(node.where)] = where
+    if destination.is_view:
+        trees = filter(None, (where, *(value for _, value in assignments)))
+        used = {each.id for tree in trees for each in walk(tree) if type(each) is ColumnVar}
+        pairs = enumerate(zip(existing, excluded, strict=True))
+        read = [at for at, (old, new) in pairs if old.id in used or new.id in used]
+        destination.note_columns(state, "r", read)
     shown = destination.view_conditions(state, stored)
     return ConflictPlan(
         "update", arbiters, existing, excluded, assignments, where, tuple(tests.items()), shown

@@ -9,12 +9,14 @@ Source: PostgreSQL docs, "CREATE VIEW", "Updatable Views".
 
 from __future__ import annotations
 
+import itertools
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 import msgspec
 
-from sql.ast.query import ColumnRef, Expression, QualifiedName, Select, TableRef
+from sql.ast.query import ColumnRef, Expression, QualifiedName, Select, Star, TableRef
+from sql.ast.walk import walk
 from sql.binder.barriers import is_barrier, is_leakproof
 from sql.binder.bound import (
     BoolExpr,
@@ -56,7 +58,7 @@ from sql.span import NO_SPAN
 from sql.types.catalog import BOOL, OID
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Iterable
 
     from sql.binder.state import BindState
     from sql.span import Span
@@ -93,6 +95,15 @@ class Layer:
     query: Select
     alias: str
     names: tuple[str, ...]
+    positions: tuple[int | None, ...]
+    """Of the table's columns behind the view's; None for an expression."""
+
+    def named_places(self) -> list[int]:
+        """Return which of ``names`` its query reads."""
+        nodes = list(walk(self.query))
+        named = {node.parts[-1] for node in nodes if isinstance(node, ColumnRef)}
+        is_whole = self.alias in named or any(isinstance(node, Star) for node in nodes)
+        return [at for at, name in enumerate(self.names) if is_whole or name in named]
 
 
 @dataclass(slots=True)
@@ -153,26 +164,23 @@ class Destination:
     def note_columns(self, state: BindState, letter: str, positions: Collection[int]) -> None:
         """Note for which of a view's columns the statement needs a privilege.
 
-        ``positions`` are the table's. A view below the named one is asked for as a whole, and so is
-        one that computes what is read. Who reads through a view reads all that it shows of the
-        table, as in PostgreSQL.
+        ``positions`` are the table's; a view that computes what is read is asked for as a whole.
+        Who reads through a view reads all that its query names of the relation below, as in
+        PostgreSQL.
         """
-        if self.layers and letter == "r":
-            read = {column.position for column in self.columns.values() if column is not None}
-            state.view_columns.setdefault((self.table.id, "r"), set()).update(read)
-        for number, layer in enumerate(self.layers):
-            names = [column.name for column in layer.view.columns]
-            shown = [None if number else self.columns.get(name) for name in names]
-            used = {
-                place
-                for place, column in enumerate(shown)
-                if column is not None and column.position in positions
-            }
-            if {column.position for column in shown if column is not None}.issuperset(positions):
-                known = state.view_columns.setdefault((layer.view.id, letter), set())
-                known.update(used)
-            else:
-                state.view_columns[layer.view.id, letter] = set(range(len(names)))
+
+        def note(relation_id: int, places: Iterable[int]) -> None:
+            state.view_columns.setdefault((relation_id, letter), set()).update(places)
+
+        for layer in self.layers[: 1 if letter == "r" else None]:
+            is_shown = set(layer.positions).issuperset(positions)
+            places = enumerate(layer.positions)
+            note(layer.view.id, (at for at, each in places if each in positions or not is_shown))
+        if letter == "r" and self.layers:
+            for upper, lower in itertools.pairwise(self.layers):
+                note(lower.view.id, upper.named_places())
+            visible = self.table.visible_columns
+            note(self.table.id, (visible[at].position for at in self.layers[-1].named_places()))
 
     def target(self, state: BindState, *, writes_row: bool) -> TargetTable:
         """Bind what goes with writing to the table, the views' check options included."""
@@ -458,7 +466,8 @@ def _view_destination(state: BindState, view: View, action: str, stop_at: int) -
             computed[shown.name] = inner.computed.get(name, (shown.name, view.name))
         elif shown.default is not None:
             defaults[column.position] = shown.default
-    layer = Layer(view, query, alias, names)
+    positions = tuple(column and column.position for column in columns.values())
+    layer = Layer(view, query, alias, names, positions)
     layers = (layer, *inner.layers)
     return Destination(inner.table, columns, action, layers, computed, defaults, inner.only)
 

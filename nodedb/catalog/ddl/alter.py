@@ -113,6 +113,8 @@ def _action_name(action: AlterTableAction) -> str:
         return f"ALTER COLUMN ... {'SET' if action.not_null else 'DROP'} NOT NULL"
     if isinstance(action, SetFiring | TableSetting):
         return action.words
+    if isinstance(action, RowSecurity):
+        return f"{action.kind.upper()} ROW SECURITY"
     if isinstance(action, SetParent):
         return "INHERIT" if action.is_added else "NO INHERIT"
     if isinstance(action, AlterColumnOptions):

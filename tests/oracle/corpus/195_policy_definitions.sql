@@ -1,0 +1,106 @@
+-- Row security policies: their definitions, what they depend on, and how they are shown.
+-- Definitions
+-- @exact
+create role pd_keeper;
+create role pd_clerk;
+create role "pd guest";
+grant create on schema public to pd_keeper;
+set role pd_keeper;
+create table memo (id int primary key, team int, author name, body text, seen date);
+create table member (team int, who name, spare int);
+create view memo_ids as select id from memo;
+create policy mine on memo using (author = current_user);
+create policy mine on memo using (true);
+create policy by_team on memo for select to pd_clerk, "pd guest" using (team in (select team from member where who = current_user));
+create policy recent on memo as restrictive for update to current_user using (seen > '2020-01-01') with check (memo.body <> '' and public.memo.id > 0);
+create policy adding on memo for insert to pd_clerk, public with check (exists (select from member m where m.team = memo.team and who = author));
+\dp memo
+create policy twin on memo as permissive for delete using (not exists (select 1 from memo other where other.id = memo.id + 1) and id in (select id from memo));
+create policy whole on memo for select using (memo is not null and tableoid is not null and case when team = 1 then true else id > 4 end);
+create policy bare on memo;
+create policy wrong on memo for select with check (true);
+create policy wrong on memo for insert using (true);
+create policy wrong on memo as lenient using (true);
+create policy wrong on memo for truncate using (true);
+create policy wrong on memo using (id);
+create policy wrong on memo using (nothing > 0);
+create policy wrong on memo using (sum(id) > 0);
+create policy wrong on memo using (rank() over () > 0);
+create policy wrong on memo using (generate_series(1, 2) > 0);
+create policy wrong on memo using (id = $1);
+create policy wrong on memo to pd_nobody using (true);
+create policy wrong on memo_ids using (true);
+create policy wrong on nowhere using (true);
+alter table memo_ids enable row level security;
+alter policy by_team on memo with check (true);
+alter policy adding on memo using (true);
+alter policy missing on memo using (true);
+alter policy bare on memo to pd_clerk;
+alter policy bare on memo with check (team is not null);
+alter policy bare on memo rename to mine;
+alter policy bare on memo rename to plain;
+comment on policy plain on memo is 'for clerks';
+comment on policy missing on memo is 'none';
+drop policy missing on memo;
+drop policy if exists missing on memo;
+drop policy if exists missing on nowhere;
+alter table memo enable row level security, force row level security;
+set role pd_clerk;
+create policy other on memo using (true);
+alter policy mine on memo using (true);
+alter policy mine on memo rename to yours;
+comment on policy mine on memo is 'mine';
+drop policy mine on memo;
+alter table memo disable row level security;
+reset role;
+-- Catalogs
+select tablename, policyname, permissive, roles, cmd, qual, with_check from pg_policies order by 2;
+select polname, polcmd, polpermissive, polroles::regrole[], pg_get_expr(polqual, polrelid, true), pg_get_expr(polwithcheck, polrelid), obj_description(oid, 'pg_policy') from pg_policy order by 1;
+select relrowsecurity, relforcerowsecurity, (select rowsecurity from pg_tables where tablename = 'memo') from pg_class where relname = 'memo';
+select pg_describe_object('pg_policy'::regclass, oid, 0), (pg_identify_object('pg_policy'::regclass, oid, 0)).* from pg_policy where polname = 'mine';
+select distinct pg_describe_object(refclassid, refobjid, refobjsubid), deptype from pg_depend, pg_policy p where objid = p.oid and polname = 'adding' order by 1;
+select refobjid::regrole::text, deptype from pg_shdepend, pg_policy p where objid = p.oid and polname = 'by_team' order by 1;
+\d memo
+-- Names change
+alter table memo rename to note;
+alter table note rename team to crew;
+alter table member rename to staff;
+alter table staff rename who to login;
+alter table staff drop spare;
+alter role "pd guest" rename to pd_guest;
+select policyname, roles, qual, with_check from pg_policies where policyname in ('by_team', 'adding', 'recent', 'whole') order by 1;
+insert into note values (1, 1, 'x', 'a', null), (2, 2, 'y', 'b', null);
+insert into staff values (2, 'pd_guest');
+grant select on note, staff to pd_guest;
+set role pd_guest;
+select id from note;
+reset role;
+-- Dependencies
+drop policy whole on note;
+alter table note drop author;
+alter table note alter author type text;
+alter table staff alter login type text;
+drop table staff;
+create function is_open(int) returns bool language sql return $1 > 0;
+create type mood as enum ('calm');
+create policy called on note using (is_open(id) and 'calm'::mood is not null);
+drop function is_open;
+drop type mood;
+drop function is_open cascade;
+begin;
+alter table note drop seen cascade;
+drop table staff cascade;
+select policyname from pg_policies order by 1;
+rollback;
+select count(*) from pg_policies;
+create table copied (like note including all);
+select relrowsecurity, (select count(*) from pg_policy where polrelid = c.oid) from pg_class c where relname = 'copied';
+-- Roles
+revoke all on note, staff from pd_guest;
+drop role pd_guest;
+drop owned by pd_clerk;
+select policyname, roles from pg_policies order by 1;
+drop owned by pd_guest;
+select policyname, roles from pg_policies order by 1;
+drop owned by pd_keeper;
+drop role pd_keeper, pd_clerk, pd_guest;
