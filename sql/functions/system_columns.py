@@ -165,8 +165,8 @@ async def read_xmins(context: ExecutionContext, keys: Iterable[Row]) -> None:
 
 
 def _function(name: str, result: SqlType, code: Callable[..., Any], **more: Any) -> Function:
-    more = {"volatility": "stable", "needs_context": True} | more
-    return Function(0, name, (OID, ANY), result, code, **more)
+    more.setdefault("volatility", "stable")
+    return Function(0, name, (OID, ANY), result, code, needs_context=True, **more)
 
 
 CTID: Final = _function("ctid", TID, _ctid, is_async=True)

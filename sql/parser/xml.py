@@ -135,6 +135,7 @@ class XmlParser(ExpressionParser):
         has_ordinality = False
         while not names or self.accept(","):
             start, name = self.pos, self.parse_name()
+            column: list[Expression]
             if self.accept_all("for", "ordinality"):
                 if has_ordinality:
                     raise self.error_at("only one FOR ORDINALITY column is allowed", start)

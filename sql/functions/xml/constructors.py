@@ -161,7 +161,8 @@ def _parse(kind: str, text: str, _whitespace: str) -> str:
 
 
 def _form(name: str, code: Callable[..., Any], result: SqlType = XML, **more: Any) -> Function:
-    return Function(0, name, (ANY,), result, code, **({"strict": False} | more))
+    more.setdefault("strict", False)
+    return Function(0, name, (ANY,), result, code, **more)
 
 
 _OF_VALUES: Final[dict[str, Any]] = {"needs_context": True, "needs_types": True}

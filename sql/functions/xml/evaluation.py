@@ -58,7 +58,8 @@ class XPathAnswer(msgspec.Struct, frozen=True, array_like=True):
 def _anchored(path: str, anchor: str) -> str:
     """Put something before each relative location path that is not inside a predicate."""
     tokens = list(_TOKEN.finditer(path))
-    parts, depth, expects, end = [], 0, "operand", 0
+    parts: list[str] = []
+    depth, expects, end = 0, "operand", 0
     for at, found in enumerate(tokens):
         lexeme = found[1]
         is_name = lexeme == "*" or lexeme[0].isalpha() or lexeme[0] == "_"
