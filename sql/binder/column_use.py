@@ -18,7 +18,7 @@ from sql.binder.bound import (
     HierarchyScan,
     InsertPlan,
     ProjectPlan,
-    Scan,
+    TableScan,
     TargetTable,
     UpdatePlan,
 )
@@ -69,7 +69,7 @@ def column_privileges(bound: BoundStatement, role_id: int = 0) -> tuple[ColumnPr
     asked.update(relation for _, relation, _ in bound.view_privileges)
     others = {column for column, reader in bound.readers if reader != role_id}
     for node in nodes:
-        if isinstance(node, Scan) and node.columns[0].id in others:
+        if isinstance(node, TableScan | HierarchyScan) and node.columns[0].id in others:
             uses.know(0, node.columns)
         else:
             _note_node(uses, node, inserted)
@@ -140,7 +140,7 @@ def arbiter_columns(table: Table, arbiters: tuple[int, ...]) -> list[int]:
 
 
 def _note_node(uses: _Uses, node: object, inserted: dict[int, tuple[int, ...]]) -> None:
-    if isinstance(node, Scan):
+    if isinstance(node, TableScan | HierarchyScan):
         uses.know(node.table.id, node.columns[: len(node.table.columns)])
         uses.scanned.add(node.table.id)
         if isinstance(node, HierarchyScan):

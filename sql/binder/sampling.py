@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.binder.bound import CallExpr, Const, FilterPlan, HierarchyScan, Scan
+from sql.binder.bound import CallExpr, Const, FilterPlan, HierarchyScan, TableScan
 from sql.binder.coerce import coerce_to_required
 from sql.binder.dispatch import bind
 from sql.binder.state import var_of
@@ -26,7 +26,7 @@ def bind_sample(state: BindState, node: TableRef, plan: LogicalPlan, scope: Scop
     """Leave the rows of the sample. Raises 0A000, 42704, 2202H for what cannot be sampled."""
     sample = node.sample
     assert sample is not None
-    if not isinstance(plan, Scan):
+    if not isinstance(plan, TableScan | HierarchyScan):
         raise FeatureNotSupported(
             "TABLESAMPLE clause can only be applied to tables and materialized views",
             span=node.span,

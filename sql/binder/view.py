@@ -30,7 +30,7 @@ from sql.ast.query import (
     Update,
     Values,
 )
-from sql.binder.bound import ColumnVar, OutputColumn, Scan
+from sql.binder.bound import ColumnVar, HierarchyScan, OutputColumn, TableScan
 from sql.binder.collation import assign_collations
 from sql.binder.derivation import of_type
 from sql.binder.naming import UNNAMED, output_name
@@ -123,7 +123,7 @@ def dependencies_of(bound: BoundQuery, recorder: Recorder) -> Dependencies:
     places: dict[int, tuple[int, int]] = {}
     used: list[int] = []
     for node in walk(bound.plan):
-        if isinstance(node, Scan) and node.table.id in direct:
+        if isinstance(node, TableScan | HierarchyScan) and node.table.id in direct:
             for position, column in enumerate(node.columns[: len(node.table.columns)]):
                 places[column.id] = (node.table.id, position)
         elif isinstance(node, ColumnVar):

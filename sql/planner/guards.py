@@ -39,6 +39,10 @@ def plan_guarded(
     node = planner.guard(planner.plan(plan.input, first, wanted, want))
     for level in filter(None, later):
         node = planner.guard(planner.finish(node, level))
+    if id(plan.input) in planner.hierarchies:
+        # A join that looks rows up plans all of this anew, with its equalities.
+        facts = planner.hierarchies[id(plan.input)][0]._replace(scan=plan, conditions=conditions)
+        planner.hierarchies[id(plan)] = facts, node, planner.applied_to(node)
     return node
 
 

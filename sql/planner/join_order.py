@@ -271,7 +271,7 @@ class _Search:
             lookup: Lookup | VirtualLookup | MemberLookup | None = None
             if keys and self._looks_up[number]:
                 lookup = find_lookup(relation.logical, keys, self._origins)
-            elif keys and type(relation.logical) is b.HierarchyScan:
+            elif keys and id(relation.logical) in self._planner.hierarchies:
                 lookup = find_member_lookup(self._planner, relation.logical, relation.node, keys)
             elif keys:
                 lookup = find_virtual_lookup(relation.logical, relation.node, keys, self._origins)

@@ -132,7 +132,7 @@ def plan_sort_by_parts(
 def _searched_hierarchy(plan: b.SortPlan) -> b.HierarchyScan | None:
     """Return the scan below a sort by an operator's result, if an index may have that order."""
     source = plan.input
-    while isinstance(source, b.FilterPlan | b.ProjectPlan):
+    while isinstance(source, b.FilterPlan | b.GuardedPlan | b.ProjectPlan):
         source = source.input
     if type(source) is not b.HierarchyScan or type(plan.input) is not b.ProjectPlan:
         return None
@@ -158,6 +158,8 @@ def _parted(planner: Planner, plan: Any, conditions: list[Any]) -> _Parted | Non
     """Return how a plan's rows are partitioned; ``conditions`` hold for all that count."""
     if type(plan) is b.FilterPlan:
         return _parted(planner, plan.input, conjuncts(plan.condition) + conditions)
+    if type(plan) is b.GuardedPlan:
+        return _parted(planner, plan.input, [])
     if type(plan) is b.ProjectPlan:
         return _projected(plan, _parted(planner, plan.input, []))
     if type(plan) is b.JoinPlan and not plan.lateral and planner.avoids(WHOLE_JOINS):

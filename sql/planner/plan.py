@@ -90,7 +90,7 @@ class HierarchyFacts(NamedTuple):
     ``keys`` are the columns whose values leave one of so many ``members``, or few.
     """
 
-    scan: b.HierarchyScan
+    scan: b.HierarchyScan | b.GuardedPlan
     conditions: list[Any]
     sample: b.TableScan
     keys: frozenset[int]

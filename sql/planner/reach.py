@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.barriers import is_leakproof
 from sql.errors import SqlError
 from sql.planner.given_values import given_value
 from sql.planner.pruning import Pruner
@@ -38,9 +39,16 @@ def _handed_to(child: Any, node: Any, conditions: list[Any]) -> list[Any]:
     """Return what the rows of a node's input must satisfy, if its own must satisfy these."""
     if type(node) is b.FilterPlan and child is node.input:
         return conjuncts(node.condition) + conditions
+    # No plan prunes by more than the planner hands down, and it must not read what is not locked.
+    conditions = [condition for condition in conditions if not is_volatile(condition)]
+    if type(node) is b.GuardedPlan and child is node.input:
+        own = {column.id for column in node.columns}
+        return conjuncts(node.conditions[0]) + [c for c in conditions if is_leakproof(c, own)]
     if type(node) is b.ProjectPlan and child is node.input:
         if is_volatile(node.expressions) or has_subquery(node.expressions):
             return []
+        if node.is_barrier:
+            conditions = list(filter(is_leakproof, conditions))
         mapping = {c.id: e for c, e in zip(node.columns, node.expressions, strict=True)}
         return [substitute(condition, mapping) for condition in conditions]
     if type(node) is b.JoinPlan and (child is node.left or child is node.right):

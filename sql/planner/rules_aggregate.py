@@ -126,7 +126,11 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
     source: b.LogicalPlan = plan.input
     while isinstance(source, b.FilterPlan):
         source = source.input
-    if not isinstance(source, b.Scan) or is_volatile(plan.input) or has_subquery(plan.input):
+    if (
+        not isinstance(source, b.TableScan | b.HierarchyScan)
+        or is_volatile(plan.input)
+        or has_subquery(plan.input)
+    ):
         return None
     columns = {c.id: c for c in source.columns}
     described = zip(source.columns, source.table.columns, strict=False)

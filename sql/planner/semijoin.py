@@ -75,7 +75,11 @@ def _try(planner: Planner, node: PlanNode, condition: Any) -> PlanNode | None:
     node = planner.finish(node, before)
     needed = used_columns(tuple(across)) & own
     right = planner.plan(source, inside, needed, NOTHING)
-    logical = source if isinstance(source, b.Scan | b.VirtualScan | b.GuardedPlan) else None
+    logical = (
+        source
+        if isinstance(source, b.TableScan | b.HierarchyScan | b.VirtualScan | b.GuardedPlan)
+        else None
+    )
     return join_nodes(
         planner,
         "anti" if anti else "semi",

@@ -204,6 +204,8 @@ class QueryTranslator(ExpressionTranslator):
         }:
             raise NotByColumns("system columns of partitions" if members else "no partition")
         alias, selects = f"t{next(self._names)}", []
+        values: dict[int, EngineValue] = {}
+        keys: list[str] = []
         for number, member in enumerate(members):
             self._scan_count = scan_count
             own = member_scan(member_plan(scan, member, "", count(-2, -1).__next__))
@@ -411,7 +413,7 @@ def _is_one_table(plan: b.LogicalPlan) -> bool:
     """Tell whether a plan has some rows of one table, as they lie."""
     while isinstance(plan, (b.ProjectPlan, b.FilterPlan)):
         plan = plan.input
-    return isinstance(plan, b.Scan)
+    return isinstance(plan, b.TableScan | b.HierarchyScan)
 
 
 def is_sorted(plan: b.LogicalPlan) -> bool:
