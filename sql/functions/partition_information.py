@@ -38,8 +38,8 @@ def _key_definition(context: ExecutionContext, oid: int) -> str | None:
 @implements("pg_get_partition_constraintdef(oid)", context=True)
 def _constraint_definition(context: ExecutionContext, oid: int) -> str | None:
     table = context.catalog.snapshot.table(oid)
-    constraint = table and partition_constraint(context.catalog, table)
-    return constraint and shown(context, tree_text(constraint))
+    constraint = None if table is None else partition_constraint(context.catalog, table)
+    return None if constraint is None else shown(context, tree_text(constraint))
 
 
 @implements("pg_relation_filenode(regclass)", context=True)
@@ -62,12 +62,14 @@ def _place(catalog: Catalog, oid: int) -> _Place:
     snapshot = catalog.snapshot
     if (table := snapshot.table(oid)) is not None:
         parent = table.parent_ids[0] if table.is_partition else None
-        return _Place(parent, table.partitioning and sorted(table.child_ids))
+        return _Place(parent, sorted(table.child_ids) if table.partitioning else None)
     if (found := find_index(snapshot, oid)) is None:
         return _Place(None, None)
     table, index = found
     parts = filter(None, (attached_index(each, oid) for each in partitions_of(snapshot, table)))
-    return _Place(index.parent_oid or None, table.partitioning and sorted(p.id for p in parts))
+    return _Place(
+        index.parent_oid or None, sorted(p.id for p in parts) if table.partitioning else None
+    )
 
 
 def _upwards(catalog: Catalog, oid: int) -> list[int]:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sql.functions.partition_bounds import Bounds, PartitionKey, Point
     from sql.span import Span
 
-_INFINITE: Final = {("minvalue",): -1, ("maxvalue",): 1}
+_INFINITE: Final[dict[tuple[str, ...], int]] = {("minvalue",): -1, ("maxvalue",): 1}
 
 
 class NewBound:

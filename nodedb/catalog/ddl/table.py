@@ -37,7 +37,8 @@ from nodedb.catalog.ddl.objects import (
 from nodedb.catalog.ddl.options import DISTRIBUTE_BY, check_options, distribution
 from nodedb.catalog.ddl.partition_by import partitioning_of
 from nodedb.catalog.ddl.partition_keys import inherit_indexes, spread_keys
-from nodedb.catalog.ddl.partitions import NewPartition, current
+from nodedb.catalog.ddl.partition_links import current
+from nodedb.catalog.ddl.partitions import NewPartition
 from nodedb.catalog.ddl.routine_names import require_type_usage
 from nodedb.catalog.ddl.statistics import copy_statistics
 from nodedb.catalog.ddl.table_settings import require_heap, require_tablespace, storage_of
@@ -214,8 +215,9 @@ class _Builder:
             composite = table_type(self.env, statement.of_type)
             self.editor.change(of_type=composite.id)
             definitions += typed_columns(self.env, composite, statement)
-        partition = statement.partition_of and NewPartition(self.editor, statement.partition_of)
-        if partition is not None:
+        partition = None
+        if statement.partition_of is not None:
+            partition = NewPartition(self.editor, statement.partition_of)
             definitions += await partition.begin(statement)
         for element in statement.elements:
             match element:
