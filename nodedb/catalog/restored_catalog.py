@@ -51,6 +51,7 @@ from sql.errors import (
     ObjectNotInPrerequisiteState,
 )
 from sql.types.catalog import ROW_ARRAY_OFFSET
+from sql.types.locales import PLAIN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -173,13 +174,18 @@ class RestoredCatalog:
         return replace(new, name=str(old.id), schema_id=schema_id)
 
     def _late_indexes(self, table: Table) -> set[int]:
-        """Return the ``index_id`` of those that may run a program; stored casts do not say."""
+        """Return the ``index_id`` of those that may run a program; stored casts do not say.
+
+        Nor do expressions say whether they need their database's locale, which staging lacks.
+        """
+        has_locale = any(each.locale != PLAIN for each in self._saved.all(Database))
         has_casts = self._saved.has_any(UserCast)
         return {
             index.index_id
             for index in table.indexes
             for tree in filter(None, (index.predicate, *(key.expression for key in index.keys)))
             if has_casts
+            or has_locale
             or any(not isinstance(self._saved.get(n.on), Enum) for n in tree_needs(tree))
         }
 

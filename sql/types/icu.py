@@ -1,7 +1,7 @@
 """Sort keys by ICU's rules, from ``icu_sort_key`` of the duckdb package (ADR 0075).
 
 A call of the library costs as much as a hundred keys in it. So keys are kept, sorts ask for many at
-once, and those of Latin texts are put together here, of parts that the library has made.
+once, and single ones are put together here where that can be done (``sql.types.icu_alphabet``).
 
 Source: Unicode Technical Standard 10, "Form Sort Keys".
 """
@@ -11,10 +11,12 @@ from __future__ import annotations
 import importlib
 import re
 import unicodedata
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import product
 from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
+
+from sql.types.icu_alphabet import Alphabet, alphabet_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -28,7 +30,8 @@ BATCH_TEXTS: Final = 1024
 _ORDERS_MAX: Final = 64
 _LEVEL_END: Final = b"\x01"
 _PRINTABLE: Final = "".join(map(chr, range(0x20, 0x7F)))
-_ALPHABETS: Final = (_PRINTABLE + "".join(map(chr, range(0xC0, 0x100))), _PRINTABLE)
+_OF_THREE: Final = ("br",)
+"""Languages with a letter of three characters of which no two are one: pairs do not show it."""
 _DIGITS: Final = re.compile(r"\d+")
 _UMLAUTS: Final = {
     ord(umlaut): f"{pair}\u0362"
@@ -59,8 +62,10 @@ def library_keys(tag: str, texts: Sequence[str]) -> list[bytes]:
     """Return the library's keys. None has a zero byte."""
     assert re.fullmatch(r"[\w-]+", tag), tag
     connection = _connection()
-    query = f"SELECT icu_sort_key(unnest($1::VARCHAR[]), '{tag}')"
-    rows = connection.execute(query, [list(texts)]).fetchall()
+    # Not as parameters: for each the library tries to import packages that are not there.
+    listed = ",".join([text.encode().hex() for text in texts])
+    each = f"'{listed}'" if len(texts) == 1 else f"unnest(string_split('{listed}', ','))"
+    rows = connection.execute(f"SELECT icu_sort_key(decode(unhex({each})), '{tag}')").fetchall()
     _idle.append(connection)
     return [bytes.fromhex(key) for (key,) in rows]
 
@@ -75,29 +80,6 @@ def _counted(digits: re.Match[str]) -> str:
     return f"{len(plain):010d}{plain}"
 
 
-class _Alphabet:
-    """Characters whose weights do not depend on their neighbours.
-
-    The first level of a key is theirs, one after the other. The further levels follow from the
-    text's *shape*: each character replaced by the first that has the same accent and case.
-    """
-
-    def __init__(self, tag: str, characters: str) -> None:
-        self.has_all = re.compile(f"[{re.escape(characters)}]*").fullmatch
-        self.weights: dict[int, str] = {}
-        self.shapes: dict[int, str] = {}
-        first: dict[tuple[bool, bytes], str] = {}
-        for each, key in zip(characters, library_keys(tag, characters), strict=True):
-            weight, _, rest = key.partition(_LEVEL_END)
-            self.weights[ord(each)] = weight.decode("latin-1")
-            self.shapes[ord(each)] = first.setdefault((bool(weight), rest), each)
-
-    def key(self, text: str, of_shape: bytes) -> bytes:
-        """Return a text's key from that of its shape."""
-        _, end, rest = of_shape.partition(_LEVEL_END)
-        return text.translate(self.weights).encode("latin-1") + end + rest
-
-
 class SortKeys:
     """The keys of one order, which ``tag`` names as ``sql.types.locales.icu_order`` does."""
 
@@ -107,21 +89,14 @@ class SortKeys:
         self._is_phone_book = "-co-phonebk" in tag
         self._tag = _library_tag(tag)
         self._kept: dict[str, bytes] = {}
-        self._alphabets: list[_Alphabet | None] = []
+        self._alphabets: list[Alphabet | None] = []
 
-    def _alphabet(self) -> _Alphabet | None:
-        """Return the widest that gives the library's key for every pair of its characters."""
+    def _composed(self, text: str) -> bytes | None:
         if not self._alphabets:
-            found = None
-            for characters in _ALPHABETS:
-                alphabet = _Alphabet(self._tag, characters)
-                pairs = "".join(map("".join, product(characters, repeat=2)))
-                whole, of_shape = library_keys(self._tag, [pairs, pairs.translate(alphabet.shapes)])
-                if alphabet.key(pairs, of_shape) == whole:
-                    found = alphabet
-                    break
-            self._alphabets.append(found)
-        return self._alphabets[0]
+            ask, language = partial(library_keys, self._tag), self._tag.partition("-")[0]
+            self._alphabets.append(None if language in _OF_THREE else alphabet_for(ask))
+        alphabet = self._alphabets[0]
+        return None if alphabet is None else alphabet.key(text)
 
     def _spelled(self, text: str) -> str:
         """Return a text written so that the library follows the options that it does not know."""
@@ -131,37 +106,26 @@ class SortKeys:
 
     def key(self, text: str) -> bytes:
         """Return a key without zero bytes; texts that the order holds equal have the same."""
-        alphabet = self._alphabet()
         spelled = self._spelled(text)
-        if alphabet is not None and alphabet.has_all(spelled):
-            key = alphabet.key(spelled, self._asked(spelled.translate(alphabet.shapes)))
-        else:
-            key = self._asked(spelled)
+        key = self._kept.get(spelled)
+        if key is None:
+            key = self._composed(spelled) or library_keys(self._tag, [spelled])[0]
+            self._keep({spelled: key})
         if self._is_identical:
             return key + _LEVEL_END + unicodedata.normalize("NFD", text).encode()
         return key
 
     def prepare(self, texts: Iterable[str]) -> None:
         """Ask in one call for what ``key`` will need of these, at most ``BATCH_TEXTS``."""
-        alphabet = self._alphabet()
-        texts = map(self._spelled, texts)
-        if alphabet is not None:
-            texts = [t.translate(alphabet.shapes) if alphabet.has_all(t) else t for t in texts]
-        missing = {t for t in texts if t not in self._kept and len(t) <= KEPT_CHARACTERS_MAX}
-        if missing:
-            self._ask(list(missing))
+        spelled = {t for t in map(self._spelled, texts) if len(t) <= KEPT_CHARACTERS_MAX}
+        if missing := [text for text in spelled if text not in self._kept]:
+            self._keep(dict(zip(missing, library_keys(self._tag, missing), strict=True)))
 
-    def _asked(self, text: str) -> bytes:
-        key = self._kept.get(text)
-        return self._ask([text])[0] if key is None else key
-
-    def _ask(self, texts: list[str]) -> list[bytes]:
-        keys = library_keys(self._tag, texts)
+    def _keep(self, keys: dict[str, bytes]) -> None:
         if len(self._kept) > KEPT_MAX:
             self._kept.clear()
-        if len(texts[0]) <= KEPT_CHARACTERS_MAX:
-            self._kept.update(zip(texts, keys, strict=True))
-        return keys
+        if len(next(iter(keys))) <= KEPT_CHARACTERS_MAX:
+            self._kept.update(keys)
 
 
 @lru_cache(_ORDERS_MAX)

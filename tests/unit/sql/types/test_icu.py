@@ -1,0 +1,33 @@
+"""Keys that are put together of single characters are the library's, byte for byte."""
+
+import random
+from functools import partial
+
+import pytest
+
+from sql.types.icu import library_keys, sort_keys
+from sql.types.icu_alphabet import alphabet_for
+
+SCRIPTS = ("abcdhlsyzABCHZ 19-'", "aeäÄéÉßåæøñčİıl·", "abвежийЯ -", "αάΩb", "אבاب ", "a\u0301中あ")  # noqa: RUF001
+COMPOSED = ("und", "cs", "da", "hu", "ru", "sv", "und-u-ks-level1", "und-u-ks-level2")
+TAGS = (*COMPOSED, "und-u-kf-lower", "und-u-ka-shifted", "fr-CA", "und-u-kc-true", "ja", "br")
+
+
+@pytest.mark.parametrize("tag", TAGS)
+def test_keys_are_the_library_s(tag: str) -> None:
+    seed = random.randrange(1 << 32)
+    print("seed", seed)
+    draw = random.Random(seed)
+    texts = [
+        "".join(draw.choices(script, k=draw.choice((0, 1, 3, 8, 40, 150))))
+        for script in SCRIPTS
+        for _ in range(20)
+    ]
+    assert list(map(sort_keys(tag).key, texts)) == library_keys(tag, texts)
+
+
+@pytest.mark.parametrize("tag", COMPOSED)
+def test_usual_words_need_no_call(tag: str) -> None:
+    alphabet = alphabet_for(partial(library_keys, tag))
+    assert alphabet is not None
+    assert alphabet.key("Жук Öl") is not None
