@@ -15,6 +15,7 @@ from sql.binder.bound import (
     BoolExpr,
     BoundExpr,
     CallExpr,
+    CastExpr,
     ColumnVar,
     Const,
     NullTestExpr,
@@ -113,6 +114,16 @@ def _single(state: BindState, predicate: BoundExpr, known: BoundExpr) -> Tests |
     return (bound,)
 
 
+def _is_value(operand: BoundExpr) -> bool:
+    """Tell a constant or a parameter, also under casts: drivers write ``$1::varchar``."""
+    while isinstance(operand, CastExpr):
+        function = None if operand.cast is None else operand.cast.function
+        if function is not None and function.volatility == "volatile":
+            return False
+        operand = operand.operand
+    return isinstance(operand, Const | ParameterRef)
+
+
 def _comparison(condition: BoundExpr) -> _Comparison | None:
     """Take a comparison with a constant apart; ``x`` and ``NOT x`` are comparisons with true."""
     if isinstance(condition, CallExpr) and condition.operator is not None:
@@ -120,9 +131,9 @@ def _comparison(condition: BoundExpr) -> _Comparison | None:
         if name not in _MIRRORED or len(condition.args) != 2:
             return None
         left, right = condition.args
-        if isinstance(right, Const | ParameterRef):
+        if _is_value(right):
             return left, name, right
-        if isinstance(left, Const | ParameterRef):
+        if _is_value(left):
             return right, _MIRRORED[name], left
         return None
     if isinstance(condition, BoolExpr) and condition.kind == "not":
