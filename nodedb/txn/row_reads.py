@@ -227,7 +227,7 @@ class RowReads(RowLocks):
         self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
     ) -> GroupCursor | None:
         """Have each of several groups aggregate its rows; None leaves it to the executor."""
-        if self._routed is None:
+        if self._routed is None or (spans is not None and not spans):
             return None
         codec = codec_of(table)
         ranges = codec.rows.ranges(spans)

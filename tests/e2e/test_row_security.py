@@ -125,6 +125,14 @@ def test_columns_and_storage_keep_to_policies(clients: Connections) -> None:
         assert clients[1].execute(query).fetchall() == [(1000, 0)]
 
 
+def test_a_condition_that_contradicts_the_policy(clients: Connections) -> None:
+    clients[0].execute(
+        "CREATE TABLE keyed (tenant int, id int, PRIMARY KEY (tenant, id)); GRANT ALL ON keyed TO PUBLIC;"
+        "ALTER TABLE keyed ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON keyed USING (tenant = 1)"
+    )
+    assert clients[1].execute("SELECT count(*) FROM keyed WHERE tenant = 2").fetchall() == [(0,)]
+
+
 def test_a_graph_proposes_only_what_policies_pass(clients: Connections) -> None:
     admin, tenant, _ = clients
     admin.execute(

@@ -147,6 +147,10 @@ def _run_world(
         expected = postgres.answer(query)
         report.ends[expected.sqlstate or ("rows" if expected.rows else "no rows")] += 1
         what = _difference(query, expected, got, ids)
+        if what and got.message.startswith("permission denied") and not expected.sqlstate:
+            # PostgreSQL asks no privileges for a view that it has planned away.
+            refusals = {postgres.ask(f"select * from {each}").message for each in query.sources}
+            what = "" if got.message in refusals else what
         if hidden := got.seen - expected.seen - secrets:
             what = f"a function saw {sorted(hidden)}"
         if what:
@@ -195,6 +199,8 @@ def main(arguments: list[str] | None = None) -> int:
         ) as node,
     ):
         report = run_policies(node.dsn(), postgres, seed, worlds)
+        if "Traceback" in node.log():
+            print(node.log())
     print(*report.found, sep="\n\n")
     print(f"{report.ends.total()} queries, {len(report.found)} differences: {dict(report.ends)}")
     return 1 if report.found else 0
