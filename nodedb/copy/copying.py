@@ -218,8 +218,10 @@ def _refuse_policies(session: SessionContext, table: Table) -> None:
 def _check_freeze(session: SessionContext, table: Table) -> None:
     """Refuse FREEZE where rows are not to be seen by everybody at once, as PostgreSQL does.
 
-    Errors: 25000, 55000. It changes nothing else: no row here has to be frozen later.
+    Errors: 0A000, 25000, 55000. It changes nothing else: no row here has to be frozen later.
     """
+    if table.partitioning is not None:
+        raise FeatureNotSupported("cannot perform COPY FREEZE on a partitioned table")
     if any(portal.is_cursor for portal in session.portals.values()):
         raise InvalidTransactionState(
             "cannot perform COPY FREEZE because of prior transaction activity"

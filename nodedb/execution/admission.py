@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.book.message import CATALOG_COMMIT
 from nodedb.errors import LeaderChanged
+from nodedb.gateway.key_relations import written_tables
 from nodedb.gateway.placement import Placement
 from nodedb.gateway.retry import HERE, budget_seconds
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
@@ -126,8 +127,7 @@ def working_on(session: SessionContext, table: Table) -> Iterator[None]:
 
 def check_not_in_work(session: SessionContext, plan: PreparedPlan) -> None:
     """Refuse a program's write that such DDL would lose, or leave unchecked (55006)."""
-    needed = [*plan.bound.privileges, *(each[1:] for each in plan.bound.view_privileges)]
-    written = {relation_id for relation_id, letters in needed if set(letters) & set("awd")}
+    written = {each.id for each in written_tables(plan.bound, session.catalog().snapshot, {*"awd"})}
     written |= set(plan.lock_relations) - set(plan.bound.relations)  # By foreign keys' actions.
     for table in session.tables_in_work:
         if table.id in written:

@@ -19,7 +19,7 @@ _CHECKS_ONLY: Final = frozenset(("no action", "restrict"))
 
 def cascaded_relations(bound: BoundStatement, snapshot: CatalogSnapshot) -> list[int]:
     """Return the tables that foreign keys' actions may write, those actions' own included."""
-    pending = list(_written(bound, snapshot, {"w", "d"}))
+    pending = list(written_tables(bound, snapshot, {"w", "d"}))
     found: dict[int, None] = {}
     while pending:
         table = pending.pop()
@@ -42,7 +42,7 @@ def checked_relations(
     ends: set[int] = set()
     found: set[int] = set()
     cascaded_tables = list(filter(None, map(snapshot.table, cascaded)))
-    for table in (*_written(bound, snapshot, {"a", "w", "d"}), *cascaded_tables):
+    for table in (*written_tables(bound, snapshot, {"a", "w", "d"}), *cascaded_tables):
         ends.update(key.referenced_table_id for key in table.foreign_keys if not key.only_acts)
         ends.update(table.referenced_by)
     for table in filter(None, map(snapshot.table, ends)):
@@ -59,7 +59,7 @@ def checked_relations(
 def bounding_relations(bound: BoundStatement, snapshot: CatalogSnapshot) -> set[int]:
     """Return the tables that have the bounds of the partitions which are written."""
     found: set[int] = set()
-    for table in _written(bound, snapshot, {"a", "w"}):
+    for table in written_tables(bound, snapshot, {"a", "w"}):
         above: Table | None = table
         while above is not None and above.is_partition and above.parent_ids[0] not in found:
             found.add(above.parent_ids[0])
@@ -67,7 +67,9 @@ def bounding_relations(bound: BoundStatement, snapshot: CatalogSnapshot) -> set[
     return found
 
 
-def _written(bound: BoundStatement, snapshot: CatalogSnapshot, wanted: set[str]) -> Iterator[Table]:
+def written_tables(
+    bound: BoundStatement, snapshot: CatalogSnapshot, wanted: set[str]
+) -> Iterator[Table]:
     """Yield the tables of which some privileges are asked, and those below that it reaches."""
     privileges = [*bound.privileges, *[entry[1:] for entry in bound.view_privileges]]
     for relation_id, letters in privileges:

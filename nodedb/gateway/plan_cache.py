@@ -15,7 +15,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.catalog.ddl.options import WRITER_NODE
 from nodedb.gateway.asked_catalog import Answers, AskedCatalog
-from nodedb.gateway.key_relations import bounding_relations, cascaded_relations, checked_relations
+from nodedb.gateway.key_relations import (
+    bounding_relations,
+    cascaded_relations,
+    checked_relations,
+    written_tables,
+)
 from nodedb.gateway.placement import (
     Placement,
     checks_call_routines,
@@ -76,7 +81,6 @@ CACHED_TEXT_BYTES_MAX: Final = 512 * 1024
 
 PlanKey = tuple[object, ...]
 T = TypeVar("T")
-_WRITE_LETTERS: Final = frozenset("awd")
 DML_CLASSES: Final = (Select, Values, SetOperation, Insert, Update, Delete, Merge)
 
 
@@ -246,12 +250,9 @@ class PreparedPlan:
 
     def _has_writer_node(self, catalog: SessionCatalog) -> bool:
         """Tell whether a table's rows are written at one node only; 25006 if it is another one."""
-        bound = self.bound
-        needed = [*bound.privileges, *(each[1:] for each in bound.view_privileges)]
         found = False
-        for relation_id in {each[0] for each in needed if _WRITE_LETTERS.intersection(each[1])}:
-            table = catalog.snapshot.get(relation_id)
-            if isinstance(table, Table) and table.options:
+        for table in written_tables(self.bound, catalog.snapshot, {"a", "w", "d"}):
+            if table.options:
                 writer = dict(table.options).get(WRITER_NODE)
                 found |= writer is not None
                 if writer is not None and int(writer) != node_of(catalog.session_id):

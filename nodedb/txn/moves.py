@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 TRANSACTION_MOVES_MAX: Final = 4096
 MOVES_MAX: Final = 65536
-OTHER_PARTITION: Final = b"\xff" * 8
+OTHER_TABLE: Final = b"\xff" * 8
 """In place of the new key of a row that has left its table: nobody follows it there (40001)."""
 
 

@@ -28,7 +28,7 @@ from nodedb.txn.distributed import Version, gather, keys_by_group
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
-from nodedb.txn.moves import OTHER_PARTITION, follow
+from nodedb.txn.moves import OTHER_TABLE, follow
 from nodedb.txn.part import RowWait, interruptible
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, former_values
 from nodedb.txn.transaction import Transaction
@@ -239,7 +239,7 @@ class RoutedKeys:
         assert self.at_leaders is not None
         asked: set[bytes] = set()
         current: bytes | None = key
-        while current is not None and current != OTHER_PARTITION and current not in asked:
+        while current is not None and current != OTHER_TABLE and current not in asked:
             asked.add(current)
             await self.at_leaders.inspect({current: self.part.vshard_of(current)})
             current = follow(self.part.left, key, since, self.timestamp)

@@ -22,7 +22,7 @@ from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, RO
 from nodedb.lives.calls import started
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
-from nodedb.txn.moves import OTHER_PARTITION, follow, follow_own
+from nodedb.txn.moves import OTHER_TABLE, follow, follow_own
 from nodedb.txn.row_batches import BATCH_ROWS_MIN
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.token_entries import value_encoder
@@ -373,7 +373,7 @@ class RowLocks:
         ):
             is_gone = current is None and purpose != "locking"
             raise _not_serializable("delete" if is_gone else "update")
-        if current == OTHER_PARTITION:
+        if current == OTHER_TABLE:
             raise _moved_away()
         return current
 
@@ -381,7 +381,7 @@ class RowLocks:
         """Have those who wait for some rows learn that these go to another partition."""
         transaction = self._transaction
         for key in codec_of(table).keys_of(rows):
-            transaction.note_move(len(transaction.undo), key, OTHER_PARTITION)
+            transaction.note_move(len(transaction.undo), key, OTHER_TABLE)
 
     def has_left(self, key: bytes, purpose: str) -> bool:
         """Tell whether a statement's one row has left its key while ``acquire`` waited for it."""
@@ -404,7 +404,7 @@ class RowLocks:
             current = self._manager.moves.follow(encoded, since, self.timestamp)
         if current is not None:
             current = follow_own(self._transaction.moves, current, undo)
-        if current is None or current in (encoded, OTHER_PARTITION):
+        if current is None or current in (encoded, OTHER_TABLE):
             return key if current == encoded else None
         payload = self.newest_payload(current)
         if payload is not None:

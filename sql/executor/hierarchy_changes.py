@@ -109,9 +109,9 @@ class HierarchyChange(ModifyNode):
     def _change(self, named: ChangeNode, member: MemberCode) -> ChangeNode:
         node: ChangeNode
         if isinstance(named, UpdateNode):
-            node = MemberUpdate(named, member, self._members)
+            node = MemberUpdateNode(named, member, self._members)
         else:
-            node = MemberDelete(named, member)
+            node = MemberDeleteNode(named, member)
         node.set_operations(member.operations(self.operations))
         node.runs_programs = self.runs_programs
         node.adopt_checks(named, member.on_named)
@@ -122,7 +122,7 @@ def _own_places(child: PlanNode, member: MemberCode) -> range:
     return range(len(child.layout), len(child.layout) + len(member.target.table.columns))
 
 
-class MemberChange(ChangeNode):
+class MemberChangeNode(ChangeNode):
     """What a member's UPDATE and DELETE share."""
 
     def __init__(self, named: ChangeNode, member: MemberCode) -> None:
@@ -154,7 +154,7 @@ class MemberChange(ChangeNode):
         return changes.of(self._member)
 
 
-class MemberDelete(MemberChange, DeleteNode):
+class MemberDeleteNode(MemberChangeNode, DeleteNode):
     """DELETE from one member."""
 
     async def write(
@@ -171,7 +171,7 @@ class MemberDelete(MemberChange, DeleteNode):
         return [(*row[: self._width], self.target.table.id) for row in done]
 
 
-class MemberUpdate(MemberChange, UpdateNode):
+class MemberUpdateNode(MemberChangeNode, UpdateNode):
     """UPDATE of one member, whose rows may leave it."""
 
     def __init__(self, named: UpdateNode, member: MemberCode, members: Members) -> None:
@@ -209,8 +209,8 @@ class MemberUpdate(MemberChange, UpdateNode):
         done: dict[int, Row] = {}
         for run in filter(None, runs):
             write = self._keep if stays[run[0]] else self._move
-            parts = ([rows[at] for at in run] for rows in (olds, assigned, joined))
-            done.update(zip(run, await write(*parts, context, changes), strict=False))
+            before, after, rows = ([each[at] for at in run] for each in (olds, assigned, joined))
+            done.update(zip(run, await write(before, after, rows, context, changes), strict=False))
         return [done[at] for at in sorted(done)]
 
     async def _keep(

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from sql.executor.foreign_keys import StatementChanges
 from sql.executor.join import LoopCode
-from sql.executor.routing import Conversion, Router
+from sql.executor.routing import Conversion, RowRouter
 from sql.executor.table_events import TableEvents
 from sql.executor.target import ChangeNotes, TargetCode
 from sql.executor.triggers import NO_COLUMNS
@@ -64,7 +64,7 @@ class Members(Protocol):
     """The members below one named table, each compiled when a row first comes to it."""
 
     @property
-    def router(self) -> Router:
+    def router(self) -> RowRouter:
         """Where the named table's rows belong."""
 
     @property

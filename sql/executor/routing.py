@@ -59,7 +59,7 @@ class Division(NamedTuple):
     find: Callable[[Row], int]
 
 
-class Router:
+class RowRouter:
     """Tells where rows belong that are laid out as ``table`` has them.
 
     ``divide`` is asked once for each table that a row comes to; None: that one has rows itself.

@@ -124,7 +124,10 @@ class DefinitionParser(RoleParser):
 
     def parse_alter_operator_class(self, start: int) -> Statement:
         """ALTER OPERATOR CLASS."""
-        return self.parse_common_change(start, "operator class", *self.parse_object("using method"))
+        name = self.parse_dotted_name()
+        self.expect("using")
+        detail = DropDetail(method=self.parse_name())
+        return self.parse_common_change(start, "operator class", name, detail)
 
     def parse_create_cast(self, start: int) -> CreateCast:
         """CREATE CAST."""

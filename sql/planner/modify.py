@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     from sql.executor.join import LoopCode
     from sql.executor.merge import MergeNode
     from sql.executor.node import PlanNode
-    from sql.executor.routing import Router
+    from sql.executor.routing import RowRouter
     from sql.executor.store import LockStrength
 
 
@@ -150,7 +150,7 @@ def _has_routines(table: Table, catalog: Catalog) -> bool:
 def verify_function(
     target: b.TargetTable,
     faults: RowFaults,
-    router: Router | None,
+    router: RowRouter | None,
     *,
     is_update: bool,
     policy: b.BoundExpr | None = None,
@@ -171,7 +171,7 @@ def verify_function(
 
 
 def verify_rows_function(
-    target: b.TargetTable, catalog: Catalog, router: Router | None = None
+    target: b.TargetTable, catalog: Catalog, router: RowRouter | None = None
 ) -> Compiled:
     """Compile ``verify(rows, context) -> rows``, the same for many."""
     writer = Writer(None, columns=positions([c.id for c in target.row_columns]))
@@ -205,7 +205,7 @@ def _write_generated(writer: Writer, target: b.TargetTable) -> None:
         writer.forget_columns()
 
 
-def _write_bounds(writer: Writer, router: Router | None) -> None:
+def _write_bounds(writer: Writer, router: RowRouter | None) -> None:
     if router is not None:
         fits, refuse = writer.constant(router.fits), writer.constant(router.refuse)
         writer.line(f"if not {fits}(r): {refuse}(r, context)")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, cast
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import Index, IndexKey
-from sql.executor.routing import Conversion, Division, Router, conversion
+from sql.executor.routing import Conversion, Division, RowRouter, conversion
 from sql.executor.triggers import picker
 from sql.functions.partition_bounds import Bounds, bounds_of
 from sql.functions.partition_constraints import partition_ancestors
@@ -27,9 +27,9 @@ class Routers:
         self._catalog = catalog
         self._computed: dict[int, Conversion] = {}
 
-    def of(self, table: Table, faults: RowFaults) -> Router:
+    def of(self, table: Table, faults: RowFaults) -> RowRouter:
         """Return the router for the rows of a partition, or of a partitioned table."""
-        return Router(table, self._catalog, partial(self._division, table), faults)
+        return RowRouter(table, self._catalog, partial(self._division, table), faults)
 
     def _division(self, layout: Table, table_id: int) -> Division | None:
         table = self._catalog.snapshot.table(table_id)

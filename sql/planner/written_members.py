@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sql.catalog.hierarchy import members
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
 from sql.executor.members import MemberCode
-from sql.executor.routing import Router, conversion, replacement
+from sql.executor.routing import RowRouter, conversion, replacement
 from sql.executor.violations import RowFaults
 from sql.functions.partition_constraints import partition_ancestors
 from sql.planner.tables import bind_target
@@ -42,7 +42,7 @@ class MemberCodes:
         self._known: dict[int, MemberCode] = {}
 
     @cached_property
-    def router(self) -> Router:
+    def router(self) -> RowRouter:
         """Where the named table's rows belong."""
         return self._routers.of(self._named.table, row_faults(self._named, self._catalog))
 
