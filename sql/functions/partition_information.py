@@ -6,10 +6,10 @@ Functions".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.catalog.descriptor import Table
-from sql.catalog.partitioned_indexes import attached_index, find_index, partitions_of
+from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.partitioned_indexes import all_indexes, attached_index, find_index, partitions_of
 from sql.errors import InternalError, InvalidParameterValue
 from sql.functions.definitions import key_text
 from sql.functions.implementation import implements
@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, SqlType
+
+_DEFAULT_TABLESPACE: Final = 1663
 
 
 @implements("pg_get_partkeydef(oid)", context=True)
@@ -49,6 +51,24 @@ def _filenode(context: ExecutionContext, oid: int) -> int | None:
         return None
     table = context.catalog.snapshot.table(oid)
     return oid if table is None else table.storage_id
+
+
+@implements("pg_filenode_relation(oid,oid)", context=True)
+def _relation_of_filenode(context: ExecutionContext, tablespace: int, filenode: int) -> int | None:
+    """Undo ``pg_relation_filenode`` for the permanent relations of the database."""
+    catalog = context.catalog
+    if tablespace not in (0, _DEFAULT_TABLESPACE):
+        return None
+    for table in catalog.snapshot.all(Table):
+        schema = catalog.snapshot.get(table.schema_id)
+        is_here = schema is not None and schema.parent_id == catalog.database_id
+        if is_here and table.partitioning is None and not table.temporary_session:
+            if table.storage_id == filenode:
+                return table.id
+            if any(index.id == filenode for index in all_indexes(table)):
+                return filenode
+    other = catalog.relation_by_id(filenode)
+    return filenode if isinstance(other, Sequence) and not other.temporary_session else None
 
 
 class _Place(NamedTuple):

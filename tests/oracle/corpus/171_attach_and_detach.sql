@@ -117,3 +117,5 @@ set timezone = 'UTC';
 select pg_get_constraintdef(oid) from pg_constraint where conrelid = 'eastern'::regclass;
 alter table hourly attach partition eastern for values from ('2020-01-01') to (maxvalue);
 select pg_relation_size('hourly');
+truncate eastern;
+select pg_relation_filenode('hourly'), pg_filenode_relation(0, pg_relation_filenode('eastern'))::text;
