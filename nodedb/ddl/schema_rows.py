@@ -253,9 +253,9 @@ async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
 
 async def _is_violated(session: SessionContext, table: Table, check: Check) -> bool:
     catalog = session.catalog()
-    if not is_restricted(catalog, table):
+    if catalog.has_privilege(table, "r") and not is_restricted(catalog, table):
         return await _first_row(session, table, q.Not(check.expression)) is not None
-    # Not by a query: policies would hide rows from it.
+    # Not by a query: it would be refused, or policies would hide rows from it.
     alone = msgspec.structs.replace(table, checks=(check,), indexes=())
     target = bind_target(alone, catalog, catalog.user_id)
     layout = [column.id for column in target.row_columns]
