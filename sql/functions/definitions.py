@@ -20,6 +20,7 @@ from sql.catalog.collations import user_collation_id
 from sql.catalog.descriptor import ForeignKey, Index, IndexKey, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.hash_classes import HashClass
+from sql.catalog.partitioned_indexes import all_indexes, find_index
 from sql.catalog.user_types import Domain
 from sql.functions.context import ExecutionContext
 from sql.functions.hash_classes import class_name
@@ -104,7 +105,7 @@ def _key_definition(
     context: ExecutionContext, table: Table, oid: int, *, pretty: bool
 ) -> str | None:
     if table.primary_name and oid == table.primary_id + 1:
-        return f"PRIMARY KEY ({_column_list(table, table.clustering_key)})"
+        return _unique(table, next(all_indexes(table)))
     for each in table.triggers:
         if each.constraint_id == oid:
             return "TRIGGER" + _timing(deferrable=each.deferrable, deferred=each.initially_deferred)
@@ -177,15 +178,10 @@ def _index_definition(
     column: int = 0,
     pretty: bool = False,  # noqa: FBT001, FBT002
 ) -> str | None:
-    found = context.catalog.snapshot.index_by_id(oid)
+    found = find_index(context.catalog.snapshot, oid)
     if found is None:
         return None
     table, index = found
-    if index is None:
-        keys = tuple(IndexKey(position=position) for position in table.clustering_key)
-        index = Index(
-            id=oid, name=table.primary_name, index_id=1, keys=keys, unique=True, primary=True
-        )
     if column:
         names = [key_text(table, key, ordered=False, pretty=pretty) for key in index.keys]
         names += [quote_identifier(table.columns[p].name) for p in index.include]

@@ -108,3 +108,6 @@ reindex index quotient;
 insert into ratio values (3, 3);
 create index on ratio (ctid);
 create index on ratio (a) where tableoid > 0;
+create table covered (a int, b int, primary key (a) include (b)) partition by list (a);
+create table covered_all partition of covered default;
+select pg_get_constraintdef(oid), pg_get_indexdef(conindid) from pg_constraint where conname like 'covered%' order by conname;
