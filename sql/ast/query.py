@@ -34,10 +34,7 @@ class TypeName(Node, frozen=True):
 
 
 class IntegerLiteral(Node, frozen=True, gc=False):
-    """An integer that fits int8; the binder types it int4 or int8.
-
-    Bigger ones are NumericLiteral.
-    """
+    """An integer that fits int8; the binder types it int4 or int8. Bigger: NumericLiteral."""
 
     value: int
     span: Span = NO_SPAN

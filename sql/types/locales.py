@@ -98,7 +98,7 @@ def _parts(name: str) -> tuple[list[str], dict[str, str]]:
 def icu_order(name: str) -> str:
     """Return a locale's order as a tag of one spelling; 0A000 for what cannot be honoured."""
     subtags, options = _parts(name)
-    kept = []
+    kept: list[str] = []
     if subtags[0] == "de" and options.get("co") in ("phonebk", "phonebook"):
         kept += ("co", "phonebk")
         del options["co"]

@@ -41,7 +41,8 @@ def without_clauses(
 ) -> tuple[Expression, tuple[str, ...]]:
     """Return a key without the COLLATE clauses around it, and the outermost one's name."""
     while isinstance(expression, Collate):
-        expression, written = expression.operand, written or expression.collation
+        written = written or expression.collation
+        expression = expression.operand
     return expression, written
 
 

@@ -597,5 +597,5 @@ def _character_sets(view: RoleView) -> Iterator[Record]:
 
 @information_table("collations")
 def _collations(view: RoleView) -> Iterator[Record]:
-    for each in all_collations(view):
+    for each in all_collations(view.catalog):
         yield {**view.place("collation", each), "pad_attribute": "NO PAD"}
