@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.catalog.ddl.derived_keys import current, lock_family
+from nodedb.catalog.ddl.derived_keys import lock_family
+from nodedb.catalog.ddl.partition_links import current
 from sql.catalog.derived_keys import all_derived, declared_key
 
 if TYPE_CHECKING:

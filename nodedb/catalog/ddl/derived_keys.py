@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.names import choose_name, join_column_names
+from nodedb.catalog.ddl.partition_links import current
 from sql.catalog.derived_keys import all_derived, same_columns
 from sql.catalog.partitioned_indexes import all_indexes, attached_index, family_of
 from sql.catalog.snapshot import constraint_names
@@ -22,13 +23,6 @@ if TYPE_CHECKING:
 
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.catalog.descriptor import ForeignKey, Table
-
-
-def current(env: DdlEnvironment, table_id: int) -> Table:
-    """Return a table as the statement has left it so far."""
-    table = env.overlay.snapshot.table(table_id)
-    assert table is not None, table_id
-    return table
 
 
 async def lock_family(env: DdlEnvironment, table_id: int, mode: str) -> None:

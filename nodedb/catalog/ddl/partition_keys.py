@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from nodedb.catalog.ddl.derived_keys import (
     change_key,
-    current,
     derive_for_referenced,
     derive_for_referencing,
     lock_family,
@@ -25,6 +24,7 @@ from nodedb.catalog.ddl.partition_indexes import (
     spread_index,
     without_index_parents,
 )
+from nodedb.catalog.ddl.partition_links import current
 from sql.catalog.derived_keys import all_derived, declared_key
 from sql.catalog.partitioned_indexes import all_indexes, family_of
 from sql.errors import InvalidTableDefinition, ObjectNotInPrerequisiteState, WrongObjectType
