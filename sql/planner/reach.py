@@ -74,8 +74,8 @@ class Reach:
         self._last: tuple[Sequence[Datum] | None, tuple[int, ...]] = None, ()
 
     def relations(self, parameters: Sequence[Datum]) -> tuple[int, ...]:
-        """Return them for an execution, which asks more than once."""
-        known, found = self._last
+        """Return them for an execution, which asks twice."""
+        (known, found), self._last = self._last, (None, ())  # Parameters may be large.
         if known is parameters:
             return found
         found = self.always
