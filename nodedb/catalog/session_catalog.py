@@ -35,6 +35,7 @@ from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, InvalidSchemaName, UndefinedTable
 from sql.planner.domains import ValueCheck, compile_domain
+from sql.types.locales import PLAIN, Locale
 
 if TYPE_CHECKING:
     from sql.catalog.base import TypeDescriptor
@@ -248,6 +249,11 @@ class SessionCatalog:
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""
         return self._by_name(UserOperator).get(name, ())
+
+    def default_locale(self) -> Locale:
+        """Return what the database's default collation does."""
+        database = self.snapshot.get(self.database_id)
+        return database.locale if isinstance(database, Database) else PLAIN
 
     def user_casts(self) -> tuple[UserCast, ...]:
         """Return the casts that users have made in the database."""

@@ -33,7 +33,7 @@ from sql.binder.derivation import (
 )
 from sql.binder.tree import EXPRESSION_CLASSES, location, transform_children
 from sql.binder.user_routines import routine_under
-from sql.catalog.collation_names import collation_name, database_locale, shown_collation
+from sql.catalog.collation_names import collation_name, shown_collation
 from sql.catalog.collations import collation_oid, locale_of
 from sql.catalog.row_types import attributes_of
 from sql.errors import CollationMismatch
@@ -71,7 +71,7 @@ class _Pass:
     def __init__(self, state: BindState) -> None:
         self._state = state
         self._catalog = state.catalog
-        self._default = database_locale(state.catalog)
+        self._default = state.catalog.default_locale()
         self.outputs: dict[int, Derivation] = {}
         self._calls: set[int] = set()
         self._ctes: dict[int, tuple[Derivation, ...]] = {}

@@ -345,7 +345,8 @@ def _collate(state: BindState, node: Collate, scope: Scope) -> BoundExpr:
             f"collations are not supported by type {operand.type.display_name}", span=node.span
         )
     try:
-        found = collation_by_id(state.catalog.snapshot, node.collation_id)
+        oid = node.collation_id
+        found = collation_by_id(state.catalog.snapshot, oid) if oid else None
         found = found or collation_named(state.catalog, node.collation)
     except SqlError as error:
         raise error.at(node.span) from None

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, Protocol
 from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, ParameterRef
 from sql.binder.scope import Item, note_lateral, qualifier_of
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.collation_names import database_locale
 from sql.catalog.descriptor import SYSTEM_COLUMN_NUMBERS
 from sql.catalog.policies import POLICY_ROW
 from sql.errors import AmbiguousParameter, IndeterminateDatatype, InvalidObjectDefinition
@@ -187,7 +186,7 @@ class BindState:
         self.is_definition = False
         """What is bound will be stored or described, and never run: no policy applies to it."""
         self.volatile = False
-        self.collated = database_locale(catalog) != PLAIN
+        self.collated = catalog.default_locale() != PLAIN
         self.insert_columns: dict[int, tuple[int, ...]] = {}
         self.record_shapes: dict[int, RecordShape] = {}
         self.subquery_names: dict[int, str] = {}

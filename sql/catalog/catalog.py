@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
     from sql.catalog.base import TypeDescriptor
     from sql.catalog.routines import Routine, UserCast, UserOperator
+    from sql.types.locales import Locale
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +95,9 @@ class Catalog(Protocol):
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""
+
+    def default_locale(self) -> Locale:
+        """Return what the database's default collation does."""
 
     def user_casts(self) -> tuple[UserCast, ...]:
         """Return the casts that users have made in the database."""

@@ -11,22 +11,15 @@ from sql.catalog.collations import (
     predefined_by_id,
     predefined_named,
 )
-from sql.catalog.descriptor import PG_CATALOG_ID, Database
+from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.text_search_names import schema_of_name
 from sql.errors import UndefinedObject
-from sql.types.locales import PLAIN, Locale
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.snapshot import CatalogSnapshot
-
-
-def database_locale(catalog: Catalog) -> Locale:
-    """Return what the default collation does."""
-    database = catalog.snapshot.get(catalog.database_id)
-    return database.locale if isinstance(database, Database) else PLAIN
 
 
 def collation_by_id(snapshot: CatalogSnapshot, oid: int) -> Collation | None:
@@ -48,7 +41,9 @@ def _along_path(catalog: Catalog, name: str) -> Collation | None:
 
 def collation_named(catalog: Catalog, parts: Sequence[str]) -> Collation:
     """Return the collation of a dotted name; 42704, 3F000."""
-    schema_id, name = schema_of_name(catalog, parts), parts[-1]
+    # Without a look at the snapshot, so that plans of psql's queries outlast DDL.
+    is_built_in = tuple(parts[:-1]) == ("pg_catalog",)
+    schema_id, name = PG_CATALOG_ID if is_built_in else schema_of_name(catalog, parts), parts[-1]
     found = collation_in(catalog, schema_id, name) if schema_id else _along_path(catalog, name)
     if found is None:
         raise UndefinedObject(f'collation "{".".join(parts)}" for encoding "UTF8" does not exist')

@@ -29,6 +29,7 @@ from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import FeatureNotSupported, InvalidSchemaName
 from sql.types.catalog import INT8
+from sql.types.locales import PLAIN, Locale
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -149,6 +150,9 @@ class FixtureCatalog:
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         return tuple(each for each in self.snapshot.all(UserOperator) if each.name == name)
+
+    def default_locale(self) -> Locale:
+        return PLAIN
 
     def user_casts(self) -> tuple[UserCast, ...]:
         return tuple(self.snapshot.all(UserCast))

@@ -33,7 +33,6 @@ from sql.ast.query import ColumnRef, StringLiteral
 from sql.ast.sequences import SequenceOptions
 from sql.ast.walk import strip_spans
 from sql.binder.statement import new_state
-from sql.catalog.collation_names import database_locale
 from sql.catalog.collations import locale_of
 from sql.catalog.descriptor import (
     PRIMARY_INDEX_ID,
@@ -133,7 +132,7 @@ def _orderings(table: Table) -> list[str]:
 
 def _is_recollated(editor: TableEditor, column: Column, changed: Column) -> bool:
     """Tell whether a column compares otherwise, and a key, an index or a check rests on that."""
-    default, table = database_locale(editor.env.catalog), editor.table
+    default, table = editor.env.catalog.default_locale(), editor.table
     old, new = (
         locale_of(c.collation or type_collation(c.type), default) for c in (column, changed)
     )

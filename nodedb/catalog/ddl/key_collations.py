@@ -13,7 +13,6 @@ from nodedb.catalog.ddl.types import check_collation
 from sql.ast.query import Collate
 from sql.binder.derivation import UNDETERMINED
 from sql.binder.statement import derived_collation
-from sql.catalog.collation_names import database_locale
 from sql.catalog.collations import locale_of
 from sql.catalog.key_orders import column_equality
 from sql.catalog.row_types import attributes_of, layouts_of
@@ -72,7 +71,7 @@ def with_collation(
 def _key_locale(env: DdlEnvironment, table: Table, key: IndexKey) -> Locale:
     if not collatable(key_type(table, key)):
         return PLAIN
-    return locale_of(key.collation or _own_collation(table, key), database_locale(env.catalog))
+    return locale_of(key.collation or _own_collation(table, key), env.catalog.default_locale())
 
 
 def ordered_key(env: DdlEnvironment, table: Table, key: IndexKey, *, is_sorted: bool) -> IndexKey:

@@ -15,7 +15,6 @@ from sql.binder.implication import proof
 from sql.binder.statement import new_state
 from sql.binder.volatility import is_immutable
 from sql.catalog.base import Check
-from sql.catalog.collation_names import database_locale
 from sql.errors import CheckViolation
 from sql.functions.builtin import REGISTRY
 from sql.functions.partition_constraints import conjunction
@@ -71,7 +70,7 @@ async def is_implied(env: DdlEnvironment, table: Table, condition: q.Expression)
         if column.not_null
     ]
     is_collated = any(table.column_by_name[name].collation for name in columns_in(condition))
-    is_collated |= bool(database_locale(env.catalog).order)
+    is_collated |= bool(env.catalog.default_locale().order)
     if not facts or is_collated or any(isinstance(n, q.Collate) for n in walk(condition)):
         return False  # Constants are compared without a collation.
     while nested := [each for each in facts if isinstance(each, q.And)]:

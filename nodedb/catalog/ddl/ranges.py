@@ -24,7 +24,6 @@ from nodedb.catalog.ddl.routine_names import (
 from nodedb.catalog.ddl.types import check_collation, check_indexable
 from sql.ast.query import QualifiedName
 from sql.ast.user_types import CreateRange
-from sql.catalog.collation_names import database_locale
 from sql.catalog.collations import locale_of
 from sql.catalog.user_types import Multirange, Range
 from sql.errors import (
@@ -74,7 +73,7 @@ async def create_range(env: DdlEnvironment, statement: CreateRange) -> None:
     )
     if collatable(subtype):
         collation = made.collation or collation_of_type(subtype)
-        locale = locale_of(collation, database_locale(env.catalog))
+        locale = locale_of(collation, env.catalog.default_locale())
         made = replace(made, order=locale.order, is_deterministic=locale.is_deterministic)
     env.overlay.put(made)
     schema_id, name = _multirange_name(env, made, options.get("multirange_type_name"))
