@@ -121,7 +121,8 @@ class Maker:
                 f" ORDER BY {keys}",
                 f"SELECT x.id, y.id FROM (SELECT * FROM {{t}} WHERE {where}) x {join} {{u}} y"
                 f" USING ({keys}) ORDER BY 1, 2",
-                f"SELECT id FROM (VALUES (1), (7)) v (x) JOIN {{t}} ON a = x AND {where} ORDER BY 1",
+                f"SELECT id FROM (VALUES (1), (7)) v (x) JOIN {{t}} ON a = x AND {where}"
+                " ORDER BY 1",
             ]
         )
 
