@@ -304,7 +304,8 @@ def columns_of(relation: Descriptor) -> tuple[Column, ...] | tuple[ViewColumn, .
 
 def column_acls(relation: Descriptor) -> dict[int, tuple[AclItem, ...]]:
     """Return the lists that columns have, by position; a system column's by its number."""
-    found = {at: column.acl for at, column in enumerate(columns_of(relation)) if column.acl}
+    lists = [column.acl for column in columns_of(relation)]
+    found = {at: items for at, items in enumerate(lists) if items}
     return found | dict(relation.system_acls) if isinstance(relation, Table) else found
 
 

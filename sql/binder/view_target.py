@@ -466,7 +466,7 @@ def _view_destination(state: BindState, view: View, action: str, stop_at: int) -
             computed[shown.name] = inner.computed.get(name, (shown.name, view.name))
         elif shown.default is not None:
             defaults[column.position] = shown.default
-    positions = tuple(column and column.position for column in columns.values())
+    positions = tuple(None if column is None else column.position for column in columns.values())
     layer = Layer(view, query, alias, names, positions)
     layers = (layer, *inner.layers)
     return Destination(inner.table, columns, action, layers, computed, defaults, inner.only)

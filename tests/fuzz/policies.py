@@ -166,6 +166,9 @@ def _difference(query: Query, expected: Outcome, got: Outcome, visible_ids: set[
     if got.sqlstate == _DIVISION:
         divisors = set(re.findall(r"id - (\d+)\)", query.text))
         return "" if divisors & visible_ids else "a hidden row was divided by"
+    is_empty = not got.sqlstate and not got.rows and got.tag.endswith(" 0")
+    if is_empty and expected.sqlstate and any(each.endswith("()") for each in query.sources):
+        return ""  # A function in FROM need not be called where the other side has no rows.
     if query.is_single or not (got.sqlstate and expected.sqlstate):
         return "another answer"
     both = {got.sqlstate, expected.sqlstate}
