@@ -167,3 +167,24 @@ def new_columns(
 ) -> tuple[b.OutputColumn, ...]:
     """Return fresh columns of these types."""
     return tuple(state.new_column(c.name, t) for c, t in zip(like, types, strict=True))
+
+
+def labelled_inside(
+    state: BindState, plan: b.LogicalPlan, test: b.BoundExpr
+) -> tuple[b.LogicalPlan, b.BoundExpr]:
+    """Have the sub-query of an IN label its columns itself, so that its rows can be hashed."""
+    parts = test.operands if isinstance(test, b.BoolExpr) else (test,)
+    calls = [each for each in parts if isinstance(each, b.CallExpr)]
+    sides = [each.args[-1] for each in calls]
+    read = [each.operand if isinstance(each, b.CastExpr) else each for each in sides]
+    ids = [each.id if isinstance(each, b.ColumnVar) else -1 for each in read]
+    is_plain = len(calls) == len(parts) and ids == [column.id for column in plan.columns]
+    if not is_plain or not any(is_collated(each.type) for each in sides):
+        return plan, test
+    columns = new_columns(state, plan.columns, [each.type for each in sides])
+    tests = tuple(
+        replace(call, args=(call.args[0], b.ColumnVar(column.id, column.type)))
+        for call, column in zip(calls, columns, strict=True)
+    )
+    whole = replace(test, operands=tests) if isinstance(test, b.BoolExpr) else tests[0]
+    return b.ProjectPlan(plan, tuple(sides), columns), whole

@@ -310,7 +310,11 @@ class _Pass:
         """Derive a sub-query: as a value it has its column's collation, implicitly."""
         plan = self.plan(node.plan)
         test = None if node.test is None else self.expression(node.test)
-        pairs = node.equalities if test is node.test else _pairs(node, test)
+        if test is not None and node.equalities:
+            plan, test = by_locale.labelled_inside(self._state, plan, test)
+        pairs = (
+            node.equalities if test is node.test else _pairs(plan, test) if node.equalities else ()
+        )
         new = replace(node, plan=plan, test=test, equalities=pairs)
         if node.kind not in ("scalar", "array") or not collatable(node.type):
             return new, NO_COLLATION
@@ -603,9 +607,9 @@ def _aggregate_for(aggregate: AggregateFunction, inputs: Derivation) -> Aggregat
     return extreme_without_collation(aggregate) if inputs.strength == CONFLICT else aggregate
 
 
-def _pairs(node: b.SubqueryExpr, test: Any) -> tuple[Any, ...]:
+def _pairs(plan: b.LogicalPlan, test: Any) -> tuple[Any, ...]:
     """Find the equalities of a rewritten test; () when one is not a plain one any more."""
-    inner = {pair[1].id for pair in node.equalities}
+    inner = {column.id for column in plan.columns}
     parts = test.operands if isinstance(test, b.BoolExpr) else (test,)
     pairs = []
     for part in parts:

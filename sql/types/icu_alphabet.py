@@ -29,7 +29,7 @@ _PROBES: Final = ("fB", "Bf", "éf", "f" * 230, "f" * 130 + "ÉB" + "f" * 33 + "
 
 
 class _Runs(NamedTuple):
-    """How a level writes a run of usual weights: as a count up from ``low``, or down from ``high``.
+    """How a level writes a run of usual weights: counted up from ``low``, or down from ``high``.
 
     Which of them, the weight that follows decides.
     """
