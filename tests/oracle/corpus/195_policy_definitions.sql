@@ -55,7 +55,7 @@ alter table memo disable row level security;
 reset role;
 -- Catalogs
 select tablename, policyname, permissive, roles, cmd, qual, with_check from pg_policies order by 2;
-select polname, polcmd, polpermissive, polroles::regrole[], pg_get_expr(polqual, polrelid, true), pg_get_expr(polwithcheck, polrelid), obj_description(oid, 'pg_policy') from pg_policy order by 1;
+select polname, polcmd, polpermissive, polroles::regrole[]::text, pg_get_expr(polqual, polrelid, true), pg_get_expr(polwithcheck, polrelid), obj_description(oid, 'pg_policy') from pg_policy order by 1;
 select relrowsecurity, relforcerowsecurity, (select rowsecurity from pg_tables where tablename = 'memo') from pg_class where relname = 'memo';
 select pg_describe_object('pg_policy'::regclass, oid, 0), (pg_identify_object('pg_policy'::regclass, oid, 0)).* from pg_policy where polname = 'mine';
 select distinct pg_describe_object(refclassid, refobjid, refobjsubid), deptype from pg_depend, pg_policy p where objid = p.oid and polname = 'adding' order by 1;
