@@ -88,6 +88,7 @@ _PREPARING_FILES: Final = (
 """They stand around self-contained calls and inside them, and keep only finished results."""
 _PATHS: Final = (
     (str(_ROOT / "sql" / "functions" / "long_calls.py"), _SQL),
+    (str(_ROOT / "sql" / "types" / "icu_call.py"), _NODE),
     (str(_ROOT / "sql" / "functions") + "/", _VALUES),
     (str(_ROOT / "sql" / "types") + "/", _VALUES),
     (str(_ROOT / "sql" / "indexes") + "/", _VALUES),
@@ -148,11 +149,12 @@ class Watch:
 
     def on_load(self, load: Callable[[], None]) -> None:
         """Have a thread import a library; others run meanwhile if the statement may wait."""
+        caller = sys._getframe(1)  # noqa: SLF001  who runs decides
         thread = Thread(target=load, name="import")
         thread.start()
         while thread.is_alive():
             thread.join(HURRIED_SECONDS)
-            self._suspend(sys._getframe(1), self._pause, is_patient=False)  # noqa: SLF001  its caller decides
+            self._suspend(caller, self._pause, is_patient=False)
 
     def _pause(self, fiber: Fiber) -> None:
         self._hurry()

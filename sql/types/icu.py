@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
 from sql.types.icu_alphabet import Alphabet, alphabet_for
+from sql.types.icu_call import rows_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -65,7 +66,7 @@ def library_keys(tag: str, texts: Sequence[str]) -> list[bytes]:
     # Not as parameters: for each the library tries to import packages that are not there.
     listed = ",".join([text.encode().hex() for text in texts])
     each = f"'{listed}'" if len(texts) == 1 else f"unnest(string_split('{listed}', ','))"
-    rows = connection.execute(f"SELECT icu_sort_key(decode(unhex({each})), '{tag}')").fetchall()
+    rows = rows_of(connection, f"SELECT icu_sort_key(decode(unhex({each})), '{tag}')")
     _idle.append(connection)
     return [bytes.fromhex(key) for (key,) in rows]
 

@@ -1,0 +1,13 @@
+"""The call into DuckDB, in a file of its own: ``nodedb.preemption`` never interrupts this one.
+
+The library runs signal handlers amid a query. It takes what one raises for Ctrl-C, and must not
+have another statement enter it there.
+"""
+
+from typing import Any
+
+
+def rows_of(connection: Any, query: str) -> list[tuple[Any, ...]]:
+    """Return a query's rows."""
+    rows: list[tuple[Any, ...]] = connection.execute(query).fetchall()
+    return rows
