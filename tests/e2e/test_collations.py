@@ -96,7 +96,8 @@ def test_a_database_keeps_its_locale(tmp_path: Path) -> None:
 
 def test_the_timer_leaves_calls_of_the_library_alone(tmp_path: Path) -> None:
     """Ideographs take a call each, so ticks come amid calls: with a timeout, and without."""
-    slow = 'SELECT max(chr(20000 + n % 9000) || n::text COLLATE "zh-x-icu") FROM generate_series(1, {}) n'
+    text = 'chr(20000 + n % 9000) || n::text COLLATE "zh-x-icu"'
+    slow = f"SELECT max({text}) FROM generate_series(1, {{}}) n"
     with running(tmp_path) as node, node.connect() as connection:
         assert connection.execute(slow.format(300)).fetchone() is not None
         connection.execute("SET statement_timeout = 50")

@@ -8,7 +8,8 @@ import pytest
 from sql.types.icu import library_keys, sort_keys
 from sql.types.icu_alphabet import alphabet_for
 
-SCRIPTS = ("abcdhlsyzABCHZ 19-'", "aeäÄéÉßåæøñčİıl·", "abвежийЯ -", "αάΩb", "אבاب ", "a\u0301中あ")  # noqa: RUF001
+LATIN = ("abcdhlsyzABCHZ 19-'", "aeäÄéÉßåæøñčİıl·")  # noqa: RUF001
+SCRIPTS = (*LATIN, "abвежийЯ -", "αάΩb", "אבاب ", "a\u0301中あ")  # noqa: RUF001
 COMPOSED = ("und", "cs", "da", "hu", "ru", "sv", "und-u-ks-level1", "und-u-ks-level2")
 TAGS = (*COMPOSED, "und-u-kf-lower", "und-u-ka-shifted", "fr-CA", "und-u-kc-true", "ja", "br")
 
