@@ -66,7 +66,10 @@ def plan(connection: psycopg.Connection, query: str) -> str:
     [
         "UPDATE doc SET body = 'mine' WHERE id = 1 AND fail_on(body)",
         "UPDATE doc SET body = 'mine' WHERE id < 2 AND fail_on(body)",
-        "SELECT * FROM doc LEFT JOIN member ON false WHERE id = 1 AND fail_on(body) FOR UPDATE OF doc",
+        (
+            "SELECT * FROM doc LEFT JOIN member ON false WHERE id = 1 AND fail_on(body)"
+            " FOR UPDATE OF doc"
+        ),
         (
             "MERGE INTO doc USING (VALUES (1)) s (n) ON id = n AND fail_on(body)"
             " WHEN MATCHED THEN UPDATE SET body = 'mine'"
@@ -127,7 +130,8 @@ def test_columns_and_storage_keep_to_policies(clients: Connections) -> None:
 
 def test_a_condition_that_contradicts_the_policy(clients: Connections) -> None:
     clients[0].execute(
-        "CREATE TABLE keyed (tenant int, id int, PRIMARY KEY (tenant, id)); GRANT ALL ON keyed TO PUBLIC;"
+        "CREATE TABLE keyed (tenant int, id int, PRIMARY KEY (tenant, id));"
+        "GRANT ALL ON keyed TO PUBLIC;"
         "ALTER TABLE keyed ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON keyed USING (tenant = 1)"
     )
     assert clients[1].execute("SELECT count(*) FROM keyed WHERE tenant = 2").fetchall() == [(0,)]
@@ -137,7 +141,8 @@ def test_a_graph_proposes_only_what_policies_pass(clients: Connections) -> None:
     admin, tenant, _ = clients
     admin.execute(
         "CREATE EXTENSION vector; ALTER TABLE doc ADD place vector(2);"
-        "UPDATE doc SET place = ARRAY[id, 0]; CREATE INDEX near ON doc USING hnsw (place vector_l2_ops)"
+        "UPDATE doc SET place = ARRAY[id, 0];"
+        "CREATE INDEX near ON doc USING hnsw (place vector_l2_ops)"
     )
     tenant.execute("SET enable_seqscan = off")
     query = "SELECT id FROM doc WHERE 10 / (id - 2) < 99 ORDER BY place <-> '[0,0]' LIMIT 3"
