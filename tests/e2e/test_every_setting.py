@@ -36,8 +36,36 @@ _RANDOM: Final = (
     "CREATE TEMP TABLE s AS SELECT random() AS r; SET seed = 0.5; SELECT r = random() FROM s"
 )
 _PLAN: Final = "EXPLAIN (COSTS off) SELECT a FROM t"
+_PARTED: Final = (
+    "CREATE TEMP TABLE p (a int) PARTITION BY LIST (a); "
+    "CREATE TEMP TABLE p1 PARTITION OF p FOR VALUES IN (1); "
+    "CREATE TEMP TABLE p2 PARTITION OF p FOR VALUES IN (2); EXPLAIN (COSTS off) SELECT"
+)
 
 EFFECTS: Final = {
+    "constraint_exclusion": Effect(
+        "off",
+        "CREATE TEMP TABLE h (a int); CREATE TEMP TABLE h1 (CHECK (a = 1)) INHERITS (h); "
+        "EXPLAIN (COSTS off) SELECT a FROM h WHERE a = 2",
+        "Seq Scan on h",
+        "Seq Scan on h1",
+    ),
+    "enable_partition_pruning": Effect("off", f"{_PARTED} a FROM p WHERE a = 1", "on p1", "on p2"),
+    "enable_partitionwise_aggregate": Effect(
+        "on", f"{_PARTED} a FROM p GROUP BY a", "->  Append", "Append\n  ->  HashAggregate"
+    ),
+    "enable_partitionwise_join": Effect(
+        "on", f"{_PARTED} a FROM p JOIN p q USING (a)", "->  Append", "Append\n  ->  Hash Join"
+    ),
+    "row_security": Effect(
+        "off",
+        "CREATE TEMP TABLE s AS SELECT 1; GRANT SELECT ON s TO PUBLIC; "
+        "ALTER TABLE s ENABLE ROW LEVEL SECURITY; SET ROLE other; SELECT count(*) FROM s",
+        "0",
+        "42501",
+    ),
+    "xmlbinary": Effect("hex", "SELECT xmlelement(NAME a, 'A'::bytea)", "<a>QQ==</a>", "<a>41</a>"),
+    "xmloption": Effect("document", "SELECT 'a'::xml", "a", "2200M"),
     "session_replication_role": Effect(
         "replica",
         "CREATE TEMP TABLE k (a int PRIMARY KEY, b int REFERENCES k); "
@@ -242,6 +270,7 @@ def test_another_value_changes_an_answer(node: NodeProcess, name: str) -> None:
             found = answer(connection, effect.statement)
         if "EXPLAIN" in effect.statement:
             assert expected in found
+            assert value is not None or effect.after in effect.before or effect.after not in found
         else:
             assert found == expected
 

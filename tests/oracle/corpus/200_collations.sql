@@ -38,6 +38,7 @@ ALTER COLLATION aside."Swedish" OWNER TO linguist;
 COMMENT ON COLLATION aside."Swedish" IS 'with three more letters';
 SELECT collowner::regrole::text, obj_description(oid, 'pg_collation'), pg_collation_is_visible(oid), pg_describe_object(tableoid, oid, 0) FROM pg_collation WHERE collname = 'Swedish';
 SELECT 'aside."Swedish"'::regcollation::text, 'nocase'::regcollation::text, '"C"'::regcollation::oid, to_regcollation('missing');
+SELECT to_regcollation('nocase')::text, to_regcollation('"und-x-icu"')::text, to_regcollation('nowhere.nocase');
 SELECT pg_get_indexdef('word_plain'::regclass), pg_get_viewdef('shown');
 SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'word_spelled_check';
 SELECT collation for (spelled), collation for (plain), collation for (spelled::label) FROM word WHERE id = 1;

@@ -16,6 +16,7 @@ from sql.catalog.descriptor import SUPERUSER_ID, Table
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import SqlError, UndefinedObject
 from sql.parser.statements import parse_statements
+from sql.types.io import DEFAULT_CONTEXT
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.address import DroppedObject
@@ -38,6 +39,7 @@ class FakeEnvironment:
         self.calls = []
         self.volatile_defaults = False
         self.sequences = {}
+        self.formats = DEFAULT_CONTEXT
 
     @property
     def catalog(self):
