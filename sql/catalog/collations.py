@@ -25,6 +25,11 @@ DEFAULT_LOCALE: Final = "C.UTF-8"
 _PG_CATALOG_ID: Final = 11
 _FIRST_ICU_ID: Final = 12342
 _MARK: Final = "#"
+BYTE_ORDER_REFERENCES: Final = ("en_US", "und-x-icu")
+"""Definitions of store formats 1 and 2 may hold these, and their checks and indexes go by bytes.
+
+They stay so; a definition that names such a collation today holds the long form.
+"""
 _LIBC: Final = (
     (950, "C", "C", "standard C collation"),
     (951, "POSIX", "POSIX", "standard POSIX collation"),
@@ -57,7 +62,7 @@ class Collation(SchemaObject, frozen=True, kw_only=True):
     @property
     def reference(self) -> str:
         """What those hold that use it."""
-        if predefined().get(self.name) is self:
+        if predefined().get(self.name) is self and self.name not in BYTE_ORDER_REFERENCES:
             return self.name
         order, case, is_deterministic = self.locale
         return f"{_MARK}{self.id}/{order}/{case}/{is_deterministic:d}"
@@ -93,7 +98,7 @@ def predefined_named(name: str) -> Collation | None:
 
 
 def user_collation_id(reference: str) -> int:
-    """Return the OID in a reference; 0 for a predefined collation, or none."""
+    """Return the OID in a reference; 0 for one that is a name, or none."""
     return int(reference[1 : reference.index("/")]) if reference.startswith(_MARK) else 0
 
 
@@ -113,6 +118,8 @@ def locale_of(reference: str, default: Locale = PLAIN) -> Locale:
     """Return what a collation does; ``default`` is the database's locale."""
     if reference in ("", DEFAULT):
         return default
+    if reference in BYTE_ORDER_REFERENCES:
+        return PLAIN
     if reference.startswith(_MARK):
         _, order, case, is_deterministic = reference.split("/")
         return Locale(order, case, is_deterministic == "1")

@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from sql.ast.query import Collate
-from sql.catalog.collations import DEFAULT_LOCALE, Collation
+from sql.catalog.collations import BYTE_ORDER_REFERENCES, DEFAULT_LOCALE, Collation
 from sql.catalog.descriptor import Database, Enum, IndexKey, Role, Schema, Sequence, Table, View
 from sql.catalog.extensions import Extension
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.routines import Routine
 from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import BaseType
@@ -28,7 +29,16 @@ SEARCH_VERSION: Final = 9
 """The one of extensions' modules, text search, geometry, and indexes other than btree and hash."""
 TABLES_VERSION: Final = 9
 """The one of partitions, inheritance, row security, collations of one's own, and xml."""
-_OLDER_COLLATIONS: Final = ("", "default", "C", "POSIX", "C.UTF-8", "C.utf8", "ucs_basic", "en_US")
+_OLDER_COLLATIONS: Final = (
+    "",
+    "default",
+    "C",
+    "POSIX",
+    "C.UTF-8",
+    "C.utf8",
+    "ucs_basic",
+    *BYTE_ORDER_REFERENCES,
+)
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
 _NEW_TYPES: Final = (
     types.BIT,
@@ -103,6 +113,8 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
         return "a partitioned table"
     if isinstance(descriptor, Table) and descriptor.parent_ids:
         return "table inheritance"
+    if isinstance(descriptor, HashClass):
+        return "an operator class"
     if isinstance(descriptor, Table) and (
         descriptor.has_row_security or descriptor.forces_row_security or descriptor.policies
     ):

@@ -5,6 +5,7 @@ from functools import partial
 
 import pytest
 
+from sql.catalog.collations import BYTE_ORDER_REFERENCES, collation_oid, locale_of, predefined
 from sql.types.icu import library_keys, sort_keys
 from sql.types.icu_alphabet import alphabet_for
 
@@ -32,3 +33,11 @@ def test_usual_words_need_no_call(tag: str) -> None:
     alphabet = alphabet_for(partial(library_keys, tag))
     assert alphabet is not None
     assert alphabet.key("Жук Öl") is not None
+
+
+@pytest.mark.parametrize("name", BYTE_ORDER_REFERENCES)
+def test_what_older_stores_hold_keeps_its_order(name: str) -> None:
+    declared_today = predefined()[name].reference
+    assert not locale_of(name).order
+    assert locale_of(declared_today).order
+    assert collation_oid(declared_today) == collation_oid(name)
