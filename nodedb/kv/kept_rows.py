@@ -6,6 +6,8 @@ the range forgets all of it, so what is kept is always the newest committed stat
 snapshot is older than a batch reads the engine (``KeptBatch.newest``). Writers pay for one look at
 an empty dictionary where nothing is scanned.
 
+Searches keep the rows that they fetch in the same way, one by one (``KeptScan.by_pointer``).
+
 A scan takes the place of others only if those were not used since it was itself used last: tables
 that do not fit together do not drive each other out in turn.
 """
@@ -30,6 +32,8 @@ KEPT_SHARE: Final = 16
 """At most one part in so many of the node's memory is for kept rows."""
 _RANGES_MAX: Final = 256
 _BATCHES_FREED: Final = 8
+_ROWS_FREED: Final = 8192
+_POINTER_BYTES: Final = 100
 _KINDS_MAX: Final = 8
 _IDLE_LOOKS: Final = 16
 """The node looks every second at first, later once a minute."""
@@ -55,11 +59,17 @@ class KeptBatch(NamedTuple):
 class KeptScan:
     """What is kept of one key range in one form; ``batches`` are found by their first key."""
 
-    __slots__ = ("_kept", "batches", "byte_count", "is_growing", "last_use", "previous_use")
+    __slots__ = (
+        "_kept", "batches", "by_pointer", "byte_count", "is_growing", "last_use", "newest",
+        "previous_use",
+    )  # fmt: skip
 
     def __init__(self, kept: KeptRows, use: int) -> None:
         self._kept = kept
         self.batches: dict[bytes, KeptBatch] = {}
+        self.by_pointer: dict[bytes, Any] = {}
+        self.newest = 0
+        """For ``by_pointer``: no row of the range was committed later."""
         self.byte_count = 0
         self.is_growing = False
         """Whether the scan under way may add batches."""
@@ -69,12 +79,22 @@ class KeptScan:
         """Keep rows if there is room."""
         is_one = batch.rows[0] is batch.rows[-1]
         size = len(batch.rows) * (8 if is_one else row_bytes(batch.rows))
-        if self.is_growing and self._kept.make_room(size, self.previous_use):
+        if self._grow(size):
             self.batches[start] = batch
+
+    def add_fetched(self, pointers: list[bytes], rows: list[Any]) -> None:
+        """Keep the newest versions of single rows if there is room."""
+        new_count = len(set(pointers).difference(self.by_pointer))
+        if self._grow(new_count * (row_bytes(rows) + _POINTER_BYTES)):
+            self.by_pointer.update(zip(pointers, rows, strict=True))
+
+    def _grow(self, size: int) -> bool:
+        if self.is_growing and self._kept.make_room(size, self.previous_use):
             self.byte_count += size
             self._kept.byte_count += size
         else:
             self.is_growing = False
+        return self.is_growing
 
 
 class KeptRows:
@@ -171,5 +191,7 @@ class KeptRows:
         scan.byte_count = 0
         if len(scan.batches) > _BATCHES_FREED:
             self.run_later(emptying(scan.batches, _BATCHES_FREED))
-        scan.batches = {}
+        if len(scan.by_pointer) > _ROWS_FREED:
+            self.run_later(emptying(scan.by_pointer, _ROWS_FREED))
+        scan.batches, scan.by_pointer = {}, {}
         scan.is_growing = False

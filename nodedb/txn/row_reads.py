@@ -183,6 +183,18 @@ class RowReads(RowLocks):
             return None
         return self._group.kept.open(prefix, form, self._manager.memory)
 
+    def kept_fetches(self, codec: TableCodec, columns: frozenset[int] | None) -> KeptScan | None:
+        """Return the rows that earlier searches have fetched, unless more has to be looked at."""
+        is_plain = self._routed is None and not self._transaction.writes and self._reads is None
+        if not is_plain or self.may_meet_chunks(codec):
+            return None
+        group, kept = self._group, self._kept(codec.rows.prefix, (codec, columns))
+        if kept is None:
+            return None
+        group.check_range(codec.rows.prefix, self.timestamp)
+        kept.newest = kept.newest or max(group.last_timestamp, group.amid_timestamp)
+        return kept if self.timestamp >= kept.newest else None
+
     def kept_token(self, start: bytes, end: bytes) -> KeptToken | None:
         """Return what earlier searches have kept of a token's range, which now counts as read."""
         transaction, group, memory = self._transaction, self._group, self._manager.memory

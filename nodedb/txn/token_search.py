@@ -11,7 +11,7 @@ from bisect import bisect_left, bisect_right
 from collections import Counter
 from itertools import compress, islice
 from math import inf
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol, cast
 
 from nodedb.kv.keys import PREFIX, storage_prefix, vshard_of
 from nodedb.storage.long_values import HasLongValues
@@ -34,11 +34,13 @@ from nodedb.txn.token_entries import (
     value_encoder,
 )
 from sql.catalog.tokens import AtLeast, Sifted, TokenRange, Without
+from sql.executor.node import row_bytes
 from sql.indexes.classes import is_bounded
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Sequence
 
+    from nodedb.kv.kept_rows import KeptScan
     from nodedb.txn.long_reads import LongRows
     from nodedb.txn.table_codec import TableCodec
     from sql.catalog.descriptor import Table
@@ -75,6 +77,9 @@ class SearchedRows(KeyReader, Protocol):
     ) -> tuple[list[bytes | None], int]:
         """Return what keys hold, and how many bytes to skip in each."""
 
+    def kept_fetches(self, codec: TableCodec, columns: frozenset[int] | None) -> KeptScan | None:
+        """Return the rows that earlier searches have fetched."""
+
     def fetching(
         self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None
     ) -> LongRows:
@@ -99,6 +104,7 @@ class TokenSearch:
         self._has_vshard = has_vshard_in_pointer(codec.table)
         self._postings: dict[TokenQuery, Postings] = {}
         self._counts: dict[tuple[TokenQuery, ...], _Ranking | None] = {}
+        self._fetches: dict[frozenset[int] | None, KeptScan | None] = {}
         self._unpaused = 0
 
     async def find(
@@ -298,7 +304,7 @@ class TokenSearch:
             pointers = [pointer[:-2] for pointer in pointers]
         elif self._store.is_routed:
             vshards = list(map(vshard_of, pointers))
-        return await self._store.read_at(list(map(head.__add__, pointers)), vshards)
+        return await self._store.read_at([head + pointer for pointer in pointers], vshards)
 
     def _postings_of(self, query: TokenQuery) -> Postings | None:
         """Return the postings that answer a query by themselves, if there are such."""
@@ -374,14 +380,28 @@ class TokenSearch:
         while reader is not None and (part := list(islice(source, BATCH_ROWS))):
             yield reader(part)
         limit = FIRST_BATCH_ROWS
+        kept = self._kept_fetches(columns) if reader is None and len(pointers) > limit else None
         while part := list(islice(source, limit)):
+            if kept is not None and all(rows := list(map(kept.by_pointer.get, part))):
+                known = cast("list[Row]", rows)
+                limit = max(1, min(limit * 4, BATCH_BYTES // row_bytes(known), BATCH_ROWS))
+                yield known
+                continue
             found, skipped = await self._read(self._codec.rows.prefix, part)
             payloads = list(filter(None, found))
             assert len(payloads) == len(part), "an index entry without its row"
             fitting = BATCH_BYTES * len(part) // sum(map(len, payloads))
             limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
             async for batch in self._decoded(payloads, skipped, columns):
+                if kept is not None:
+                    kept.add_fetched(part, batch)
                 yield batch
+
+    def _kept_fetches(self, columns: frozenset[int] | None) -> KeptScan | None:
+        """Ask once: a search for the nearest rows fetches many times, and is one use."""
+        if columns not in self._fetches:
+            self._fetches[columns] = self._store.kept_fetches(self._codec, columns)
+        return self._fetches[columns]
 
     async def other_rows(
         self, pointers: set[bytes], columns: frozenset[int] | None

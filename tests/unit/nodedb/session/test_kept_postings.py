@@ -11,13 +11,13 @@ from tests.unit.nodedb.session.session_world import Sessions, User
 
 SEED = 24
 ROWS = 3000
-COUNT = "SELECT count(*), sum(id) FROM t WHERE "
+COUNT = "SELECT count(*), sum(id), sum(n) FROM t WHERE "
 
 
 def filled() -> tuple[Sessions, User, kept_postings.KeptPostings]:
     sessions = Sessions()
     user = sessions.user()
-    user.run("CREATE TABLE t (id int PRIMARY KEY, v int[])")
+    user.run("CREATE TABLE t (id int PRIMARY KEY, v int[], n int DEFAULT 0)")
     user.run(f"INSERT INTO t SELECT i, ARRAY[i % 2, 10 + i % 40] FROM generate_series(1, {ROWS}) i")
     user.run("CREATE INDEX ON t USING gin (v)")
     return sessions, user, user.context.node.transactions.group.kept.postings
@@ -59,6 +59,25 @@ def test_an_older_snapshot_does_not_see_what_newer_ones_keep() -> None:
         searched(new, "1")
 
 
+def test_fetched_rows_are_kept_for_those_who_see_the_newest() -> None:
+    sessions, old, _ = filled()
+    new, kept = sessions.user(), old.context.node.transactions.group.kept
+    query = "SELECT sum(n) FROM t WHERE v @> '{1}'"
+    old.run("BEGIN ISOLATION LEVEL REPEATABLE READ")
+    old.run(query)
+    new.run("UPDATE t SET n = 1 WHERE id = 1")
+    for _ in range(3):
+        assert old.run(query) == [(0,)]
+    assert kept.byte_count == 0
+    for _ in range(3):
+        assert (new.run(query), old.run(query)) == ([(1,)], [(0,)])
+    assert kept.byte_count > 100 * ROWS // 2
+    new.run("BEGIN; UPDATE t SET n = 2 WHERE id = 1")
+    assert new.run(query) == [(2,)]
+    new.run("COMMIT")
+    assert new.run(query) == [(2,)]
+
+
 def test_what_is_kept_counts_as_read_by_a_serializable_transaction() -> None:
     sessions, one, _ = filled()
     for _ in range(3):
@@ -82,6 +101,7 @@ def test_amid_writes_and_rollbacks(monkeypatch: pytest.MonkeyPatch, pointers_max
         writer.run("BEGIN")
         tags = f"{chance.randrange(2)}, {chance.randrange(10, 13)}"
         change = f"UPDATE t SET v = '{{{tags}}}' WHERE id = {chance.randrange(ROWS)}"
+        change = chance.choice((change, "UPDATE t SET n = n + 1 WHERE id < 50"))
         for step in (change, chance.choice(("COMMIT", "ROLLBACK"))):
             for _ in range(4):
                 searched(chance.choice(readers), chance.choice(("0", "1", "1, 11", "0, 12")))
