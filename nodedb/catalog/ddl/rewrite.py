@@ -82,12 +82,12 @@ def storable(
 
 
 def _pinned_moment(env: DdlEnvironment, node: Node) -> Node:
-    """Return a node; a date or time is written so that every session reads the same one."""
+    """Return a node; dates and times are written so that every session reads the same ones."""
     match node:
-        case TypeCast(StringLiteral(text), TypeName(name, "", array_dimensions=0)) if (
-            name in ("date", "timestamp", "timestamptz")
-            and text[:1].isdecimal()
-            and (sql_type := type_by_name(name))
+        case TypeCast(StringLiteral(text), TypeName(name, "", array_dimensions=dimensions)) if (
+            name in ("date", "timestamp", "timestamptz", "timetz")
+            and (dimensions or text[:1].isdecimal())
+            and (sql_type := type_by_name(f"_{name}" if dimensions else name))
         ):
             moment = text_input(sql_type, env.formats)(text, NO_TYPMOD)
             return TypeCast(StringLiteral(text_output(sql_type)(moment)), node.type_name)

@@ -136,3 +136,13 @@ drop table commented, copied;
 
 create table one_row (x, y) as values (1, 2);
 drop table one_row;
+
+-- A stored date or time is the one that its author meant, whoever reads it.
+create table meant (many timestamptz[] default '{2020-01-01 00:00}', days date[] default '{01/02/2020}', zoned timetz default '10:00');
+set timezone = 'Asia/Tokyo';
+set datestyle = 'ISO, DMY';
+insert into meant default values;
+reset timezone;
+reset datestyle;
+select * from meant;
+drop table meant;
