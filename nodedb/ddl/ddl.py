@@ -26,11 +26,13 @@ from nodedb.catalog.ddl.newer import (
     SEARCH_VERSION,
     STATISTICS_VERSION,
     TABLES_VERSION,
+    TOOLS_VERSION,
     TYPES_VERSION,
     newer_feature,
     program_feature,
     search_feature,
     table_feature,
+    tool_feature,
 )
 from nodedb.catalog.ddl.row_changes import follow_row_changes
 from nodedb.context.cluster_version import require_version
@@ -128,6 +130,8 @@ async def change_catalog(
             if await follow_row_changes(environment, changed):
                 changed = overlay.changed_since(before)
             for _, after in changed:
+                if feature := tool_feature(after):
+                    require_version(session.node, TOOLS_VERSION, feature)
                 if feature := table_feature(after):
                     require_version(session.node, TABLES_VERSION, feature)
                 if feature := search_feature(after):

@@ -29,6 +29,8 @@ SEARCH_VERSION: Final = 9
 """The one of extensions' modules, text search, geometry, and indexes other than btree and hash."""
 TABLES_VERSION: Final = 9
 """The one of partitions, inheritance, row security, collations of one's own, and xml."""
+TOOLS_VERSION: Final = 9
+"""The one of templates, access methods, large objects, publications, slots and foreign data."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",
@@ -40,6 +42,7 @@ _OLDER_COLLATIONS: Final = (
     *BYTE_ORDER_REFERENCES,
 )
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
+_TOOL_KINDS: Final[dict[type, str]] = {}
 _NEW_TYPES: Final = (
     types.BIT,
     types.VARBIT,
@@ -125,6 +128,11 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
         if need.on in _TABLE_TYPE_NAMES:
             return f"type {_TABLE_TYPE_NAMES[need.on]}"
     return "a collation other than C" if _has_locale(descriptor) else ""
+
+
+def tool_feature(descriptor: AnyDescriptor | None) -> str:
+    """Name what in a definition needs ``TOOLS_VERSION``, "" if nothing does."""
+    return "" if descriptor is None else _TOOL_KINDS.get(type(descriptor), "")
 
 
 def _has_locale(part: object) -> bool:
