@@ -35,6 +35,13 @@ from sql.catalog.base import (
 )
 from sql.catalog.collations import DEFAULT_LOCALE, Collation, user_collation_id
 from sql.catalog.extensions import Extension
+from sql.catalog.foreign import (
+    ForeignDataWrapper,
+    ForeignServer,
+    ForeignSource,
+    Options,
+    UserMapping,
+)
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.operator_classes import ChosenClass
 from sql.catalog.partitions import PartitionEntry
@@ -195,6 +202,8 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
     """As pg_attribute.attstorage; "" is the type's own. This and what follows is only shown."""
     compression: str = ""
     options: tuple[tuple[str, str], ...] = ()
+    foreign_options: Options = ()
+    """What a foreign table's wrapper is told about it."""
 
     @cached_property
     def type(self) -> SqlType:
@@ -475,6 +484,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     policies: tuple[Policy, ...] = ()
     system_acls: tuple[tuple[int, tuple[AclItem, ...]], ...] = ()
     """Privileges on system columns, by their numbers."""
+    foreign: ForeignSource | None = None
+    """Of a foreign table, which stores no rows and has neither keys nor indexes."""
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""
@@ -505,6 +516,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield what its parts need, foreign keys aside; a materialized view needs as a whole."""
         yield Need(self.of_type)
+        if self.foreign is not None:
+            yield Need(self.foreign.server_id)
         for key in () if self.partitioning is None else self.partitioning.keys:
             yield Need(user_collation_id(key.collation))
         if self.partitioning is not None:
@@ -707,6 +720,11 @@ def is_materialized(relation: object) -> TypeGuard[Table]:
     return isinstance(relation, Table) and relation.stored_query is not None
 
 
+def is_foreign(relation: object) -> TypeGuard[Table]:
+    """Tell whether a relation is a foreign table."""
+    return isinstance(relation, Table) and relation.foreign is not None
+
+
 def is_plain_table(relation: object) -> TypeGuard[Table]:
     """Tell whether a relation is a table, and no materialized view."""
     return isinstance(relation, Table) and relation.stored_query is None
@@ -738,4 +756,7 @@ AnyDescriptor = Union[
     TextSearchParser,
     TextSearchTemplate,
     Collation,
+    ForeignDataWrapper,
+    ForeignServer,
+    UserMapping,
 ]

@@ -10,6 +10,7 @@ from sql.ast.query import Collate
 from sql.catalog.collations import BYTE_ORDER_REFERENCES, DEFAULT_LOCALE, Collation
 from sql.catalog.descriptor import Database, Enum, IndexKey, Role, Schema, Sequence, Table, View
 from sql.catalog.extensions import Extension
+from sql.catalog.foreign import ForeignDataWrapper
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.routines import Routine
 from sql.catalog.text_search import TextSearchObject
@@ -42,7 +43,7 @@ _OLDER_COLLATIONS: Final = (
     *BYTE_ORDER_REFERENCES,
 )
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
-_TOOL_KINDS: Final[dict[type, str]] = {}
+_TOOL_KINDS: Final[dict[type, str]] = {ForeignDataWrapper: "a foreign-data wrapper"}
 _NEW_TYPES: Final = (
     types.BIT,
     types.VARBIT,
