@@ -13,6 +13,7 @@ from sql.executor.external_sort import SortedRuns
 from sql.executor.node import BATCH_ROWS, Batches, PlanNode, RowMeter
 from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.scan import FIRST_ROWS
+from sql.executor.ties import positions_as_postgresql
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -47,7 +48,10 @@ class SortNode(PlanNode):
             self._sorting_bytes += 64
 
     async def run(self, context: ExecutionContext) -> Batches:
-        """Yield the rows in order; equal rows stay in the input's order."""
+        """Yield the rows in order.
+
+        Below LIMIT equal rows stay in the input's order, so that pages fit together.
+        """
         meter = RowMeter(context)
         bound = None if self.bound is None else await self.bound(context)
         if bound and self.scan is not None:
@@ -92,7 +96,7 @@ class SortNode(PlanNode):
                     await context.checkpoint()
                 return
             self.note_space(context, meter.bytes, 0)
-            order = sorted_positions(keys, self._specs)
+            order = self._positions(keys)
             if bound is not None:
                 del order[bound:]
             for start in range(0, len(order), BATCH_ROWS):
@@ -111,8 +115,13 @@ class SortNode(PlanNode):
         rows = self.children[0].few_rows(context)
         if not rows:
             return rows
-        order = sorted_positions(self._keys.call(rows, context), self._specs)
+        order = self._positions(self._keys.call(rows, context))
         return [rows[at] for at in order[:wanted]]
+
+    def _positions(self, keys: list[tuple[Any, ...]]) -> list[int]:
+        if self.bound is None:
+            return positions_as_postgresql(keys, self._specs)
+        return sorted_positions(keys, self._specs)
 
 
 class RowBounds:

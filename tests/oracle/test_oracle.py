@@ -33,7 +33,7 @@ DIFFERING_SHARE_MAX: Final = 0.02
 OPEN_DEFECTS_MAX: Final = 0
 ERROR_SHARE_MIN: Final = 1 / 3
 FUNCTION_NAMED_MIN: Final = 3
-_ON_PLANS: Final = frozenset({"50_explain", "51_settings", "64_settings_that_act"})
+_ON_PLANS: Final = frozenset({"244_ties", "50_explain", "51_settings", "64_settings_that_act"})
 """They show the plan, or the settings that force one."""
 # Reached through operators, casts and psql rather than by name.
 _UNNAMED: Final = re.compile(

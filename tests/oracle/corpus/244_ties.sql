@@ -1,0 +1,27 @@
+-- Equal rows of a short sort come in PostgreSQL's order.
+select g from generate_series(1, 6) g order by g * g % 7;
+select g from generate_series(1, 6) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 7) g order by g * g % 7;
+select g from generate_series(1, 7) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 8) g order by g * g % 7;
+select g from generate_series(1, 8) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 9) g order by g * g % 7;
+select g from generate_series(1, 9) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 13) g order by g * g % 7;
+select g from generate_series(1, 13) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 25) g order by g * g % 7;
+select g from generate_series(1, 25) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 40) g order by g * g % 7;
+select g from generate_series(1, 40) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 41) g order by g * g % 7;
+select g from generate_series(1, 41) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 55) g order by g * g % 7;
+select g from generate_series(1, 55) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 64) g order by g * g % 7;
+select g from generate_series(1, 64) g order by nullif(g * 37 % 11, 3) desc, (g % 2)::text;
+select g from generate_series(1, 30) g order by g / 4;
+select g from generate_series(1, 30) g order by g / 4 desc;
+select g from generate_series(1, 30) g order by case g % 3 when 0 then 'NaN'::float8 else g % 4 end;
+select g from generate_series(1, 30) g order by array[g % 3, nullif(g % 2, 0)];
+select distinct on (g % 3) g from generate_series(1, 20) g order by g % 3;
+select g, row_number() over (partition by g % 3) from generate_series(1, 20) g order by g;
