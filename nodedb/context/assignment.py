@@ -18,9 +18,16 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog import acl
 from nodedb.context import characteristics, roles
 from nodedb.variables.settings import BY_NAME, CHARACTERISTICS
+from sql.catalog.access_methods import find_method
+from sql.catalog.table_methods import HEAP, TableMethod
 from sql.catalog.text_search import TextSearchConfiguration
 from sql.catalog.text_search_names import object_named, shown_name
-from sql.errors import InsufficientPrivilege, InvalidParameterValue, SqlError
+from sql.errors import (
+    InsufficientPrivilege,
+    InvalidParameterValue,
+    ObjectNotInPrerequisiteState,
+    SqlError,
+)
 from sql.functions.reg import split_name
 
 if TYPE_CHECKING:
@@ -60,7 +67,20 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
     elif key == "default_text_search_config" and value is not None:
         session.settings.set(name, _configuration_name(session, key, value), local=local)
     else:
+        if key == "default_table_access_method" and value and value != HEAP:
+            _require_table_method(session, key, value)
         session.settings.set(name, value, local=local)
+
+
+def _require_table_method(session: SessionContext, key: str, value: str) -> None:
+    catalog = session.catalog()
+    if find_method(catalog.snapshot, catalog.database_id, value) is not None:
+        raise ObjectNotInPrerequisiteState(f'access method "{value}" is not of type TABLE')
+    if catalog.snapshot.find(TableMethod, catalog.database_id, value) is None:
+        raise InvalidParameterValue(
+            f'invalid value for parameter "{key}": "{value}"',
+            detail=f'Table access method "{value}" does not exist.',
+        )
 
 
 def _configuration_name(session: SessionContext, key: str, value: str) -> str:

@@ -113,6 +113,11 @@ class SessionDdlEnvironment:
         return not self._in_block and self._session.ends_batch
 
     @property
+    def default_table_method(self) -> str:
+        """The access method of a new table that names none."""
+        return self._session.settings.get("default_table_access_method")
+
+    @property
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
         return self._session.settings.get("timezone").lower() in UTC_ZONES

@@ -4725,7 +4725,7 @@ WITHOUT_EFFECT: Final = (
     (
         "What they are about does not exist: large objects, tablespaces, loadable libraries, compressed values.",
         """
-        allow_in_place_tablespaces default_table_access_method default_tablespace
+        allow_in_place_tablespaces default_tablespace
         default_with_oids
         default_toast_compression dynamic_library_path extension_destdir
         lo_compat_privileges local_preload_libraries session_preload_libraries

@@ -279,6 +279,15 @@ def _existing(*names: str, what: str) -> Callable[[Variable, str], str]:
     return check
 
 
+def _not_empty(variable: Variable, value: str) -> str:
+    if not value:
+        raise InvalidParameterValue(
+            f'invalid value for parameter "{variable.name}": ""',
+            detail=f"{variable.name} cannot be empty.",
+        )
+    return value
+
+
 def _names(variable: Variable, value: str) -> str:
     """Refuse what is no list of identifiers."""
     if value.strip() and _NAMES.fullmatch(value) is None:
@@ -358,7 +367,7 @@ _SPECIAL: Final[dict[str, Callable[[Variable, str], str]]] = {
     "search_path": _names,
     "temp_tablespaces": _tablespaces,
     "default_tablespace": _existing("", "pg_default", "pg_global", what="Tablespace"),
-    "default_table_access_method": _existing("heap", what="Table access method"),
+    "default_table_access_method": _not_empty,
     "default_text_search_config": _text_search_config,
     "default_transaction_isolation": _isolation,
     "default_with_oids": _without_oids,

@@ -158,6 +158,20 @@ class CreateHashClass(ObjectDdl, frozen=True):
         return "CREATE OPERATOR CLASS"
 
 
+class CreateAccessMethod(ObjectDdl, frozen=True):
+    """``CREATE ACCESS METHOD name TYPE serves HANDLER handler``."""
+
+    name: str
+    serves: str
+    handler: QualifiedName
+    span: Span = NO_SPAN
+
+    @property
+    def command(self) -> str:
+        """The command tag."""
+        return "CREATE ACCESS METHOD"
+
+
 class CreateCast(ObjectDdl, frozen=True):
     """``CREATE CAST (source AS target) ...``; ``method`` and ``context`` as in pg_cast."""
 

@@ -48,6 +48,7 @@ from sql.catalog.partitions import PartitionEntry
 from sql.catalog.policies import Policy  # noqa: TC001 (decoded)
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
 from sql.catalog.schedules import CronSchedule
+from sql.catalog.table_methods import TableMethod
 from sql.catalog.text_search import (
     TextSearchConfiguration,
     TextSearchDictionary,
@@ -486,6 +487,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """Privileges on system columns, by their numbers."""
     foreign: ForeignSource | None = None
     """Of a foreign table, which stores no rows and has neither keys nor indexes."""
+    method_id: int = 0
+    """The access method that it names; 0 is the heap."""
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""
@@ -516,6 +519,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def needs(self) -> Iterator[Need]:
         """Yield what its parts need, foreign keys aside; a materialized view needs as a whole."""
         yield Need(self.of_type)
+        yield Need(self.method_id)
         if self.foreign is not None:
             yield Need(self.foreign.server_id)
         for key in () if self.partitioning is None else self.partitioning.keys:
@@ -746,6 +750,7 @@ AnyDescriptor = Union[
     UserOperator,
     UserCast,
     HashClass,
+    TableMethod,
     EventTrigger,
     ProceduralLanguage,
     CronSchedule,

@@ -37,6 +37,7 @@ PG_TS_PARSER: Final = 3601
 PG_TS_CONFIG: Final = 3602
 PG_TS_TEMPLATE: Final = 3764
 _CATALOGS: Final = {
+    "access method": PG_AM,
     "cast": PG_CAST,
     "collation": PG_COLLATION,
     "database": PG_DATABASE,

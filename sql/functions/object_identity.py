@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog import system_oids as oids
+from sql.catalog.access_methods import METHOD_OIDS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.collation_names import collation_by_id, shown_collation
 from sql.catalog.descriptor import Sequence, Table, View, is_materialized
@@ -18,6 +19,7 @@ from sql.catalog.key_triggers import find_trigger
 from sql.catalog.listed_parts import listed_parts
 from sql.catalog.row_types import attributes_in
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
+from sql.catalog.table_methods import HEAP, HEAP_OID
 from sql.catalog.text_search import KINDS
 from sql.catalog.text_search_names import object_by_oid, shown_name
 from sql.catalog.user_types import Composite, Domain
@@ -231,6 +233,7 @@ def _unqualified(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | 
 
 
 _BUILT_IN_NAMES: Final = {
+    oids.PG_AM: {HEAP_OID: HEAP} | {oid: name for name, oid in METHOD_OIDS.items()},
     oids.PG_LANGUAGE: oids.LANGUAGE_NAMES,
     oids.PG_NAMESPACE: {oid: name for name, oid in BUILTIN_SCHEMA_NAMES.items()},
 }
@@ -266,6 +269,7 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
             (oids.PG_LANGUAGE, "language"),
             (oids.PG_EXTENSION, "extension"),
             (oids.PG_EVENT_TRIGGER, "event trigger"),
+            (oids.PG_AM, "access method"),
         )
     },
 }

@@ -12,6 +12,7 @@ from sql.ast.routines import (
     AlterEventTrigger,
     AlterOperator,
     ClassItem,
+    CreateAccessMethod,
     CreateAggregate,
     CreateCast,
     CreateEventTrigger,
@@ -129,6 +130,14 @@ class DefinitionParser(RoleParser):
         detail = DropDetail(method=self.parse_name())
         return self.parse_common_change(start, "operator class", name, detail)
 
+    def parse_create_access_method(self, start: int) -> CreateAccessMethod:
+        """CREATE ACCESS METHOD."""
+        name = self.parse_name()
+        self.expect("type")
+        serves = self.expect_any(("table", "index"))
+        self.expect("handler")
+        return CreateAccessMethod(name, serves, self.parse_dotted_name(), self.span(start))
+
     def parse_create_cast(self, start: int) -> CreateCast:
         """CREATE CAST."""
         source, target = self.parse_cast_types()
@@ -199,6 +208,7 @@ class DefinitionParser(RoleParser):
 
 
 PRODUCTIONS: Final[Productions] = {
+    "create access method": DefinitionParser.parse_create_access_method,
     "create aggregate": DefinitionParser.parse_create_aggregate,
     "create or replace aggregate": DefinitionParser.parse_create_aggregate,
     "alter aggregate": DefinitionParser.parse_alter_aggregate,

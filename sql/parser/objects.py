@@ -35,7 +35,6 @@ from sql.parser.cursor import NON_RESERVED, qualified
 from sql.parser.drops import DropParser
 
 _UNSUPPORTED_OBJECTS: Final = (
-    ("access", "method"),
     ("conversion",),
     ("default", "conversion"),
     ("foreign", "data", "wrapper"),
@@ -439,6 +438,8 @@ class ObjectParser(DropParser):
             if self.kinds[self.pos + 1] not in ("is", ".") and self.accept("domain"):
                 kind = "domain"
             name = self.parse_dotted_name()
+        elif self.accept_words("access", "method"):
+            kind, name = "access method", self.parse_single_name()
         elif self.accept_words("event", "trigger"):
             kind, name = "event trigger", self.parse_single_name()
         elif self.accept_words("text", "search"):

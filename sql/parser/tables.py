@@ -190,11 +190,9 @@ class TableParser(SessionParser):
         if_not_exists = self.accept_if_not_exists()
         name = self.parse_qualified_name()
         columns = self.parse_paren_names() if self.kinds[self.pos] == "(" else ()
-        if self.accept("using"):
-            self.parse_name()
+        method = self.parse_name() if self.accept("using") else ""
         options = self.parse_storage_options() if self.accept("with") else ()
-        if self.accept("tablespace"):
-            self.parse_name()
+        tablespace = self.parse_name() if self.accept("tablespace") else ""
         self.expect("as")
         query = self.parse_query()
         with_data = self.parse_with_data()
@@ -209,6 +207,8 @@ class TableParser(SessionParser):
             options=options,
             materialized_view=True,
             span=self.span(start),
+            method=method,
+            tablespace=tablespace,
         )
 
     def parse_with_data(self) -> bool:

@@ -20,6 +20,7 @@ from nodedb.catalog.ddl.routine_names import named_type, shown_types, written_na
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.drops import DropDetail
 from sql.ast.query import QualifiedName, TypeName
+from sql.catalog.access_methods import METHOD_OIDS
 from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import (
     ActiveSqlTransaction,
@@ -34,7 +35,6 @@ if TYPE_CHECKING:
     from sql.ast.ddl import Drop
 
 _BUILT_IN: Final[dict[str, frozenset[str]]] = {
-    "access method": frozenset(("heap", "btree", "hash", "gist", "gin", "spgist", "brin")),
     "language": frozenset(("internal", "c", "sql")),
 }
 _TABLESPACES: Final = frozenset(("pg_default", "pg_global"))
@@ -86,7 +86,7 @@ def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDe
         raise not_a(kind, found, name.name, to_drop=True)
     shown = f'{_NOUNS.get(kind, kind)} "{name.name}"'
     if kind == "operator family":
-        if detail.method not in _BUILT_IN["access method"]:
+        if detail.method not in METHOD_OIDS:
             raise UndefinedObject(f'access method "{detail.method}" does not exist')
         text = f'{shown} does not exist for access method "{detail.method}"'
         return _Missing(UndefinedObject(text), text)

@@ -77,6 +77,10 @@ class DdlEnvironment(Protocol):
         """
 
     @property
+    def default_table_method(self) -> str:
+        """The access method of a new table that names none."""
+
+    @property
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
 

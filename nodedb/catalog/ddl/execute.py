@@ -26,6 +26,7 @@ from nodedb.catalog.ddl import (
     routines,
     rules,
     schedules,
+    table_methods,
     text_search,
     triggers,
 )
@@ -111,6 +112,7 @@ _HANDLERS: Final[Handlers] = {
     **routines.HANDLERS,
     **triggers.HANDLERS,
     **hash_classes.HANDLERS,
+    **table_methods.HANDLERS,
     **rules.HANDLERS,
     **policies.HANDLERS,
     **aggregates.HANDLERS,

@@ -21,6 +21,7 @@ from nodedb.catalog.ddl.routine_names import (
     written_name,
     written_type,
 )
+from nodedb.catalog.ddl.table_methods import find_access_method
 from sql.ast.query import QualifiedName, TypeName
 from sql.catalog.base import Descriptor, TypeDescriptor
 from sql.catalog.collation_names import collation_named
@@ -47,6 +48,7 @@ PART_KINDS: Final = frozenset(("trigger", "rule", "policy"))
 OBJECT_KINDS: Final = (
     ROUTINE_KINDS
     | TYPE_KINDS
+    | {"access method"}
     | {"operator", "operator class", "cast", "collation", "event trigger", "language", *KINDS}
 )
 """What ``find_object`` finds."""
@@ -62,6 +64,8 @@ def find_object(
         return _own_descriptor(env, find_sql_type(env, kind, name, detail))
     if kind in KINDS:
         return object_named(env.catalog, KINDS[kind], name_parts(name))
+    if kind == "access method":
+        return find_access_method(env, name.name)
     if kind == "collation":
         return collation_named(env.catalog, name_parts(name))
     if kind == "operator class":

@@ -20,7 +20,7 @@ from nodedb.catalog.ddl.objects import (
     require_owner,
     undefined,
 )
-from nodedb.catalog.ddl.table import finish_new, new_table, result_columns
+from nodedb.catalog.ddl.table import finish_new, new_table, result_columns, set_keeping
 from nodedb.catalog.ddl.view import modifies, reads_temporary
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.walk import strip_spans
@@ -52,6 +52,7 @@ async def create_materialized_view(env: DdlEnvironment, statement: CreateTableAs
     if name_exists(env, schema_id, name.name, if_not_exists=statement.if_not_exists):
         return tag
     editor = new_table(env, name.name, schema_id, statement.options)
+    set_keeping(env, editor, statement)
     editor.change(
         columns=result_columns(statement, bound.columns),
         stored_query=StoredQuery(

@@ -13,6 +13,7 @@ from sql.catalog.extensions import Extension
 from sql.catalog.foreign import ForeignDataWrapper
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.routines import Routine
+from sql.catalog.table_methods import TableMethod
 from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import BaseType
 from sql.types import catalog as types
@@ -43,7 +44,10 @@ _OLDER_COLLATIONS: Final = (
     *BYTE_ORDER_REFERENCES,
 )
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
-_TOOL_KINDS: Final[dict[type, str]] = {ForeignDataWrapper: "a foreign-data wrapper"}
+_TOOL_KINDS: Final[dict[type, str]] = {
+    TableMethod: "an access method",
+    ForeignDataWrapper: "a foreign-data wrapper",
+}
 _NEW_TYPES: Final = (
     types.BIT,
     types.VARBIT,

@@ -41,7 +41,8 @@ from nodedb.catalog.ddl.partition_links import current
 from nodedb.catalog.ddl.partitions import NewPartition
 from nodedb.catalog.ddl.routine_names import require_type_usage
 from nodedb.catalog.ddl.statistics import copy_statistics
-from nodedb.catalog.ddl.table_settings import require_heap, require_tablespace, storage_of
+from nodedb.catalog.ddl.table_methods import table_method_id
+from nodedb.catalog.ddl.table_settings import require_tablespace, storage_of
 from nodedb.catalog.ddl.typed_tables import table_type, typed_columns
 from nodedb.catalog.ddl.types import check_column_type
 from sql.ast.ddl import (
@@ -114,7 +115,7 @@ async def create_table(env: DdlEnvironment, statement: CreateTable) -> str:
     )
     if statement.partition_by is not None:
         _check_partitioned(statement)
-    _set_keeping(editor, statement)
+    set_keeping(env, editor, statement)
     await _Builder(editor).build(statement)
     return "CREATE TABLE"
 
@@ -133,7 +134,9 @@ def _check_partitioned(statement: CreateTable) -> None:
         raise FeatureNotSupported("cannot specify default tablespace for partitioned relations")
 
 
-def _set_keeping(editor: TableEditor, statement: CreateTable | CreateTableAs) -> None:
+def set_keeping(
+    env: DdlEnvironment, editor: TableEditor, statement: CreateTable | CreateTableAs
+) -> None:
     """Take UNLOGGED, USING and TABLESPACE."""
     if statement.unlogged and editor.table.temporary_session:
         raise InvalidTableDefinition(
@@ -141,7 +144,8 @@ def _set_keeping(editor: TableEditor, statement: CreateTable | CreateTableAs) ->
             span=statement.name.span if isinstance(statement, CreateTable) else None,
         )
     require_tablespace(statement.tablespace or "pg_default")
-    require_heap(statement.method or "heap")
+    if isinstance(statement, CreateTableAs) or statement.partition_by is None:
+        editor.change(method_id=table_method_id(env, statement.method))
     editor.change(unlogged=statement.unlogged)
 
 
@@ -503,7 +507,7 @@ async def create_table_as(env: DdlEnvironment, statement: CreateTableAs) -> str:
     if statement.on_commit and not is_temporary(env, schema_id):
         raise InvalidTableDefinition("ON COMMIT can only be used on temporary tables")
     editor = new_table(env, name.name, schema_id, statement.options, on_commit=statement.on_commit)
-    _set_keeping(editor, statement)
+    set_keeping(env, editor, statement)
     editor.change(columns=result_columns(statement, await query_columns(env, statement.query)))
     table = await finish_new(editor)
     if not statement.with_data:

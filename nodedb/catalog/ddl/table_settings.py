@@ -14,13 +14,13 @@ from nodedb.catalog.ddl.names import index_column_names
 from nodedb.catalog.ddl.objects import find_in, require_owner
 from nodedb.catalog.ddl.options import check_column_options
 from nodedb.catalog.ddl.routine_names import shown_types
+from nodedb.catalog.ddl.table_methods import table_method_id
 from sql.catalog.descriptor import IndexKey, Sequence
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     FeatureNotSupported,
     InvalidParameterValue,
     InvalidTableDefinition,
-    ObjectNotInPrerequisiteState,
     UndefinedColumn,
     UndefinedObject,
     WrongObjectType,
@@ -42,7 +42,6 @@ if TYPE_CHECKING:
 STATISTICS_TARGET_MAX: Final = 10_000
 _STORAGES: Final = {"plain": "p", "external": "e", "extended": "x", "main": "m"}
 _COMPRESSIONS: Final = {"pglz": "p", "lz4": "l"}
-_INDEX_METHODS: Final = frozenset(("btree", "hash", "gist", "gin", "spgist", "brin"))
 
 
 def set_statistics(editor: TableEditor, action: SetColumnStatistics) -> None:
@@ -198,7 +197,7 @@ async def apply_setting(editor: TableEditor, action: TableSetting) -> None:
         case "SET ACCESS METHOD":
             if editor.table.partitioning is not None:
                 raise WrongObjectType("cannot change access method of a partitioned table")
-            require_heap(action.name)
+            editor.change(method_id=table_method_id(editor.env, action.name))
         case _:
             assert action.words == "SET WITHOUT OIDS", action
 
@@ -209,14 +208,6 @@ def require_tablespace(name: str) -> None:
         raise InvalidParameterValue("only shared relations can be placed in pg_global tablespace")
     if name != "pg_default":
         raise UndefinedObject(f'tablespace "{name}" does not exist')
-
-
-def require_heap(method: str) -> None:
-    """Refuse any access method of tables but the one that there is."""
-    if method in _INDEX_METHODS:
-        raise ObjectNotInPrerequisiteState(f'access method "{method}" is not of type TABLE')
-    if method != "heap":
-        raise UndefinedObject(f'access method "{method}" does not exist')
 
 
 def mark_clustered(editor: TableEditor, name: str) -> None:

@@ -30,6 +30,7 @@ from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.row_types import attributes_in
 from sql.catalog.system_oids import (
     LANGUAGE_OIDS,
+    PG_AM,
     PG_AMOP,
     PG_AMPROC,
     PG_ATTRDEF,
@@ -246,6 +247,7 @@ def _default(
 def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     own = Reference(PG_CLASS, table.id)
     yield own, "n", users_objects(PG_TYPE, table.of_type)
+    yield own, "n", users_objects(PG_AM, table.method_id)
     for each in table.policies:
         policy = Reference(PG_POLICY, each.id)
         yield policy, "a", [own]

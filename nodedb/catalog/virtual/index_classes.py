@@ -18,6 +18,7 @@ from sql.catalog.extensions import EXTENSIONS, Extension
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.modules import load_module
 from sql.catalog.system_oids import PG_AM, PG_OPCLASS, PG_OPFAMILY
+from sql.catalog.table_methods import HEAP_HANDLER_OID, TableMethod
 from sql.types.catalog import type_by_name
 
 if TYPE_CHECKING:
@@ -106,6 +107,8 @@ def pg_am(view: CatalogView) -> Iterator[Record]:
     yield from static_rows("pg_am")
     for name, oid in _methods(view).items():
         yield {"oid": oid, "amname": name, "amhandler": 0, "amtype": "i"}
+    for own in view.defined(TableMethod):
+        yield {"oid": own.id, "amname": own.name, "amhandler": HEAP_HANDLER_OID, "amtype": "t"}
 
 
 @system_table("pg_opfamily")
