@@ -24,6 +24,7 @@ KEPT = {
     "makeaclitem",
     "acldefault",
     "pg_get_expr",
+    "pg_get_publication_tables",
     "suppress_redundant_updates_trigger",
 }
 

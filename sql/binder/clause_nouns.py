@@ -33,6 +33,7 @@ CLAUSE_NOUNS = {
     "on conflict": "ON CONFLICT DO UPDATE",
     "trigger when": "trigger WHEN conditions",
     "policy": "policy expressions",
+    "publication": "WHERE",
     "call": "CALL arguments",
     "from subquery": "FROM clause of their own query level",
 }

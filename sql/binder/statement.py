@@ -85,7 +85,12 @@ _COLUMN: Final = {
     "default": "cannot use column reference in DEFAULT expression",
     "partition bound": "cannot use column reference in partition bound expression",
 }
-_BOOLEAN: Final = {"check": "CHECK", "predicate": "WHERE", "copy": "WHERE"}
+_BOOLEAN: Final = {
+    "check": "CHECK",
+    "predicate": "WHERE",
+    "copy": "WHERE",
+    "publication": "PUBLICATION WHERE",
+}
 _IMMUTABLE: Final = {
     "index": "functions in index expression must be marked IMMUTABLE",
     "statistics": "functions in statistics expression must be marked IMMUTABLE",

@@ -46,6 +46,7 @@ from sql.catalog.hash_classes import HashClass
 from sql.catalog.operator_classes import ChosenClass
 from sql.catalog.partitions import PartitionEntry
 from sql.catalog.policies import Policy  # noqa: TC001 (decoded)
+from sql.catalog.publications import Publication, PublishedSchema, PublishedTable
 from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
 from sql.catalog.schedules import CronSchedule
 from sql.catalog.table_methods import TableMethod
@@ -473,7 +474,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     primary_parent_oid: int = 0
     """As ``Index.parent_oid``, of the clustering primary key."""
     unlogged: bool = False
-    """Only shown, as are the next three: its rows are as durable as any."""
+    """Its changes are in no publication; its rows are as durable as any."""
     replica_identity: str = "d"
     """As pg_class.relreplident; with "i", ``replica_index`` is the OID of the index."""
     replica_index: int = 0
@@ -752,6 +753,9 @@ AnyDescriptor = Union[
     HashClass,
     TableMethod,
     EventTrigger,
+    Publication,
+    PublishedSchema,
+    PublishedTable,
     ProceduralLanguage,
     CronSchedule,
     Extension,

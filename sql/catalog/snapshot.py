@@ -31,6 +31,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.mentions import mentioned
+from sql.catalog.publications import Publication
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.shared_map import SharedMap
 from sql.catalog.user_types import Domain, Multirange, Range
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
 
 DescriptorT = TypeVar("DescriptorT", bound=Descriptor)
 KeyT = TypeVar("KeyT")
-_OFTEN_NONE: Final = (Routine, UserOperator, EventTrigger)
+_OFTEN_NONE: Final = (Routine, UserOperator, EventTrigger, Publication)
 """Kinds that most statements ask for: that there is none is known without a search."""
 BUILTIN_SCHEMA_NAMES: Final = {
     "pg_catalog": PG_CATALOG_ID,

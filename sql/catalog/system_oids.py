@@ -36,6 +36,9 @@ PG_TS_DICT: Final = 3600
 PG_TS_PARSER: Final = 3601
 PG_TS_CONFIG: Final = 3602
 PG_TS_TEMPLATE: Final = 3764
+PG_PUBLICATION: Final = 6104
+PG_PUBLICATION_REL: Final = 6106
+PG_PUBLICATION_NAMESPACE: Final = 6237
 _CATALOGS: Final = {
     "access method": PG_AM,
     "cast": PG_CAST,
@@ -46,6 +49,9 @@ _CATALOGS: Final = {
     "function": PG_PROC,
     "operator": PG_OPERATOR,
     "operator class": PG_OPCLASS,
+    "publication": PG_PUBLICATION,
+    "publication namespace": PG_PUBLICATION_NAMESPACE,
+    "publication relation": PG_PUBLICATION_REL,
     "relation": PG_CLASS,
     "role": PG_AUTHID,
     "schema": PG_NAMESPACE,

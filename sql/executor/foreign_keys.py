@@ -25,6 +25,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.derived_keys import same_columns
+from sql.catalog.publishing import check_identity
 from sql.errors import ForeignKeyViolation
 from sql.executor.after_queue import AFTER
 from sql.executor.key_lookups import (
@@ -430,6 +431,7 @@ class ForeignKeyWork:
         columns = constraint.key.columns
         if next(iter(keys.values())) is None:
             columns = () if action == "cascade" else constraint.key.on_delete_columns or columns
+        check_identity(context.catalog, constraint.child, "update" if columns else "delete")
         find = partial(self._children, constraint, action, keys, columns, context)
         await self._targets.of_table(constraint.child).cascade(find, frozenset(columns), context)
         if action == "set default":

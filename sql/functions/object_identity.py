@@ -17,6 +17,7 @@ from sql.catalog.descriptor import Sequence, Table, View, is_materialized
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.key_triggers import find_trigger
 from sql.catalog.listed_parts import listed_parts
+from sql.catalog.publications import PublicationMember
 from sql.catalog.row_types import attributes_in
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.catalog.table_methods import HEAP, HEAP_OID
@@ -140,6 +141,19 @@ def _routine(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     return _overload(catalog, found, "function" if found.kind == "window" else found.kind)
 
 
+def _published(member_class: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = catalog.snapshot.get(oid)
+    if not isinstance(found, PublicationMember):
+        return None
+    member = identify(catalog, member_class, found.member_id)
+    whole = identify(catalog, oids.PG_PUBLICATION, found.publication_id)
+    if member is None or whole is None:
+        return None
+    identity = f"{member.identity} in {whole.description}"
+    description = f"publication of {member.description} in {whole.description}"
+    return ObjectIdentity(found.NAMES, None, None, identity, description, member.names, whole.names)
+
+
 def _operator_class(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     found = catalog.snapshot.get(oid)
     if not isinstance(found, HashClass):
@@ -255,6 +269,11 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
             (oids.PG_TS_TEMPLATE, "template"),
         )
     },
+    oids.PG_PUBLICATION_REL: ("publication relation", partial(_published, oids.PG_CLASS)),
+    oids.PG_PUBLICATION_NAMESPACE: (
+        "publication namespace",
+        partial(_published, oids.PG_NAMESPACE),
+    ),
     oids.PG_TRIGGER: ("trigger", _trigger),
     oids.PG_REWRITE: ("rule", _rule),
     oids.PG_POLICY: ("policy", partial(_part, oids.PG_POLICY)),
@@ -269,6 +288,7 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
             (oids.PG_LANGUAGE, "language"),
             (oids.PG_EXTENSION, "extension"),
             (oids.PG_EVENT_TRIGGER, "event trigger"),
+            (oids.PG_PUBLICATION, "publication"),
             (oids.PG_AM, "access method"),
         )
     },

@@ -188,7 +188,6 @@ def _database_version(context: ExecutionContext, oid: int) -> str | None:
 
 
 @implements("pg_column_compression(any)")
-@implements("pg_get_replica_identity_index(regclass)")
 @implements("pg_last_wal_receive_lsn()")
 @implements("pg_last_wal_replay_lsn()", "pg_last_xact_replay_timestamp()")
 @implements("pg_xact_commit_timestamp(xid)")

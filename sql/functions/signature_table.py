@@ -1569,6 +1569,7 @@ SIGNATURES: Final = """\
 3954 pg_get_object_address fss-- 0 0 record text,_text,_text type,object_names,object_args classid:oid,objid:oid,objsubid:int4
 3408 pg_get_partition_constraintdef fss-- 0 0 text oid - -
 3352 pg_get_partkeydef fss-- 0 0 text oid - -
+6119 pg_get_publication_tables fssr- 0 0 record text pubname relid:oid,attrs:int2vector,qual:pg_node_tree
 6120 pg_get_replica_identity_index fss-- 0 0 regclass regclass - -
 3781 pg_get_replication_slots fs-r- 0 0 record - - slot_name:name,plugin:name,slot_type:text,datoid:oid,temporary:bool,active:bool,active_pid:int4,xmin:xid,catalog_xmin:xid,restart_lsn:pg_lsn,confirmed_flush_lsn:pg_lsn,wal_status:text,safe_wal_size:int8,two_phase:bool
 1573 pg_get_ruledef fss-- 0 0 text oid - -

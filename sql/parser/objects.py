@@ -43,7 +43,6 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("large", "object"),
     ("operator", "class"),
     ("operator", "family"),
-    ("publication",),
     ("server",),
     ("subscription",),
     ("tablespace",),
@@ -84,6 +83,7 @@ _COMMENT_KINDS: Final[dict[str, ObjectKind]] = {
     "language": "language",
     "statistics": "statistics",
     "collation": "collation",
+    "publication": "publication",
 }
 
 

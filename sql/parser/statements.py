@@ -18,6 +18,7 @@ from sql.parser import (
     enums,
     extensions,
     policies,
+    publications,
     routines,
     schedules,
     text_search,
@@ -50,6 +51,7 @@ class Parser(
     text_search.TextSearchDdlParser,
     triggers.TriggerParser,
     policies.PolicyParser,
+    publications.PublicationParser,
 ):
     """Every statement."""
 
@@ -204,6 +206,7 @@ _PRODUCTIONS: Final[Productions] = {
     **definitions.PRODUCTIONS,
     **triggers.PRODUCTIONS,
     **policies.PRODUCTIONS,
+    **publications.PRODUCTIONS,
     **text_search.PRODUCTIONS,
     **collations.PRODUCTIONS,
 }

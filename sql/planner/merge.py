@@ -35,7 +35,9 @@ def plan_merge(
     child = planner.sealed(planner.plan(plan.input, [], used & produced, NOTHING))
     codes = TargetCodes(planner.catalog)
     at = {column: number for number, column in enumerate(child.layout)}
-    members = None if plan.target.origin is None else codes.members(plan.target)
+    changes = {type(clause.change) for clause in plan.clauses}
+    verbs = ["update"] * (b.UpdatePlan in changes) + ["delete"] * (b.DeletePlan in changes)
+    members = None if plan.target.origin is None else codes.members(plan.target, *verbs)
     actions = tuple(_action(planner, clause, codes, child, members) for clause in plan.clauses)
     node = MergeNode(
         child,

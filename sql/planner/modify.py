@@ -16,6 +16,7 @@ from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
 from sql.catalog.keys import key_positions
 from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.publishing import check_identity
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Domain
 from sql.executor.foreign_keys import ForeignKeyWork
@@ -85,9 +86,17 @@ class TargetCodes:
             self._known[target.table.id] = known
         return known
 
-    def members(self, named: b.TargetTable) -> MemberCodes:
-        """Return the code of the tables that have the rows of a hierarchy."""
-        compile_member = partial(self._compiled, is_routed=True)
+    def members(self, named: b.TargetTable, *actions: str) -> MemberCodes:
+        """Return the code of the tables that have the rows of a hierarchy.
+
+        ``actions``: whether it is to "update" and "delete" rows.
+        """
+
+        def compile_member(target: b.TargetTable, faults: RowFaults) -> TargetCode:
+            for action in actions:
+                check_identity(self._catalog, target.table, action)
+            return self._compiled(target, faults, is_routed=True)
+
         return MemberCodes(named, self._catalog, self._routers, compile_member)
 
     def of_table(self, table: Table) -> CascadeTarget:
@@ -272,12 +281,15 @@ def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> ModifyN
         written = [c.id for c in plan.target.columns]
         returning = code(batch_function([], plan.returning, written, planner.plan_subquery))
     conflict = None if plan.conflict is None else _conflict(planner, plan, plan.conflict)
+    actions = ("update",) if conflict is not None and conflict.assign is not None else ()
+    if actions:
+        check_identity(planner.catalog, plan.target.table, "update")
     layout = [c.id for c in plan.columns]
     node: ModifyNode
     if stands_for_view(target.table):
         node = InsteadNode(layout, child, target, returning)
     elif plan.target.origin is not None:
-        members = codes.members(plan.target)
+        members = codes.members(plan.target, *actions)
         node = RoutedInsertNode(layout, child, target, returning, conflict, members=members)
     else:
         node = InsertNode(layout, child, target, returning, conflict)
@@ -335,7 +347,11 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
         return _instead_node(planner, plan, codes, child)
     if isinstance(plan.scan, b.HierarchyScan):
         named = change_node(planner, plan, codes, child)
-        return hierarchy_node(planner, named, plan.scan, codes.members(plan.target))
+        action = "update" if is_update else "delete"
+        # With a condition, only members that have such rows are looked at.
+        for member in plan.scan.hierarchy.members if plan.condition is None else ():
+            check_identity(planner.catalog, member, action)
+        return hierarchy_node(planner, named, plan.scan, codes.members(plan.target, action))
     note_handed_on(plan, child)
     return change_node(planner, plan, codes, child)
 
@@ -405,6 +421,7 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
     is_update = isinstance(plan, b.UpdatePlan)
     scan_ids = [c.id for c in plan.scan.columns[: len(plan.target.row_columns)]]
     assignments = dict(plan.assignments) if is_update else {}
+    check_identity(planner.catalog, plan.target.table, "update" if is_update else "delete")
     target = codes.of(plan.target)
     columns = positions(child.layout, "row")
     at = {column: number for number, column in enumerate(child.layout)}

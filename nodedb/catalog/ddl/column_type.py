@@ -45,6 +45,7 @@ from sql.catalog.descriptor import (
 )
 from sql.catalog.key_orders import column_equality
 from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.publications import PublishedTable
 from sql.catalog.routines import Routine
 from sql.catalog.row_types import layouts_of
 from sql.errors import DatatypeMismatch, FeatureNotSupported, InvalidColumnDefinition
@@ -273,6 +274,8 @@ def refuse_readers(env: DdlEnvironment, owner: Descriptor, position: int, name: 
                 how = "in a trigger definition"
             elif need.kind == "policy":
                 how = "in a policy definition"
+            elif isinstance(user, PublishedTable):
+                how = "by a publication WHERE clause"
             elif need.kind == "rule":
                 how = "by a view or rule"
             elif isinstance(user, Routine):

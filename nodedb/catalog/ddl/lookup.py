@@ -26,6 +26,7 @@ from sql.ast.query import QualifiedName, TypeName
 from sql.catalog.base import Descriptor, TypeDescriptor
 from sql.catalog.collation_names import collation_named
 from sql.catalog.descriptor import AnyDescriptor, Table, View, is_materialized
+from sql.catalog.publishing import publication_named
 from sql.catalog.routines import EventTrigger, UserCast
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.text_search import KINDS
@@ -48,6 +49,7 @@ PART_KINDS: Final = frozenset(("trigger", "rule", "policy"))
 OBJECT_KINDS: Final = (
     ROUTINE_KINDS
     | TYPE_KINDS
+    | {"publication"}
     | {"access method"}
     | {"operator", "operator class", "cast", "collation", "event trigger", "language", *KINDS}
 )
@@ -75,6 +77,8 @@ def find_object(
     if kind == "language":
         language = find_language(env.catalog, name.name)
         return replace(language, id=language.id or env.overlay.allocate_id())
+    if kind == "publication":
+        return publication_named(env.overlay.snapshot, env.catalog.database_id, name.name)
     if kind == "event trigger":
         return find_event_trigger(env, name.name)
     source, target = operand_oids(env, detail)

@@ -12,6 +12,7 @@ from sql.catalog.descriptor import Database, Enum, IndexKey, Role, Schema, Seque
 from sql.catalog.extensions import Extension
 from sql.catalog.foreign import ForeignDataWrapper
 from sql.catalog.hash_classes import HashClass
+from sql.catalog.publications import Publication
 from sql.catalog.routines import Routine
 from sql.catalog.table_methods import TableMethod
 from sql.catalog.text_search import TextSearchObject
@@ -45,6 +46,7 @@ _OLDER_COLLATIONS: Final = (
 )
 _OLDER_KINDS: Final = (Database, Schema, Role, Table, View, Sequence, Enum)
 _TOOL_KINDS: Final[dict[type, str]] = {
+    Publication: "a publication",
     TableMethod: "an access method",
     ForeignDataWrapper: "a foreign-data wrapper",
 }

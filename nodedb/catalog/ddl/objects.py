@@ -33,6 +33,7 @@ from sql.catalog.descriptor import (
 )
 from sql.catalog.extensions import Extension
 from sql.catalog.hash_classes import HashClass
+from sql.catalog.publications import PublicationMember
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.text_search import TextSearchObject
@@ -173,6 +174,9 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
         return f"collation {shown_collation(env.catalog, descriptor.id)}"
     if isinstance(descriptor, HashClass):
         return f"operator class {class_name(env.catalog, descriptor)} for access method hash"
+    if isinstance(descriptor, PublicationMember):
+        whole, member = filter(None, map(env.overlay.snapshot.get, descriptor.signature))
+        return f"publication of {describe(env, member)} in publication {whole.name}"
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"

@@ -23,6 +23,7 @@ from nodedb.catalog.ddl.objects import (
 from sql.catalog.base import SchemaObject
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import AclItem, AnyDescriptor, Schema, Sequence, Table, View
+from sql.catalog.publications import Publication, PublishedSchema
 from sql.catalog.routines import EventTrigger
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
@@ -109,6 +110,8 @@ def require_create_schema(env: DdlEnvironment) -> None:
 def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:
     if isinstance(descriptor, Schema):
         require_create_schema(env)
+    if isinstance(descriptor, Publication):
+        _require_fit_publisher(env, descriptor, new_owner)
     if not isinstance(descriptor, SchemaObject):
         return
     schema = env.overlay.snapshot.get(descriptor.schema_id)
@@ -116,6 +119,20 @@ def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: i
         env.overlay.snapshot, new_owner, schema, env.catalog.database_id
     ):
         raise InsufficientPrivilege(f"permission denied for schema {schema.name}")
+
+
+def _require_fit_publisher(env: DdlEnvironment, publication: Publication, new_owner: int) -> None:
+    snapshot, catalog = env.overlay.snapshot, env.catalog
+    database = snapshot.database(catalog.database_name)
+    if database is not None and "C" not in acl.held(snapshot, new_owner, database, database.id):
+        raise InsufficientPrivilege(f"permission denied for database {database.name}")
+    is_open = publication.all_tables or snapshot.users(publication.id, PublishedSchema)
+    if is_open and not acl.is_superuser(snapshot, new_owner):
+        kind = "ALL TABLES" if publication.all_tables else "TABLES IN SCHEMA"
+        raise InsufficientPrivilege(
+            f'permission denied to change owner of publication "{publication.name}"',
+            hint=f"The owner of a FOR {kind} publication must be a superuser.",
+        )
 
 
 def give(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:

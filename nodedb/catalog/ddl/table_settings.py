@@ -16,11 +16,13 @@ from nodedb.catalog.ddl.options import check_column_options
 from nodedb.catalog.ddl.routine_names import shown_types
 from nodedb.catalog.ddl.table_methods import table_method_id
 from sql.catalog.descriptor import IndexKey, Sequence
+from sql.catalog.publications import PublishedTable
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     FeatureNotSupported,
     InvalidParameterValue,
     InvalidTableDefinition,
+    ObjectNotInPrerequisiteState,
     UndefinedColumn,
     UndefinedObject,
     WrongObjectType,
@@ -239,8 +241,13 @@ async def _set_unlogged(editor: TableEditor, *, unlogged: bool) -> None:
         )
     if table.unlogged == unlogged:
         return
-    # A logged table must not refer to an unlogged one.
     snapshot = env.overlay.snapshot
+    if unlogged and snapshot.users(table.id, PublishedTable):
+        raise ObjectNotInPrerequisiteState(
+            f'cannot change table "{table.name}" to unlogged because it is part of a publication',
+            detail="Unlogged relations cannot be replicated.",
+        )
+    # A logged table must not refer to an unlogged one.
     for owner in filter(None, map(snapshot.table, table.referenced_by)) if unlogged else (table,):
         for key in owner.foreign_keys:
             other = owner if unlogged else snapshot.table(key.referenced_table_id)

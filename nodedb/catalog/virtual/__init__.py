@@ -20,6 +20,7 @@ def virtual_tables() -> VirtualTables:
         partitions,
         policies,
         privileges,
+        publications,
         registry,
         relations,
         roles,
@@ -36,5 +37,5 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
-    assert all((collations, index_classes, partitions, policies, text_search))
+    assert all((collations, index_classes, partitions, policies, publications, text_search))
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))
