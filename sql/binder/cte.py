@@ -7,23 +7,28 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
+from msgspec.structs import replace
 
 from sql.ast.query import (
     CommonTable,
     Delete,
     Insert,
     Merge,
+    QualifiedName,
+    Select,
     SetOperation,
+    Star,
     TableRef,
+    Target,
     Update,
     WithClause,
 )
-from sql.binder.bound import Const, CteDefinition, OutputColumn, RulePlan
+from sql.binder.bound import Const, CteDefinition, OutputColumn, RulePlan, WithPlan
 from sql.binder.outputs import check_widths, output_expression, with_types
-from sql.binder.scope import CteEntry
+from sql.binder.scope import CteEntry, Scope
 from sql.binder.sorting import require_equality
 from sql.binder.state import BoundQuery
 from sql.binder.traversal import expand_traversal
@@ -42,9 +47,9 @@ from sql.types.typmod import format_type
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sql.binder.scope import Scope
     from sql.binder.state import BindState
 
+_Syntax = TypeVar("_Syntax")
 _MODIFICATIONS = (Insert, Update, Delete)
 
 
@@ -195,18 +200,27 @@ def _bind_recursive(state: BindState, table: CommonTable, scope: Scope) -> CteEn
     guard.forbidden = (
         f'recursive reference to query "{name}" must not appear within its non-recursive term'
     )
-    inner = scope
-    if node.with_clause is not None:
-        raise FeatureNotSupported("WITH inside a recursive query is not supported", span=table.span)
     scope.ctes[name] = guard
-    start = state.bind_query(state, node.left, inner)
+    if node.with_clause is not None:
+        if mentions(node.with_clause, name):
+            guard.forbidden = (
+                f'recursive reference to query "{name}" must not appear within a subquery'
+            )
+        return _bind_below_with(state, table, node.with_clause, scope)
+    return _bind_terms(state, table, node, scope)
+
+
+def _bind_terms(state: BindState, table: CommonTable, node: SetOperation, scope: Scope) -> CteEntry:
+    name = table.name
+    assert scope.ctes is not None
+    start = state.bind_query(state, node.left, scope)
     names = _names(table, start.columns)
     cte_id = _new_id(state)
     # Rows come from both terms, so the columns trace to no table.
     columns = tuple(OutputColumn(c.id, c.name, c.type, c.typmod) for c in start.columns)
     entry = CteEntry(name, cte_id, names, columns, is_recursive_self=True)
     scope.ctes[name] = entry
-    step = _bind_step(state, node, name, start, inner)
+    step = _bind_step(state, node, name, start, scope)
     if entry.recursive_refs == 0:
         raise InvalidRecursion(
             f'recursive query "{name}" does not have the form '
@@ -227,8 +241,37 @@ def _bind_recursive(state: BindState, table: CommonTable, scope: Scope) -> CteEn
     return CteEntry(name, cte_id, names, columns, definition)
 
 
+def _bind_below_with(
+    state: BindState, table: CommonTable, clause: WithClause, scope: Scope
+) -> CteEntry:
+    """Bind ``r AS (WITH a AS (...) terms)`` as ``r AS (WITH a AS (...), r AS (terms) TABLE r)``."""
+    node = table.statement
+    assert isinstance(node, SetOperation)
+    outer = Scope(scope)
+    definitions = bind_with(state, clause, outer)
+    terms = replace(table, statement=replace(node, with_clause=None))
+    rows = Select(
+        (Target(Star((), table.span), span=table.span),),
+        (TableRef(QualifiedName(table.name), span=table.span),),
+        with_clause=WithClause(recursive=True, tables=(terms,), span=table.span),
+        span=table.span,
+    )
+    bound = state.bind_query(state, _kept(state, rows), outer)
+    plan = WithPlan(definitions, bound.plan)
+    definition = CteDefinition(_new_id(state), table.name, plan, bound.columns, table.materialized)
+    return CteEntry(
+        table.name, definition.cte_id, _names(table, bound.columns), bound.columns, definition
+    )
+
+
 def _bind_traversal(state: BindState, table: CommonTable, scope: Scope) -> CteEntry:
-    return _bind_plain(state, expand_traversal(state, table, scope), scope)
+    return _bind_plain(state, _kept(state, expand_traversal(state, table, scope)), scope)
+
+
+def _kept(state: BindState, made: _Syntax) -> _Syntax:
+    if state.recorder is not None:
+        state.recorder.rewritten.append(made)
+    return made
 
 
 def _check_recursive_clauses(node: SetOperation) -> None:

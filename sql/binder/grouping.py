@@ -79,6 +79,16 @@ class Grouping:
             for argument in args:
                 self._group_index(argument, span)
 
+    def output(self, expression: BoundExpr) -> BoundExpr:
+        """Rewrite an output. One that GROUP BY names is NULL in other sets, even a constant."""
+        for column, grouped in () if self._sets is None else self._groups[: self._written]:
+            if grouped is not expression:
+                continue
+            if isinstance(expression, ColumnVar):
+                return replace(expression, id=column.id)
+            return var_of(column, span=location(expression))
+        return self.over_groups(expression)
+
     def over_groups(self, expression: BoundExpr) -> BoundExpr:
         """Rewrite an expression over the grouped rows. Raises GroupingError (42803)."""
         result: BoundExpr = transform(expression, self._rewrite)

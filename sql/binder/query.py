@@ -228,7 +228,7 @@ def _group(
     grouping = Grouping(state, scope, groups, sets)
     grouping.check_groupings(select)
     for entry in entries:
-        entry.expression = grouping.over_groups(entry.expression)
+        entry.expression = grouping.output(entry.expression)
     if having is not None:
         having = grouping.over_groups(having)
     group_windows(select.windows, grouping)
@@ -428,12 +428,13 @@ def _bind_limit(
 def _bind_group_by(
     state: BindState, node: Select, entries: list[TargetEntry], scope: Scope
 ) -> tuple[list[BoundExpr], list[tuple[int, ...]] | None]:
-    binder = _GroupBinder(state, entries, scope)
+    has_sets = any(isinstance(item, GroupingSet) for item in node.group_by)
+    binder = _GroupBinder(state, entries, scope, has_sets=has_sets)
     factors = [binder.expand(item) for item in node.group_by]
     # Hidden entries were only a way to find equal expressions: grouping keeps its own list.
     while entries and entries[-1].hidden and len(entries) > binder.entry_count:
         entries.pop()
-    if not binder.has_sets:
+    if not has_sets:
         return binder.groups, None
     total = 1
     for factor in factors:
@@ -449,14 +450,16 @@ def _bind_group_by(
 
 
 class _GroupBinder:
-    def __init__(self, state: BindState, entries: list[TargetEntry], scope: Scope) -> None:
+    def __init__(
+        self, state: BindState, entries: list[TargetEntry], scope: Scope, *, has_sets: bool
+    ) -> None:
         self._state = state
         self._entries = entries
         self._scope = scope
         self.entry_count = len(entries)
         self.groups: list[BoundExpr] = []
         self._by_key: dict[Any, int] = {}
-        self.has_sets = False
+        self._has_sets = has_sets
 
     def expand(self, node: Expression) -> list[tuple[int, ...]]:
         """Return the grouping sets of one GROUP BY item, as indexes into ``groups``."""
@@ -464,7 +467,6 @@ class _GroupBinder:
             return [tuple(self._index(i) for i in node.items)]
         if not isinstance(node, GroupingSet):
             return [(self._index(node),)]
-        self.has_sets = True
         if node.kind == "empty":
             return [()]
         if node.kind == "sets":
@@ -489,7 +491,8 @@ class _GroupBinder:
         expression = entry.expression
         self._check(expression, node)
         require_equality(self._state, expression, span=node.span)
-        key = expression_key(expression)
+        # Of two equal outputs a grouping set may have one, and leave the other NULL.
+        key = target if self._has_sets else expression_key(expression)
         index = self._by_key.get(key)
         if index is None:
             index = self._by_key[key] = len(self.groups)

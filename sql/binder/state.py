@@ -84,6 +84,8 @@ class Recorder:
     """Of a routine: (name, number, parts that name it) by the identity of the name."""
     result_tables: dict[int, tuple[int, ...]] = field(default_factory=dict)
     """Tables whose rows functions in FROM return, with the positions of their columns."""
+    rewritten: list[object] = field(default_factory=list)
+    """Syntax that the binder has made itself: were it freed, other nodes would get its ids."""
 
 
 def note_bound(recorder: Recorder, nodes: Sequence[Expression], bound: Sequence[BoundExpr]) -> None:

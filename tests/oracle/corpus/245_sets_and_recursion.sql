@@ -1,0 +1,25 @@
+-- Constants in grouping sets, and WITH inside a recursive query.
+create table sale (region int, amount int);
+insert into sale values (123, 1), (4, 2);
+select 1 as x, region, sum(amount) from sale group by grouping sets (1, 2);
+select * from (select 1 as x, region from sale group by grouping sets (1, 2)) s where x = 1 and region = 123;
+select 'a' as x, region, sum(amount) from sale group by rollup (x, region);
+select region + 1 as x, 1 as y, 1 as z, sum(amount) from sale group by rollup (x, 2) order by 1, 2;
+select 1 as x, 1 as y, count(*) from sale group by cube (1, 2);
+select region as one, region as other from sale group by one, rollup (other) order by 1, 2;
+select region, grouping(region) from sale group by region, rollup (region) order by 1, 2;
+select region % 2, count(*) from sale group by grouping sets (region % 2, region % 2, ()) order by 1;
+select count(*) from sale group by distinct rollup (region % 2), rollup (region % 2) order by 1;
+select grouping(region % 2), count(*) from sale group by grouping sets (region % 2, (region % 2, amount)) order by 1, 2;
+with recursive t (j) as (with s as (select 2 as step) select step from s union all select j + step from t, s where j < 6) select * from t;
+with recursive t (j) as (with recursive s (i) as (values (1) union all select i + 1 from s where i < 3) select i from s union select j + 1 from t where j < 5) select * from t order by 1;
+with recursive t (j) as (with s as (select 1 from t) select 0 union select * from s) select * from t;
+with recursive t (j) as (with s as (select 1 from t) select * from s union select * from t) select * from t;
+create view counted as with recursive t (j) as (with s as (select amount from sale) select max(amount) from s union all select j + 1 from t where j < 4) select * from t;
+select * from counted;
+alter table sale rename amount to price;
+select * from counted;
+create table arc (f int, t int, label text);
+insert into arc values (1, 2, 'a'), (2, 1, 'b');
+create view walked as with recursive w (f, t, label) as (select * from arc g union all select g.* from arc g, w where g.f = w.t) cycle f, t set seen to 'Y' default 'N' using path select f, t, label, seen from w;
+select * from walked order by 1, 4;
