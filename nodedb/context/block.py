@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.catalog.metadata import MetadataState
+    from nodedb.context.foreign_work import ForeignWork
     from nodedb.kv.completions import CompletionRecord
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.part import Part
@@ -115,6 +116,7 @@ class TransactionBlock:
         "deferred",
         "executor_state",
         "first_catalog",
+        "foreign",
         "gateway_timestamp",
         "has_snapshot",
         "lasting_count",
@@ -175,6 +177,8 @@ class TransactionBlock:
         """What adds to the transaction's writes at its end."""
         self.on_commit: list[Callable[[], None]] = []
         self.announce: CommitNews | None = None
+        self.foreign: ForeignWork | None = None
+        """The transactions at foreign servers that follow this one."""
         self.on_each_commit: Callable[[Transaction], None] | None = None
         """Adds to every transaction that ``commit`` ends: a schedule's run records itself."""
         self.on_rollback: list[Callable[[], None]] = []
@@ -308,6 +312,7 @@ class TransactionBlock:
             or self.overlay is not None
             or self.on_commit
             or self.before_commit
+            or self.foreign is not None
         )
 
     def adopt(self, started_at: int, *, has_snapshot: bool) -> None:
@@ -376,6 +381,7 @@ class TransactionBlock:
         """Take the implicit transaction back to its beginning, where it has read nothing yet."""
         assert self.transaction is not None
         self.undo_callbacks(CallbackMark(0, 0, 0))
+        self._drop_foreign()
         self._manager.restart(self.transaction)
         self.point_store = None
         self.overlay = None
@@ -406,6 +412,9 @@ class TransactionBlock:
                     # No entry says that these ids were used: after a restart others get them.
                     transaction.forget_cleared()
                 await self._manager.prepare_commit(transaction)
+                if self.foreign is not None:
+                    self.validate()  # What is known to fail does so before anybody commits.
+                    await self.foreign.commit()
                 change = None
                 if overlay is not None and overlay.is_changed:
                     change = partial(self._catalog_change, overlay)
@@ -459,6 +468,7 @@ class TransactionBlock:
             and len(transaction.writes) <= PLAIN_WRITES_MAX
             and transaction.byte_count <= LONG_BYTES
             and not self.on_commit
+            and self.foreign is None
             and not self._manager.timestamps.is_ahead
             and (overlay is None or not overlay.is_changed)
         )
@@ -518,7 +528,14 @@ class TransactionBlock:
             callback()
         self._finish(committed=False)
 
+    def _drop_foreign(self) -> None:
+        foreign, self.foreign = self.foreign, None
+        if foreign is not None:
+            foreign.undo(0)
+
     def _finish(self, *, committed: bool) -> None:
+        if self.foreign is not None:
+            self._drop_foreign()
         if isinstance(self._interrupts.pending, LeaderChanged):
             self._interrupts.clear()  # It was meant for the transaction that ends here.
         if self.transaction is not None:
@@ -561,6 +578,7 @@ class TransactionBlock:
             self._restore(self._savepoints[-1])
         else:
             self.undo_callbacks(CallbackMark(0, 0, 0))
+            self._drop_foreign()
             self._manager.rollback(transaction)
             self.overlay = None
             self._settings.rollback_to(0)
@@ -622,6 +640,8 @@ class TransactionBlock:
         """Remove a savepoint and those behind it, with or without what was done since."""
         if keep:
             self._settings.release(self._savepoints[position].settings)
+            if self.foreign is not None:
+                self.foreign.release(position + 1)
         else:
             self._restore(self._savepoints[position])
         del self._savepoints[position:]
@@ -652,6 +672,8 @@ class TransactionBlock:
     def _restore(self, savepoint: _Savepoint) -> None:
         assert self.transaction is not None
         self._portals.undo(savepoint.portals)
+        if self.foreign is not None:
+            self.foreign.undo([each is savepoint for each in self._savepoints].index(True) + 1)
         self.undo_callbacks(savepoint.callbacks)
         self._manager.rollback_to(self.transaction, savepoint.mark, release_locks=True)
         del self.transaction.cleared[savepoint.cleared :]
@@ -671,6 +693,11 @@ class TransactionBlock:
         del self.on_commit[mark.on_commit :]
         while len(self.on_rollback) > mark.on_rollback:
             self.on_rollback.pop()()
+
+    @property
+    def depth(self) -> int:
+        """How many savepoints are open."""
+        return len(self._savepoints)
 
     @property
     def in_subtransaction(self) -> bool:

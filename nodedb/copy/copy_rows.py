@@ -27,6 +27,7 @@ from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
 from sql.binder.view_target import stands_for_view
 from sql.errors import InvalidColumnReference, SqlError, UniqueViolation
 from sql.executor.after_queue import after_queue
+from sql.executor.modify import InsertNode
 from sql.executor.node import row_bytes
 from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.scan import EmptyNode
@@ -99,7 +100,7 @@ class RowSink:
         target = bind_target(table, catalog)
         target.written.update(given)
         router = None
-        if table.is_partition:
+        if table.is_partition and table.foreign is None:
             router = Routers(catalog).of(table, row_faults(target, catalog))
         self._verify = verify_rows_function(target, catalog, router).call
         self._codes = TargetCodes(catalog)
@@ -113,6 +114,11 @@ class RowSink:
             members, nothing = self._codes.members(target), EmptyNode(())
             self._routed = RoutedInsertNode((), nothing, self._target, None, None, members=members)
             self._routed.set_operations({"INSERT": NO_COLUMNS})
+        self._foreign = None
+        if self._target.foreign is not None:
+            self._target.foreign.check("Insert")
+            self._foreign = InsertNode((), EmptyNode(()), self._target, None, None)
+            self._foreign.set_operations({"INSERT": NO_COLUMNS})
         self._changes: ChangeNotes | None = None
         self._context: Any = None
         self._batch: list[Row] = []
@@ -331,6 +337,12 @@ class RowSink:
 
     async def _store_some(self, rows: Sequence[Row], lines: Lines) -> None:
         session, context = self._session, self._context
+        if self._foreign is not None:
+            _, written = await self._foreign.write_foreign(list(rows), context)
+            if self._changes is not None:
+                self._changes.inserted(written)
+            self.count += len(written)
+            return
         transaction = session.block.transaction
         assert transaction is not None
         mark = transaction.mark()

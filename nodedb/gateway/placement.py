@@ -239,7 +239,8 @@ def _place_node(node: Any) -> Placement:
     if isinstance(node, CallExpr):
         return _place_function(node.function.name, node.function.volatility)
     if isinstance(node, TableScan | HierarchyScan):
-        return Placement.ROWS
+        # A session's connections to foreign servers are where its transactions run.
+        return Placement.LEADER if node.has_foreign_rows else Placement.ROWS
     if isinstance(node, SequenceScan):
         return Placement.LEADER
     if isinstance(node, VirtualScan):

@@ -28,6 +28,7 @@ from sql.ast.utility import (
     SetVariable,
     ShowVariable,
 )
+from sql.catalog.foreign import UserMapping
 from sql.errors import InvalidSqlStatementName, SqlError, SqlSyntaxError
 
 if TYPE_CHECKING:
@@ -340,12 +341,16 @@ def _only_prepare(messages: Sequence[m.FrontendMessage]) -> bool:
 
 
 def is_recorded(session: Session, batch: ClientBatch) -> bool:
-    """Tell whether a whole batch is a transaction of its own whose commit can record it."""
+    """Tell whether a whole batch is a transaction of its own whose commit can record it.
+
+    A foreign server commits first, so without a record it may have committed all the same.
+    """
     return (
         session.context.block.state == "idle"
         and batch.placement is Placement.EFFECTS
         and bool(batch.statements)
         and all(is_recordable(statement) for statement in batch.statements or ())
+        and not session.context.node.metadata.catalog.has_any(UserMapping)
     )
 
 

@@ -72,7 +72,7 @@ def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Ta
         ]
         ids = {table.id for table in found}  # A partition is done with its parent.
         own = [t for t in found if not (t.is_partition and ids.issuperset(t.parent_ids))]
-        return [table for table in own if not table.temporary_session]
+        return [table for table in own if not table.temporary_session and table.foreign is None]
     tables: list[tuple[Table, tuple[str, ...]]] = []
     for name, columns in statement.tables:
         relation = catalog.find_relation(name)
@@ -85,7 +85,7 @@ def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Ta
                 "01000",
                 f'skipping "{name.name}" --- only table or database owner can {verb} it',
             )
-        elif not isinstance(relation, Table):
+        elif not isinstance(relation, Table) or (relation.foreign and not _analyzes(statement)):
             session.notice(
                 "WARNING",
                 "01000",
@@ -96,6 +96,10 @@ def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Ta
     for table, columns in tables:
         _check_columns(table, columns)
     return [table for table, _ in tables]
+
+
+def _analyzes(statement: u.Analyze | u.Vacuum) -> bool:
+    return isinstance(statement, u.Analyze) or any(o.name == "analyze" for o in statement.options)
 
 
 def _undefined(catalog: SessionCatalog, name: QualifiedName) -> SqlError:

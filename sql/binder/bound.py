@@ -420,12 +420,18 @@ class OneRow:
 class TableScan:
     """All rows of a table; ``columns`` has one entry per ``table.columns``.
 
-    Dropped and hidden ones included.
+    Dropped and hidden ones included. ``role_id`` is the owner of the view that reads it, or 0.
     """
 
     table: Table
     columns: tuple[OutputColumn, ...]
     alias: str
+    role_id: int = 0
+
+    @property
+    def has_foreign_rows(self) -> bool:
+        """Whether it is of a foreign table."""
+        return self.table.foreign is not None
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -440,6 +446,12 @@ class HierarchyScan:
     columns: tuple[OutputColumn, ...]
     alias: str
     hierarchy: Hierarchy
+    role_id: int = 0
+
+    @property
+    def has_foreign_rows(self) -> bool:
+        """Whether a member is a foreign table."""
+        return any(member.foreign is not None for member in self.hierarchy.members)
 
     @property
     def origin(self) -> OutputColumn:
@@ -786,6 +798,8 @@ class TargetTable:
     """Where partitions or heirs are written too: ``tableoid`` of the row that is written."""
     shown: Table | None = None
     """Of a partition that is written for its ancestor: that one, whose columns ``written`` are."""
+    role_id: int = 0
+    """The owner of the view through which it is written, or 0."""
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:

@@ -58,6 +58,8 @@ def _current_of(state: BindState, node: CurrentOf, scope: Scope) -> BoundExpr:
     scan = scope.items[0].scan
     if scan is None:
         raise FeatureNotSupported("WHERE CURRENT OF on a view is not implemented")
+    if scan.has_foreign_rows:
+        raise FeatureNotSupported("WHERE CURRENT OF is not supported for this table type")
     table = scan.table
     cursor = bind_variable(state, (node.cursor,), node.span, Scope())
     if cursor is None or cursor.type.name != "refcursor":

@@ -249,7 +249,7 @@ def scan_table(
     if privilege:
         state.require(table_id, privilege)
         state.readers[columns[0].id] = state.view_owner
-    scan: Scan = TableScan(table, tuple(columns), shown)
+    scan: Scan = TableScan(table, tuple(columns), shown, state.view_owner)
     if whole and has_members(table):
         scan = _with_members(state, scan)
     renames = alias is not None and alias.columns
@@ -275,7 +275,7 @@ def _with_members(state: BindState, scan: Scan) -> HierarchyScan:
     more = (("tableoid", OID), ("ctid", ANY), ("*", ANY))
     columns = (*scan.columns, *(state.new_column(*each) for each in more))
     state.origins[columns[-2].id] = scan.table.id, SYSTEM_COLUMN_NUMBERS["ctid"]
-    return HierarchyScan(scan.table, columns, scan.alias, hierarchy)
+    return HierarchyScan(scan.table, columns, scan.alias, hierarchy, scan.role_id)
 
 
 def _bind_transition_table(

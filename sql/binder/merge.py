@@ -43,6 +43,7 @@ from sql.binder.scope import Scope
 from sql.binder.state import BindState, BoundQuery
 from sql.binder.view_target import find_destination
 from sql.catalog.descriptor import Table, View, is_materialized
+from sql.catalog.hierarchy import members
 from sql.catalog.triggers import is_active
 from sql.errors import DuplicateAlias, FeatureNotSupported, SqlSyntaxError
 from sql.types.catalog import BOOL
@@ -79,6 +80,14 @@ def _check_target(state: BindState, node: Merge) -> None:
             f'cannot execute MERGE on relation "{relation.name}"',
             detail=f"This operation is not supported for {kind}.",
         )
+    if isinstance(relation, Table):
+        for table in members(state.catalog.snapshot, relation):
+            is_written = not node.table.only or table.is_partition or table.id == relation.id
+            if is_written and table.foreign is not None:
+                raise FeatureNotSupported(
+                    f'cannot execute MERGE on relation "{table.name}"',
+                    detail="This operation is not supported for foreign tables.",
+                )
     if isinstance(relation, Table) and any(
         is_active(rule, is_replica=state.catalog.is_replica) for rule in relation.rules
     ):

@@ -70,6 +70,11 @@ def version_column(state: BindState, level: Scope, item: Item, name: str, span: 
     """Bind such a column; 0A000 where its row is not one of a table."""
     if item.is_event or level.clause == "trigger when":
         raise FeatureNotSupported(f'system column "{name}" is not supported here', span=span)
+    is_written_abroad = item.written is not None and item.written[0].foreign is not None
+    if is_written_abroad or (item.scan is not None and item.scan.has_foreign_rows):
+        raise FeatureNotSupported(
+            f'system column "{name}" is not supported for foreign tables', span=span
+        )
     state.note_system_column(item, name)
     if item.scan is not None:
         function = _READ[name]

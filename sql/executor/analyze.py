@@ -13,6 +13,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.descriptor import Column, ColumnStatistics, Table, TableStatistics
+from sql.executor.foreign_scan import ForeignRows
 from sql.executor.node import RowMeter
 from sql.types.compare import hash_key, is_comparable, sort_key
 from sql.types.io import text_output
@@ -43,7 +44,7 @@ async def gather_statistics(
     meter = RowMeter(context)
     sample: list[Row] = []
     count = 0
-    cursor = context.store.scan(table)
+    cursor = context.store.scan(table) if table.foreign is None else ForeignRows(table, context)
     try:
         while batch := await cursor.next_batch():
             room = wanted - len(sample)
@@ -64,6 +65,8 @@ async def gather_statistics(
             await on_sample(sample, count)
     finally:
         meter.release()
+        if isinstance(cursor, ForeignRows):
+            cursor.close()
     return TableStatistics(rows=count, columns=tuple(columns), analyzed_at=context.clock())
 
 

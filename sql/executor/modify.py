@@ -28,6 +28,7 @@ from sql.executor.node import Batches, PlanNode, RowMeter, RunningNode, chunks
 from sql.executor.store import LockedRow, LockStrength
 from sql.executor.target import until_fault
 from sql.executor.triggers import decide, refuse_changed
+from sql.executor.wrappers import Details, ForeignChange
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -52,6 +53,8 @@ class ModifyNode(PlanNode):
     before: Sequence[TriggerCode] = ()
     runs_programs = False
     """Whether it calls a volatile routine: that sees the rows before its own, and may write."""
+    is_returned = False
+    """Whether the statement that it is part of has RETURNING."""
 
     def __init__(
         self, layout: Sequence[int], child: PlanNode, target: TargetCode, returning: LoopCode | None
@@ -83,6 +86,7 @@ class ModifyNode(PlanNode):
         self, named: ModifyNode, adapt: Callable[[LoopCode | None], LoopCode | None]
     ) -> None:
         """Ask of new rows what another node does, whose table may lay them out otherwise."""
+        self.is_returned = named.is_returned or named.returning is not None
         self.view_check = adapt(named.view_check)
         self.policy_check = adapt(named.policy_check)
         self.conflict_policy_check = adapt(named.conflict_policy_check)
@@ -135,6 +139,42 @@ class ModifyNode(PlanNode):
             if outside is not None:
                 return done[: len(inside) + 1], outside
         return done, fault
+
+    def foreign_change(self) -> ForeignChange:
+        """Return what it asks of a foreign table's wrapper."""
+        triggers, operation = self.target.triggers, self.verb.upper()
+        returns = self.is_returned or self.returning is not None or self.view_check is not None
+        assigned = self.operations.get(operation, frozenset())
+        if triggers is not None and triggers.of("AFTER", "ROW", operation, assigned):
+            returns = True
+        if self.before and operation == "UPDATE":
+            assigned = frozenset(column.position for column in self.target.table.visible_columns)
+        return ForeignChange(self.verb, returns, assigned)
+
+    def foreign_details(self) -> Details:
+        """Return what a foreign table's wrapper adds to EXPLAIN VERBOSE."""
+        writer = self.target.foreign
+        return [] if writer is None else writer.details(self.foreign_change())
+
+    async def write_foreign(
+        self, rows: list[Row], context: ExecutionContext
+    ) -> tuple[list[int], list[Row]]:
+        """Hand rows to a wrapper; returns the places of those it has written, and them as it has.
+
+        Its server may change them, so the views' check options come afterwards.
+        """
+        writer, fault = self.target.foreign, None
+        assert writer is not None
+        if self.verb != "Delete":
+            rows, fault = await self.target.permitted(self.policy_check, rows, context)
+        if fault is not None:
+            raise fault
+        results = await writer.write(context, self.foreign_change(), rows)
+        written = [row for row in results if row is not None]
+        if self.view_check is not None:
+            for row in written:
+                await run_code(self.view_check, row, context)
+        return [at for at, row in enumerate(results) if row is not None], written
 
     async def apply(
         self,
@@ -215,10 +255,19 @@ class InsertNode(ModifyNode):
             await context.checkpoint()
         return done
 
+    def foreign_change(self) -> ForeignChange:
+        """Return what it asks of a wrapper; a foreign table has no index to name as an arbiter."""
+        return super().foreign_change()._replace(skips_conflicts=self._conflict is not None)
+
     async def _insert(
         self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
     ) -> list[Row]:
         target = self.target
+        if target.foreign is not None:
+            _, rows = await self.write_foreign(rows, context)
+            if changes is not None:
+                changes.inserted(rows)
+            return rows
         if self._conflict is not None:
             return await self._insert_each(rows, self._conflict, context, changes)
         rows, fault = await self.accepted(rows, context)
@@ -363,6 +412,8 @@ class ChangeNode(ModifyNode):
     ) -> tuple[list[Row], list[Row]]:
         """Lock the target rows; returns (newest target rows, joined rows with them in place)."""
         olds, joined = (rows, rows) if self._whole else self._targets(rows, context)
+        if self.target.foreign is not None:
+            return olds, joined  # They were locked when they were read.
         results = await self.lock(olds, joined, context)
         if not any(map(_has_changed, results)):
             return olds, joined
@@ -523,12 +574,19 @@ class UpdateNode(ChangeNode):
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Verify and write rows as assignments and triggers have left them."""
-        news, fault = await self.accepted(assigned, context)
-        if fault is not None:
-            olds = olds[: len(news)]
-        await self.target.update(olds, news, context)
-        if fault is not None:
-            raise fault
+        if self.target.foreign is not None:
+            at = self.target.table.clustering_key[0]
+            pairs = zip(olds, assigned, strict=True)
+            named = [(*new[:at], old[at], *new[at + 1 :]) for old, new in pairs]
+            places, news = await self.write_foreign(named, context)
+            olds, joined = [olds[at] for at in places], [joined[at] for at in places]
+        else:
+            news, fault = await self.accepted(assigned, context)
+            if fault is not None:
+                olds = olds[: len(news)]
+            await self.target.update(olds, news, context)
+            if fault is not None:
+                raise fault
         if changes is not None:
             changes.updated(olds, news, self.changed)
         if self.returning is None:
@@ -550,6 +608,8 @@ class DeleteNode(ChangeNode):
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Delete."""
+        if self.target.foreign is not None:
+            return await self._delete_foreign(olds, joined, context, changes)
         if self.before:
             places = await self.target.delete_each(self.before, olds, context, changes)
             return [joined[at] for at in places]
@@ -557,3 +617,21 @@ class DeleteNode(ChangeNode):
         if changes is not None:
             changes.deleted(olds)
         return joined
+
+    async def _delete_foreign(
+        self,
+        olds: list[Row],
+        joined: list[Row],
+        context: ExecutionContext,
+        changes: ChangeNotes | None,
+    ) -> list[Row]:
+        done = []
+        for old, row in zip(olds, joined, strict=True):
+            if self.before and decide(self.before, old, None, context) is None:
+                continue
+            _, deleted = await self.write_foreign([old], context)
+            if deleted:
+                done.append(row)
+                if changes is not None:
+                    changes.deleted(deleted)
+        return done

@@ -14,6 +14,7 @@ from sql.executor.join import LoopCode, run_code
 from sql.executor.members import HierarchyNotes, MemberCode, Members
 from sql.executor.modify import ConflictCode, InsertNode
 from sql.executor.node import BATCH_ROWS, PlanNode
+from sql.executor.wrappers import MOVED_INTO
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -58,6 +59,8 @@ class RoutedInsertNode(InsertNode):
             for table_id, run in groupby(ids):
                 start, at = at, at + len(list(run))
                 member, node = self._node(table_id)
+                if changes.is_moving and member.target.foreign is not None:
+                    context.cache[MOVED_INTO, table_id] = True
                 own = list(map(member.to_own, rows[start:at]))
                 written = await node.apply(own, context, changes.of(member))
                 done += [(*member.to_named(row), table_id) for row in written]

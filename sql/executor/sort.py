@@ -373,6 +373,8 @@ async def _lock_members(
     found = [(at, row) for at, row in enumerate(current) if row and row[origin] is not None]
     for member_id, run in groupby(found, lambda each: each[1][origin]):
         member, wanted = members[member_id], list(run)
+        if member.foreign is not None:
+            continue
         rows = [row[stored] for _, row in wanted]
         results = await context.store.lock(member, rows, target.strength, target.wait)
         for (at, row), (newest, differs) in zip(wanted, results, strict=True):

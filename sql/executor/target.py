@@ -22,6 +22,7 @@ from sql.executor.node import chunks
 from sql.executor.store import TableAccess
 from sql.executor.table_events import TableEvents
 from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_changed
+from sql.executor.wrappers import ForeignWriter
 from sql.functions.context import ExecutionContext
 from sql.functions.domains import check_value
 from sql.types.base import Row
@@ -77,6 +78,8 @@ class TargetCode:
     """Takes rows to other partitions for a referential action, where that may do so."""
     complete: Callable[[], LoopCode] | None = None
     """Returns what only fills a row's generated columns, if it has any."""
+    foreign: ForeignWriter | None = None
+    """Of a foreign table: what writes its rows in place of the store."""
 
     @property
     def table(self) -> Table:
@@ -190,6 +193,8 @@ class TargetCode:
         self, olds: Sequence[Row], news: Sequence[Row], context: ExecutionContext
     ) -> None:
         """Take the strong lock on rows whose keys change: triggers may have decided so."""
+        if self.foreign is not None:
+            return
         keys = itemgetter(*key_positions(self.table), *self.table.clustering_key)
         moved = [old for old, new in zip(olds, news, strict=True) if keys(old) != keys(new)]
         if moved:

@@ -242,7 +242,7 @@ def _fire_ahead(
 
 def refuse_changed(table: Table, row: Row, context: ExecutionContext, participle: str) -> None:
     """Raise 27000 if a program that the statement has called changed a row ahead of it."""
-    if context.store.written_by_nested(table, row):
+    if table.foreign is None and context.store.written_by_nested(table, row):
         raise TriggeredDataChangeViolation(
             f"tuple to be {participle} was already modified by an operation triggered by the "
             "current command",

@@ -37,7 +37,8 @@ def member_plan(
         _packed([stored[position] for position in member.clustering_key]),
         _packed(stored),
     )
-    return b.ProjectPlan(b.TableScan(member, columns, alias), tuple(expressions), scan.columns)
+    rows = b.TableScan(member, columns, alias, scan.role_id)
+    return b.ProjectPlan(rows, tuple(expressions), scan.columns)
 
 
 def _packed(values: Sequence[b.ColumnVar]) -> b.CallExpr:

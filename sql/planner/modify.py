@@ -20,6 +20,7 @@ from sql.catalog.publishing import check_identity
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Domain
 from sql.executor.foreign_keys import ForeignKeyWork
+from sql.executor.foreign_scan import DirectChangeNode, ForeignScanNode
 from sql.executor.hierarchy_changes import HierarchyChange, RowOrigin
 from sql.executor.instead import InsteadNode
 from sql.executor.modify import (
@@ -36,6 +37,7 @@ from sql.executor.scan import EmptyNode, TableScanNode
 from sql.executor.target import TargetCode
 from sql.executor.triggers import NO_COLUMNS
 from sql.executor.violations import RowFaults, ViewFaults
+from sql.executor.wrappers import ForeignLock
 from sql.planner.codegen import (
     Compiled,
     Writer,
@@ -48,6 +50,7 @@ from sql.planner.codegen import (
 )
 from sql.planner.column_use import note_handed_on
 from sql.planner.exclusion import plan_exclusions
+from sql.planner.foreign import note_lock, plan_direct_change, plan_writer
 from sql.planner.guards import policy_function
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.routing import Routers
@@ -129,7 +132,8 @@ class TargetCodes:
     ) -> TargetCode:
         table, catalog = target.table, self._catalog
         access = target_access(target)
-        router = self._routers.of(table, faults) if table.is_partition else None
+        has_bounds = table.is_partition and table.foreign is None
+        router = self._routers.of(table, faults) if has_bounds else None
         fits = None if router is None else router.fits
         triggers = plan_triggers(table, catalog, fits) if table.triggers else None
         if is_routed and (triggers is None or not triggers.of("BEFORE", "ROW", "INSERT")):
@@ -142,6 +146,7 @@ class TargetCodes:
             exclusions=plan_exclusions(access, catalog),
             fits=fits,
             complete=cache(partial(_complete_function, target)) if target.generated else None,
+            foreign=plan_writer(catalog, target),
         )
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
@@ -221,6 +226,8 @@ def _write_bounds(writer: Writer, router: RowRouter | None) -> None:
 
 
 def _write_constraints(writer: Writer, target: b.TargetTable, faults: RowFaults) -> None:
+    if target.table.foreign is not None:
+        return  # They only say what its server is believed to enforce.
     not_null = writer.constant(faults.not_null)
     for column in target.table.columns:
         if column.not_null and not column.dropped and not column.hidden:
@@ -257,6 +264,8 @@ def plan_modify(
     make = _insert if isinstance(plan, b.InsertPlan) else _change
     node = make(planner, plan, codes)
     node.kept = codes
+    if node.target.foreign is not None:
+        node.target.foreign.check(node.verb)
     node.runs_programs = runs_programs(planner, plan, plan.target)
     if node.target.triggers is not None and not node.target.triggers.are_conditions_pure:
         node.runs_programs = True
@@ -333,6 +342,12 @@ def _conflict(planner: Planner, plan: b.InsertPlan, conflict: b.ConflictPlan) ->
 
 def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
     is_update = isinstance(plan, b.UpdatePlan)
+    if plan.scan.has_foreign_rows:
+        direct = plan_direct_change(planner, plan)
+        if direct is not None:
+            return _direct_node(planner, plan, codes, direct)
+        lock = ForeignLock("update", is_target=True, role_id=plan.target.role_id)
+        note_lock(planner, plan.scan, lock)
     assignments = dict(plan.assignments) if is_update else {}
     row_ids = {c.id for c in plan.target.row_columns}
     needed = (
@@ -352,8 +367,24 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
         for member in plan.scan.hierarchy.members if plan.condition is None else ():
             check_identity(planner.catalog, member, action)
         return hierarchy_node(planner, named, plan.scan, codes.members(plan.target, action))
-    note_handed_on(plan, child)
+    if not plan.scan.has_foreign_rows:
+        note_handed_on(plan, child)
     return change_node(planner, plan, codes, child)
+
+
+def _direct_node(
+    planner: Planner, plan: Any, codes: TargetCodes, child: ForeignScanNode
+) -> ModifyNode:
+    """Make the node of an UPDATE or DELETE that a wrapper carries out."""
+    returning = None
+    if plan.columns:
+        returning = code(batch_function([], plan.returning, child.layout, planner.plan_subquery))
+    node = DirectChangeNode([c.id for c in plan.columns], child, codes.of(plan.target), returning)
+    node.verb, node.alias = child.verb, plan.scan.alias
+    assigned = dict(plan.assignments) if isinstance(plan, b.UpdatePlan) else {}
+    node.set_operations({node.verb.upper(): frozenset(assigned)})
+    _costs(planner, node, child)
+    return node
 
 
 def scanned_ids(scan: b.Scan) -> set[int]:

@@ -58,6 +58,7 @@ from sql.types.compare import hash_key, sort_key
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
+    from sql.executor.wrappers import ForeignLock
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,6 +151,8 @@ class Planner:
         self.correlated_ctes: set[int] = set()
         self.locked: dict[int, str] = {}
         """Columns of the tables whose rows are locked, with the strength."""
+        self.foreign_locks: dict[int, ForeignLock] = {}
+        """Likewise where foreign tables are read, also in order to be changed."""
         self.sub_plans: dict[int, SubPlan] = {}
         self.sort_items: dict[int, Sequence[b.SortItem]] = {}
         self.sorted_scans: dict[int, Sequence[b.SortItem]] = {}
@@ -183,11 +186,13 @@ class Planner:
         """
         handlers, semi_joins, avoided = self._handlers, self._semi_joins, self._avoided
         calls, locked = copy(self.calls), dict(self.locked)
+        foreign_locks = dict(self.foreign_locks)
         last_column = self._last_column + _OWN_COLUMNS
 
         def make(catalog: Catalog, values: est.ExecutionValues | None) -> Planner:
             planner = Planner(catalog, handlers, semi_joins, values, avoided)
             planner.calls, planner.locked = copy(calls), locked
+            planner.foreign_locks = foreign_locks
             planner._last_column = last_column
             return planner
 

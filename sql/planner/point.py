@@ -90,7 +90,7 @@ def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
     scan, conditions = filtered(plan.input)
     if type(scan) is not b.HierarchyScan or not scan.hierarchy.members or has_subquery(plan):
         return None
-    find = partition_finder(scan, conditions, catalog)
+    find = None if scan.has_foreign_rows else partition_finder(scan, conditions, catalog)
     if find is None:
         return None
 
@@ -111,6 +111,8 @@ def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
 def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: Catalog) -> bool:
     """Tell whether a statement has triggers or checks that cannot be part of making its row."""
     table, event = plan.target.table, _EVENTS[type(plan)]
+    if table.foreign is not None:
+        return True
     if event != "delete" and any(index.operators for index in table.indexes):
         return True
     return stands_for_view(table) or any(
@@ -130,7 +132,8 @@ def _awaits(node: Any) -> bool:
 
 def _single_table(plan: Any) -> tuple[b.TableScan, list[Any]] | None:
     source, conditions = filtered(plan)
-    return (source, conditions) if isinstance(source, b.TableScan) else None
+    is_stored = isinstance(source, b.TableScan) and not source.has_foreign_rows
+    return (source, conditions) if is_stored else None
 
 
 def filtered(plan: Any) -> tuple[Any, list[Any]]:

@@ -39,7 +39,7 @@ def write_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
         if not isinstance(scan, b.HierarchyScan):
             return None
         hierarchy, find = scan.hierarchy, partition_finder(scan, conditions, catalog)
-    if find is None or not hierarchy.members:
+    if find is None or not hierarchy.members or any(each.foreign for each in hierarchy.members):
         return None
 
     def make(partition_id: int, catalog: Catalog) -> PointPlan | None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
 from sql.catalog.metrics import METRICS
+from sql.executor.foreign_scan import ForeignScanNode
 from sql.executor.hierarchy import HierarchyNode
 from sql.executor.scan import (
     ProjectSetNode,
@@ -354,6 +355,9 @@ def push_bound(self: Planner, needed: Callable[[Any], Any], node: PlanNode) -> N
             return
         if isinstance(node, TableScanNode):
             node.limit_hint = needed
+            return
+        if isinstance(node, ForeignScanNode):
+            node.limit = needed
             return
         if not isinstance(node, StageNode):
             return

@@ -33,6 +33,7 @@ from sql.planner.codegen import (
     row_function,
     value_function,
 )
+from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
 from sql.planner.lookup import finish_scan
 from sql.planner.path_choice import PathChoice, choose_paths
@@ -76,6 +77,8 @@ def plan_table_scan(
     self: Planner, plan: b.TableScan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Choose the access path of a table."""
+    if plan.table.foreign is not None:
+        return plan_foreign_scan(self, plan, conditions, needed, want)
     self.origins.add(plan)
     table = plan.table
     if any(each.found is not None for each in table.statistics_objects):

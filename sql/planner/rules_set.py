@@ -18,11 +18,13 @@ from sql.executor.set_operations import (
     SetOperationNode,
 )
 from sql.executor.sort import LockRowsNode, LockTarget
+from sql.executor.wrappers import ForeignLock
 from sql.planner import estimate as est
 from sql.planner.codegen import (
     condition_function,
     positions,
 )
+from sql.planner.foreign import note_lock
 from sql.planner.guards import guards_of
 from sql.planner.lookup import finish_scan
 from sql.planner.plan import (
@@ -218,13 +220,16 @@ def plan_lock(
     columns = {c.id for lock in plan.locks for c in lock.scan.columns}
     for lock in plan.locks:
         self.locked.update(dict.fromkeys([c.id for c in lock.scan.columns], lock.strength))
+        note_lock(self, lock.scan, ForeignLock(lock.strength, lock.wait))
+    if plan.locks and not any(_is_stored(lock.scan) for lock in plan.locks):
+        return self.plan(plan.input, conditions, needed, want)
     # Those from above, too: of a sub-query they are tested below, on rows that may change.
     checks = guards_of(plan.input, columns) + _recheck_conditions(plan) + conditions
     wanted = needed | columns | used_columns(tuple(checks))
     produced = {c.id for c in plan.columns}
     child = self.plan(plan.input, conditions, wanted & produced | needed, want)
     at = {column: number for number, column in enumerate(child.layout)}
-    targets = [_lock_target(lock, at) for lock in plan.locks]
+    targets = [_lock_target(lock, at) for lock in plan.locks if _is_stored(lock.scan)]
     checks = [c for c in checks if used_columns(c) <= set(at)]
     recheck = None
     if checks:
@@ -237,6 +242,11 @@ def plan_lock(
     node = LockRowsNode(child, targets, recheck)
     self.inherit(node, child)
     return node
+
+
+def _is_stored(scan: b.Scan) -> bool:
+    """Tell whether rows may have to be locked here: a foreign table's are when they are read."""
+    return type(scan) is b.HierarchyScan or not scan.has_foreign_rows
 
 
 def _lock_target(lock: b.RowLock, at: dict[int, int]) -> LockTarget:

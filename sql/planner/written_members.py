@@ -48,12 +48,11 @@ class MemberCodes:
 
     @cached_property
     def can_tell_order(self) -> bool:
-        """Whether a trigger may notice in which order rows of different members are written."""
+        """Whether a trigger or a server may notice in which order rows of members are written."""
         table = self._named.table
         return any(each.old_table or each.new_table for each in table.triggers) or any(
-            each.for_each_row
+            member.foreign is not None or any(each.for_each_row for each in member.triggers)
             for member in members(self._catalog.snapshot, table)
-            for each in member.triggers
         )
 
     def of(self, table_id: int) -> MemberCode:
@@ -90,7 +89,8 @@ def row_faults(target: b.TargetTable, catalog: Catalog) -> RowFaults:
 
 def bind_member(named: b.TargetTable, table: Table, catalog: Catalog) -> b.TargetTable:
     """Bind what is a member's own."""
-    return replace(bind_target(table, catalog), written=named.written, shown=named.table)
+    own = bind_target(table, catalog)
+    return replace(own, written=named.written, shown=named.table, role_id=named.role_id)
 
 
 def changed_columns(target: b.TargetTable, assignments: Collection[int]) -> frozenset[int]:

@@ -178,6 +178,8 @@ class QueryTranslator(ExpressionTranslator):
 
     def _scan(self, scan: b.TableScan, needed: set[int], *, is_ordered: bool) -> SelectParts:
         table, alias = scan.table, f"t{next(self._names)}"
+        if table.foreign is not None:
+            raise NotByColumns("a foreign table")
         self._scan_count += 1
         if self._scan_count > TABLES_MAX:
             raise NotByColumns("very many tables")

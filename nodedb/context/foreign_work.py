@@ -1,0 +1,25 @@
+"""What a session and its transaction know of foreign-data wrappers."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+
+class ForeignSide(Protocol):
+    """A wrapper's state in one session."""
+
+    def close(self) -> None:
+        """Give up what it holds: the session is over."""
+
+
+class ForeignWork(Protocol):
+    """Transactions elsewhere. Levels count savepoints from 1; 0 is the whole transaction."""
+
+    async def commit(self) -> None:
+        """Commit them, before the local one."""
+
+    def undo(self, level: int) -> None:
+        """Roll back what was done at a level and below it, and is not committed."""
+
+    def release(self, level: int) -> None:
+        """Make what was done at a level and below it part of the one above."""

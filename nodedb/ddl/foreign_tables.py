@@ -1,0 +1,32 @@
+"""What DDL asks of foreign-data wrappers."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.execution import admission
+from sql.executor.wrappers import server_of, wrapper_of
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from nodedb.context.context import SessionContext
+    from sql.ast.ddl import Truncate
+    from sql.catalog.descriptor import Table
+
+
+async def truncate_foreign(
+    session: SessionContext, tables: Collection[Table], statement: Truncate
+) -> None:
+    """Empty foreign tables, those of one server together."""
+    catalog = session.catalog()
+    by_server: dict[int, list[Table]] = {}
+    for table in tables:
+        by_server.setdefault(server_of(catalog, table).id, []).append(table)
+    for own in by_server.values():
+        await wrapper_of(catalog, server_of(catalog, own[0])).truncate(
+            await admission.new_context(session, (), None),
+            own,
+            cascade=statement.behavior == "cascade",
+            restart_identity=statement.restart_identity,
+        )

@@ -1,0 +1,1 @@
+"""The halves of foreign-data wrappers that do I/O (``sql.executor.wrappers``)."""

@@ -1,0 +1,24 @@
+"""A session's halves of foreign-data wrappers, imported and made when they are first needed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from nodedb.context.foreign_work import ForeignSide
+
+
+def foreign_side(session: SessionContext, name: str) -> ForeignSide:
+    """Return that of the wrapper in an extension."""
+    side = session.foreign_sides.get(name)
+    if side is None:
+        side = session.foreign_sides[name] = _made(session, name)
+    return side
+
+
+def _made(session: SessionContext, name: str) -> ForeignSide:
+    assert name == "postgres_fdw", name
+    from nodedb.foreign.servers import RemoteServers  # noqa: PLC0415  its driver loads slowly
+
+    return RemoteServers(session)
