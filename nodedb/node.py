@@ -528,7 +528,7 @@ class NodeServer:
     async def _start_sql(self) -> None:
         await self._open_sql()
         self._renew_defaults()
-        self.sessions.front_end = self.sql
+        self.sessions.front_end, self.sql.offers_tls = self.sql, self.sessions.offers_tls
         self.sessions.tls_facts = self.sql.tls_facts
         self.metrics.add("logins", lambda: collect_logins(self.sql.login_failures.counts))
         self._console.open(self.sessions, self.sql)

@@ -24,6 +24,8 @@ class SqlError(Exception):
     severity: ClassVar[str] = "ERROR"
     routine = ""
     """PostgreSQL's function that raises it, where drivers tell errors apart by that."""
+    source_line = 0
+    """Of what a program raises: the line of its RAISE."""
     internal_query = ""
     """The text of a stored program that ``internal_position`` points into."""
     internal_position = 0

@@ -44,6 +44,10 @@ PROMISES_VERSION: Final = 5
 as the voters say, not as all are supposed to have it."""
 WRITTEN_BY_NODES: Final = (YIELDS_BECAUSE, TIMESTAMPS_AHEAD, LACKS_PROCESSOR, MACHINE)
 """Nobody else sets or resets these, and they are not listed."""
+SYSTEM_PREFIX: Final = "system:"
+"""Before the name of a session variable: its default, as ALTER SYSTEM has written it."""
+RELOADED: Final = SYSTEM_PREFIX
+"""Another text at each pg_reload_conf(), upon which nodes read those defaults."""
 ELECTION_SETTINGS: Final = ("election_timeout_min", "election_timeout_max", "heartbeat_interval")
 
 

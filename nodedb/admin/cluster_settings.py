@@ -14,6 +14,7 @@ from cluster.metadata.settings import (
     BY_NAME,
     ELECTION_SETTINGS,
     PROMISES_VERSION,
+    SYSTEM_PREFIX,
     WRITTEN_BY_NODES,
     BadSetting,
     ClusterSetting,
@@ -80,6 +81,7 @@ def _reset_all(session: SessionContext, node_id: int) -> Batch:
             Setting(node_id, name, _default_of(name))
             for name in names
             if can_promise or name != "election_timeout_min"
+            if not name.startswith(SYSTEM_PREFIX)
             if name not in WRITTEN_BY_NODES and (name not in BY_NAME or not BY_NAME[name].is_fixed)
         )
     )

@@ -169,6 +169,7 @@ def _start_with(session: SessionContext, name: str, value: str) -> None:
         roles.start_as(session, value)
     else:
         session.settings.set_default(name, value)
+        session.settings.given_at_start[key] = None
 
 
 __all__ = [

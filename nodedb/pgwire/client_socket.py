@@ -7,6 +7,7 @@ runs, and what the client has sent waits.
 from __future__ import annotations
 
 import contextlib
+import os
 import select
 import socket
 from typing import TYPE_CHECKING, Final
@@ -50,6 +51,21 @@ class ClientSocket:
             with contextlib.suppress(OSError):
                 return str(self._socket.getsockopt(socket.IPPROTO_TCP, _OPTIONS[name]))
         return None
+
+    def stop_sending(self) -> None:
+        """Tell the client that nothing more comes.
+
+        Closing with input unread resets the connection. A client that was told before finds the
+        end behind our last words, not an error.
+        """
+        if self._socket is None or self._socket.fileno() < 0:
+            return
+        # The loop's stand-in for the socket refuses ``shutdown``.
+        with (
+            contextlib.suppress(OSError),
+            socket.socket(fileno=os.dup(self._socket.fileno())) as twin,
+        ):
+            twin.shutdown(socket.SHUT_WR)
 
     @property
     def is_left(self) -> bool:

@@ -18,7 +18,7 @@ import ipaddress
 import secrets
 import socket
 import ssl
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from cluster.transport.accepting import Acceptor
 from nodedb.context.api import SessionFactory
@@ -42,6 +42,9 @@ from sql.errors import (
 )
 from sql.types.base import Row
 
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
 _NONCE_BYTES: Final = 18
 _MOCK_SECRET_BYTES: Final = 32
 # Pieces of output_bytes_flush that the socket may hold before we wait for it.
@@ -63,6 +66,7 @@ class PgWireServer:
         self.settings = settings
         self.mock_secret = settings.mock_secret or secrets.token_bytes(_MOCK_SECRET_BYTES)
         self.tls: TlsOffer | None = None  # replaced as a whole, for handshakes that begin later
+        self.offers_tls: Callable[[], bool] = lambda: True
         self.login_failures = LoginFailures()
         self.protocols: dict[_ClientProtocol, None] = {}  # a dict, because it keeps the order
         self._entering: dict[_ClientProtocol, None] = {}  # no sessions yet, or never
@@ -312,6 +316,7 @@ class _ClientProtocol(asyncio.Protocol):
         peer = transport.get_extra_info("peername") or ("", 0)
         own = transport.get_extra_info("sockname") or ("", 0)
         is_local = isinstance(own, str)
+        has_tls = server.tls is not None and server.offers_tls()
         door = Door(
             factory=server.factory,
             peer="" if is_local else f"{peer[0]}:{peer[1]}",
@@ -319,7 +324,7 @@ class _ClientProtocol(asyncio.Protocol):
             is_trusted=is_local or server.is_insecure_peer(peer[0]),
             nonce=base64.b64encode(secrets.token_bytes(_NONCE_BYTES)).decode(),
             mock_secret=server.mock_secret,
-            start_tls=None if is_local or server.tls is None else self.start_tls,
+            start_tls=self.start_tls if has_tls and not is_local else None,
             admit=self._admit,
             on_startup=self._on_startup,
             on_authenticated=self._on_authenticated,
@@ -386,6 +391,8 @@ class _ClientProtocol(asyncio.Protocol):
             return
         self._closing = Closing(self._transport, self._socket, self._loop.call_later)
         self._closing.start()
+        if self._transport is self._socket and not self._socket.get_write_buffer_size():
+            self.client_socket.stop_sending()
 
     # The rest.
 

@@ -92,6 +92,7 @@ def _report_fields(severity: str, error: SqlError) -> list[tuple[bytes, str]]:
             (b"c", error.column),
             (b"d", error.data_type),
             (b"n", error.constraint),
+            (b"L", str(error.source_line) if error.source_line else ""),
             (b"R", error.routine),
         )
         if value

@@ -14,6 +14,7 @@ from nodedb.context.api import Credential
 from nodedb.context.client import ClientIdentity, SessionCensus
 from nodedb.context.context import SessionContext
 from nodedb.context.node_services import FrontEnd, NodeServices, StoreRoom
+from nodedb.context.system_defaults import SystemDefaults
 from nodedb.programs.background import BackgroundCaller
 from nodedb.session.services import Services
 from nodedb.session.session import Session
@@ -60,9 +61,9 @@ class SessionManager(NodeServices[SessionContext]):
     __slots__ = (
         "_connections_max",
         "_connections_reserved",
-        "_defaults",
         "auto_analyze",
         "census",
+        "defaults",
         "read_only",
     )
 
@@ -103,16 +104,22 @@ class SessionManager(NodeServices[SessionContext]):
         transactions.locks.names = SessionLockNames(self)
         transactions.needed_snapshots = self._needed_snapshots
         self.read_only = ReadOnlySetting(self)
-        self.set_defaults(defaults)
+        self.defaults = SystemDefaults(self, defaults)
         self.census = SessionCensus()
         self._connections_max = connections_max
         # Somebody else has to get in too, however few may.
         self._connections_reserved = min(connections_reserved, connections_max - 1)
-        self.auto_analyze = AutoAnalyze(self, lambda name: node_setting_text(self._defaults, name))
+        self.auto_analyze = AutoAnalyze(
+            self, lambda name: node_setting_text(self.defaults.values, name)
+        )
 
     def set_defaults(self, defaults: dict[str, str]) -> None:
         """Give sessions that begin from now on these variables."""
-        self._defaults = defaults
+        self.defaults.renew(defaults)
+
+    def offers_tls(self) -> bool:
+        """Tell whether ALTER SYSTEM has left ``ssl`` as it was."""
+        return not self.defaults.is_off("ssl")
 
     def credential(self, role: str) -> Credential | None:
         """Return what authentication needs of a role."""
@@ -244,8 +251,7 @@ class SessionManager(NodeServices[SessionContext]):
 
     def _start_settings(self, role: Role, database_id: int) -> dict[str, str]:
         """Return the node's settings; ``nodedb.context.assignment.start`` adds the rest."""
-        settings = {**self._defaults, **self.read_only.defaults}
-        settings = {name.lower(): value for name, value in settings.items()}
+        settings = self.defaults.values | self.read_only.defaults
         settings["max_connections"] = str(self._connections_max)
         settings["superuser_reserved_connections"] = str(self._connections_reserved)
         if isinstance(database := self.metadata.catalog.get(database_id), Database):

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from nodedb.admin import backends
+from nodedb.admin.alter_system import reload_conf
 from nodedb.context.assignment import assign, check_examine
 from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
@@ -212,6 +213,10 @@ class Services:
     async def terminate_backend(self, process_id: int, timeout_ms: int) -> bool:
         """End another session, and wait for its end if there is a timeout."""
         return await backends.terminate_backend(self._session, process_id, timeout_ms)
+
+    async def reload_conf(self) -> bool:
+        """Have all nodes read what ALTER SYSTEM has written."""
+        return await reload_conf(self._session.node)
 
     def backend_fact(self, rows: SequenceOf[Row], backend_id: int, fact: str) -> Datum:
         """Return what ``pg_stat_get_backend_<fact>`` says of a session in pg_stat_activity."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, assert_never
 import msgspec
 
 from nodedb.admin import cluster_settings, leaving, rebalancing
+from nodedb.admin.alter_system import alter_system
 from nodedb.catalog import acl
 from nodedb.catalog.session_catalog import permission_denied
 from nodedb.context import assignment, roles
@@ -36,7 +37,6 @@ from sql.catalog.type_names import resolve_type
 from sql.errors import (
     ActiveSqlTransaction,
     DuplicatePreparedStatement,
-    FeatureNotSupported,
     InsufficientPrivilege,
     LockNotAvailable,
     NoActiveSqlTransaction,
@@ -157,13 +157,7 @@ async def execute_utility(  # one case per statement
             plan_log.load(session, statement.library)
             return Result("LOAD")
         case u.AlterSystem():
-            if session.block.state == "open" or in_multi_statement or session.is_pipelined:
-                raise ActiveSqlTransaction("ALTER SYSTEM cannot run inside a transaction block")
-            what = f'set parameter "{statement.name}"'
-            if statement.name == "all":
-                what = "perform ALTER SYSTEM RESET ALL"
-            _require_superuser(session, f"permission denied to {what}")
-            raise FeatureNotSupported("ALTER SYSTEM is not supported")
+            return await alter_system(session, statement, in_multi_statement=in_multi_statement)
         case u.AlterCluster():
             return await cluster_settings.alter_cluster(
                 session, statement, in_multi_statement=in_multi_statement

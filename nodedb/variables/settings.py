@@ -106,6 +106,7 @@ class Settings(EffectiveSettings):
         "_session",
         "_undo",
         "committed_version",
+        "given_at_start",
         "has_changes",
         "on_seed",
         "version",
@@ -124,6 +125,8 @@ class Settings(EffectiveSettings):
         self._is_superuser = is_superuser
         self._custom: dict[str, None] = {}
         self._reported: dict[str, str] = {}
+        self.given_at_start: dict[str, None] = {}
+        """Whose default comes from the database, the role or the client."""
         self.has_changes = False
         """Something was set since the last ``take_changes``; it may still be the same values."""
         self.version = 0

@@ -22,7 +22,13 @@ from sql.executor.lookup import LookupNode
 from sql.executor.modify import ModifyNode
 from sql.executor.nearest import NOTES, ProposedScanNode, RoundsNode
 from sql.executor.node import INSTRUMENTATION, Measure, PlanNode
-from sql.executor.scan import OneRowNode, StageNode, TableScanNode
+from sql.executor.scan import (
+    OneRowNode,
+    SequenceScanNode,
+    StageNode,
+    TableScanNode,
+    VirtualScanNode,
+)
 from sql.executor.search import SearchScanNode, ShownNode
 from sql.executor.triggers import TRIGGER_TIMES
 
@@ -323,11 +329,17 @@ def _scan_properties(node: TableScanNode, title: str) -> Properties:
     if node.is_bitmap:
         return {"Index Name": node.index_name()}
     found: Properties = {"Relation Name": node.table.name, "Alias": node.alias or node.table.name}
-    if " using " in title:
-        direction = "Backward" if node.reverse else "Forward"
-        name = title.partition(" using ")[2].partition(" on ")[0]
-        found = {"Scan Direction": direction, "Index Name": name} | found
-    return found
+    return _index_properties(title, "Backward" if node.reverse else "Forward") | found
+
+
+def _virtual_properties(node: VirtualScanNode, title: str) -> Properties:
+    found: Properties = {"Relation Name": node.table.name, "Alias": node.alias or node.table.name}
+    return _index_properties(title, "Forward") | found
+
+
+def _index_properties(title: str, direction: str) -> Properties:
+    name = title.partition(" using ")[2].partition(" on ")[0]
+    return {"Scan Direction": direction, "Index Name": name} if name else {}
 
 
 def _node_properties(
@@ -357,6 +369,10 @@ def _node_properties(
         out["Join Type"] = _JOIN_TYPES[kind]
     if isinstance(node, TableScanNode) and title != "Hash":
         out |= _scan_properties(node, title)
+    elif isinstance(node, VirtualScanNode) and title != "Hash":
+        out |= _virtual_properties(node, title)
+    elif isinstance(node, SequenceScanNode) and title != "Hash":
+        out |= dict.fromkeys(("Relation Name", "Alias"), node.sequence.name)
     elif isinstance(node, SearchScanNode | ShownNode | ProposedScanNode) and title != "Hash":
         out |= node.properties()
     if options.costs:

@@ -116,6 +116,9 @@ class SessionServices(Protocol):
     async def terminate_backend(self, process_id: int, timeout_ms: int) -> bool:
         """End another session; wait so long for its end."""
 
+    async def reload_conf(self) -> bool:
+        """Have all nodes read what ALTER SYSTEM has written."""
+
     def backend_fact(self, rows: SequenceOf[Row], backend_id: int, fact: str) -> Datum:
         """Return what ``pg_stat_get_backend_<fact>`` says of a session in pg_stat_activity."""
 

@@ -341,7 +341,6 @@ register("suppress_redundant_updates_trigger()", called_directly)
 register("pg_tablespace_location(oid)", lambda _oid: "")
 register("pg_stat_clear_snapshot()", lambda: "")
 register("pg_stat_reset()", lambda: "")
-register("pg_reload_conf()", lambda: True)
 
 
 _NOT_FOUND: Final = (
@@ -533,6 +532,11 @@ async def _terminate_backend(
     if timeout_ms < 0:
         raise NumericValueOutOfRange('"timeout" must not be negative')
     return await context.session.terminate_backend(process_id, timeout_ms)
+
+
+@implements("pg_reload_conf()", context=True)
+async def _reload_conf(context: ExecutionContext) -> bool:
+    return await context.session.reload_conf()
 
 
 async def _blockers(context: ExecutionContext, process_id: int) -> list[int]:

@@ -168,6 +168,7 @@ class CommandParser(DeclarationParser):
         """RAISE."""
         if self.word() == ";":
             return s.PlReraise()
+        line = self.line
         level, condition = self.take(*_LEVELS) or "exception", ""
         pieces: tuple[str, ...] = ()
         arguments = []
@@ -188,7 +189,7 @@ class CommandParser(DeclarationParser):
         if self.word() == ";" and pieces and len(arguments) != len(pieces) - 1:
             amount = "few" if len(arguments) < len(pieces) else "many"
             raise SqlSyntaxError(f"too {amount} parameters specified for RAISE")
-        return s.PlRaise(level.upper(), condition, pieces, tuple(arguments), options)
+        return s.PlRaise(level.upper(), condition, pieces, tuple(arguments), options, line)
 
     def _raise_option(self) -> tuple[str, s.Fragment]:
         name = self.need(*RAISE_OPTIONS, message="unrecognized RAISE statement option")

@@ -52,6 +52,7 @@ def compile_raise(environment: BodyEnvironment, node: s.PlRaise) -> Action:
                 raise SqlSyntaxError(f"RAISE option already specified: {name.upper()}")
             fields[RAISE_OPTIONS[name]] = text
         report = _report(node.level, fields)
+        report.source_line = node.line
         if node.level == "EXCEPTION":
             raise report
         environment.host.notice(node.level, report)

@@ -279,6 +279,7 @@ class PlRaise(NamedTuple):
     pieces: tuple[str, ...]
     arguments: tuple[Fragment, ...]
     options: tuple[tuple[str, Fragment], ...]
+    line: int
 
 
 class PlReraise(NamedTuple):

@@ -34,7 +34,6 @@ KNOWN: Final = (
         "refused error",
         "there is no such function: nodedb has no files, logs or standby of PostgreSQL's kind",
     ),
-    Known("ALTER SYSTEM .*", "refused", "not supported: nodes have settings, and ALTER CLUSTER"),
     Known("ALTER ROLE ALL SET .*", "refused", "settings for all roles are not supported"),
     Known(
         r"(GRANT|REVOKE) .* ON (pg_authid|information_schema\.tables) .*",

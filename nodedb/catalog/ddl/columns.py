@@ -232,6 +232,7 @@ async def add_serial(editor: TableEditor, column: Column) -> Column:
         owner=editor.table.owner,
         unlogged=editor.table.unlogged,
     )
+    editor.note_sequence(sequence.name, column)
     return editor.change_column(
         column.position, default=nextval(sequence.id), sequence_id=sequence.id
     )
@@ -262,6 +263,7 @@ async def add_identity(
         owner=editor.table.owner,
         unlogged=editor.table.unlogged,
     )
+    editor.note_sequence(sequence.name, column)
     return editor.change_column(
         column.position,
         identity="always" if always else "by default",

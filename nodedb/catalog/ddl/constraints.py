@@ -219,6 +219,7 @@ def add_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
     include = tuple(named_in_key(editor, name, constraint).position for name in constraint.include)
     options = check_options("index", constraint.options)
     name = _key_name(editor, constraint, columns)
+    editor.note_index(name, "PRIMARY KEY" if constraint.primary else "UNIQUE")
     if constraint.primary:
         for column in columns:
             editor.set_not_null(column.position)

@@ -19,7 +19,7 @@ from sql.ast.query import StringLiteral
 from sql.ast.walk import walk
 from sql.catalog.partitioned_indexes import family_of
 from sql.catalog.snapshot import constraint_names
-from sql.errors import DuplicateObject, FeatureNotSupported, UndefinedColumn
+from sql.errors import SUCCESS, DuplicateObject, FeatureNotSupported, UndefinedColumn
 
 if TYPE_CHECKING:
     from nodedb.catalog.ddl.environment import DdlEnvironment
@@ -68,6 +68,25 @@ class TableEditor:
         if self.old is None and any(split_name(name)[-1] == self.table.name for name in names):
             bare = {"indexes": (), "checks": (), "foreign_keys": (), "primary_name": ""}
             self.env.overlay.put(msgspec.structs.replace(self.table, **bare))
+
+    def note_sequence(self, name: str, column: Column) -> None:
+        """Tell who asks for DEBUG of a sequence that comes with a column."""
+        command = "CREATE TABLE" if self.old is None else "ALTER TABLE"
+        self._debug(
+            f'{command} will create implicit sequence "{name}" '
+            f'for serial column "{self.table.name}.{column.name}"'
+        )
+
+    def note_index(self, name: str, constraint_kind: str) -> None:
+        """Tell who asks for DEBUG of an index that comes with a constraint."""
+        command = "CREATE TABLE /" if self.old is None else "ALTER TABLE / ADD"
+        self._debug(
+            f'{command} {constraint_kind} will create implicit index "{name}" '
+            f'for table "{self.table.name}"'
+        )
+
+    def _debug(self, message: str) -> None:
+        self.env.notice("DEBUG", SUCCESS, message)
 
     def is_name_taken(self, name: str) -> bool:
         """Tell whether a relation or index of this name is in the table's schema."""
@@ -174,9 +193,13 @@ class TableEditor:
         if old is None:
             return
         table = self.table
+        # Tools that review migrations learn from these messages what a statement costs.
         if self.needs_rewrite:
+            self._debug(f'rewriting table "{table.name}"')
             await self.env.rewrite_table(old, table, self.conversions)
             await self.env.clear_storage(old.storage_id)
+        elif self._not_nulls or self._checks:
+            self._debug(f'verifying table "{table.name}"')
         for position in self._not_nulls:
             if not table.columns[position].dropped:
                 await self.env.validate_not_null(table, table.columns[position])
@@ -185,11 +208,13 @@ class TableEditor:
                 await self.env.validate_check(table, check)
         for index in table.indexes:
             if index.index_id in self._indexes and not self.needs_rewrite:
+                self._debug(f'building index "{index.name}" on table "{table.name}" serially')
                 await self.env.backfill_index(table, index)
         for index in self._rebuilt if not self.needs_rewrite else ():
             await self.env.drop_index_entries(table, index)
         for key in table.foreign_keys:
             if key.id in self._foreign_keys:
+                self._debug(f'validating foreign key constraint "{key.name}"')
                 await self.env.validate_foreign_key(table, key)
 
     async def _lock_referenced(self) -> None:

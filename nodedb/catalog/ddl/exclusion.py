@@ -58,6 +58,7 @@ def add_exclusion(editor: TableEditor, constraint: ExclusionConstraint) -> None:
         operators=tuple(operator.name for operator in constraint.operators),
     )
     _check_operators(editor, index)
+    editor.note_index(index.name, "EXCLUDE")
     editor.add_index(index)
 
 
