@@ -38,6 +38,7 @@ class FakeEnvironment:
         self.notices = []
         self.calls = []
         self.volatile_defaults = False
+        self.default_table_method = "heap"
         self.sequences = {}
         self.formats = DEFAULT_CONTEXT
 
@@ -87,7 +88,8 @@ class FakeEnvironment:
         return self.overlay.snapshot.relation(self.catalog.schema_id(schema), name)
 
     def notice(self, severity, sqlstate, message, detail="", hint=""):
-        self.notices.append((severity, sqlstate, message, detail))
+        if severity != "DEBUG":  # As client_min_messages has it.
+            self.notices.append((severity, sqlstate, message, detail))
 
     def make_scram_secret(self, password):
         return f"SCRAM-SHA-256$hashed:{password}"
