@@ -355,6 +355,36 @@ class EndLife(_Strict, frozen=True, tag=31):
     life: int
 
 
+# Replication slots
+
+
+class ReplicationSlot(_Strict, frozen=True):
+    """A replication slot; its consumer has all commits up to the timestamp ``confirmed``.
+
+    That is 0 while it is being made. ``node_id`` and ``process_id`` name the session that holds it,
+    if one does. ``version`` is the index of its last change, ``created`` that of its first.
+    """
+
+    name: str
+    database_id: int
+    plugin: str
+    is_temporary: bool = False
+    confirmed: int = 0
+    is_lost: bool = False
+    node_id: int = 0
+    process_id: int = 0
+    version: int = 0
+    created: int = 0
+
+
+class ChangeSlot(_Strict, frozen=True, tag=90):
+    """Replace the slot of a ``version`` (0: there is none) by another; None drops it."""
+
+    name: str
+    version: int
+    slot: ReplicationSlot | None
+
+
 Command = Union[
     TimestampWindow,
     CatalogCommand,
@@ -389,6 +419,7 @@ Command = Union[
     ForgetDecisions,
     BeginLife,
     EndLife,
+    ChangeSlot,
 ]
 _decoder: Final[msgspec.msgpack.Decoder[Command]] = msgspec.msgpack.Decoder(Command)
 _encoder: Final = msgspec.msgpack.Encoder()

@@ -20,7 +20,7 @@ import msgspec
 
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 from cluster.metadata.catalog_order import CatalogOrder
-from cluster.metadata.command import GroupReplicas, VshardRange
+from cluster.metadata.command import GroupReplicas, ReplicationSlot, VshardRange
 from cluster.metadata.machines import MACHINE
 
 if TYPE_CHECKING:
@@ -149,6 +149,8 @@ class _Saved(msgspec.Struct, frozen=True, array_like=True):
     lives: tuple[LifeRecord, ...] = ()
     lives_version: int = 0
     catalog_order: CatalogOrder = CatalogOrder()
+    slots: tuple[ReplicationSlot, ...] = ()
+    slots_version: int = 0
 
 
 _encoder: Final = msgspec.msgpack.Encoder()
@@ -168,6 +170,7 @@ _MARKED: Final = (
     "moved",
     "lives_version",
     "catalog_order",
+    "slots_version",
 )
 _MARKED_TABLES: Final = (
     "nodes",
@@ -182,6 +185,7 @@ _MARKED_TABLES: Final = (
     "wanted",
     "lives",
     "living",
+    "slots",
 )
 
 
@@ -230,6 +234,9 @@ class ClusterData:
         """The same, by life."""
         self.lives_version = 0
         self.catalog_order = CatalogOrder()
+        self.slots: dict[str, ReplicationSlot] = {}
+        self.slots_version = 0
+        """Changes when a slot is made, dropped or lost."""
 
     def mark(self) -> dict[str, object]:
         """Remember everything for ``rollback``."""
@@ -273,6 +280,8 @@ class ClusterData:
             lives=_by_key(self.lives),
             lives_version=self.lives_version,
             catalog_order=self.catalog_order,
+            slots=_by_key(self.slots),
+            slots_version=self.slots_version,
         )
         return bytes((DATA_FORMAT,)) + _encoder.encode(saved)
 
@@ -301,6 +310,7 @@ class ClusterData:
         self.wanted = dict(saved.wanted)
         self.lives = {record.node_id: record for record in saved.lives}
         self.living = {record.life: record for record in saved.lives}
+        self.slots = {slot.name: slot for slot in saved.slots}
 
     def digest(self) -> str:
         """Return the SHA-256 of the state, in hex: equal on replicas that applied the same log."""

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from typing import Final, assert_never
 
-from cluster.metadata import grants, lives, routing, topology, trust
+from cluster.metadata import grants, lives, routing, slots, topology, trust
 from cluster.metadata.command import (
     AbortChange,
     Batch,
@@ -30,6 +30,7 @@ from cluster.metadata.command import (
     CatalogCommand,
     CatalogFence,
     CaTrustChange,
+    ChangeSlot,
     ClusterVersionBump,
     Command,
     DescriptorDrainEnd,
@@ -154,6 +155,8 @@ class ClusterState(ClusterData):
                 return lives.begin(self, command, index)
             case EndLife():
                 return lives.end(self, command, index)
+            case ChangeSlot():
+                return slots.change(self, command, index)
             case Batch():
                 raise AssertionError("batches are taken apart before")
             case _ as unreachable:

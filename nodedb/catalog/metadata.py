@@ -17,13 +17,16 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster.metadata.command import Command, decode_command
+from cluster.metadata.command import CatalogChangeWithRows, Command, decode_command
 from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
+from cluster.metadata.slots import needed_above
 from cluster.metadata.state import ClusterState
 from nodedb.catalog.audit import Audit
 from nodedb.catalog.changed import ChangeTimes
 from nodedb.catalog.changes import apply_change, decode_change
 from nodedb.catalog.claims import needed_relations
+from nodedb.catalog.past import PastChanges
+from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.storage.engine import Engine
 from sql.catalog.descriptor import AnyDescriptor
 from sql.catalog.schedules import CronSchedule
@@ -89,6 +92,7 @@ class MetadataState:
         self._meta = self._engine.space("metadata.state")
         self.audit = Audit(self._engine)
         self.changed = ChangeTimes(self._engine)
+        self.past = PastChanges(self._meta)
 
     def _load(self) -> None:
         self.cluster = ClusterState.decode(self._meta.get(_CLUSTER_KEY) or b"")
@@ -172,12 +176,16 @@ class MetadataState:
         if len(self._outcomes) > OUTCOMES_MAX:
             self._outcomes.popitem(last=False)
         if isinstance(outcome, Applied):
+            rows_at = value.commit_timestamp if isinstance(value, CatalogChangeWithRows) else 0
             for payload in outcome.payloads:
-                self._apply_catalog(payload, index)
+                self._apply_catalog(payload, index, rows_at or TIMESTAMP_MAX)
+        if self.past.byte_count:
+            needed = needed_above(self.cluster)
+            self.past.forget(TIMESTAMP_MAX if needed is None else needed)
         for callback in self.on_cluster_change:
             callback(self.cluster)
 
-    def _apply_catalog(self, payload: bytes, index: int) -> None:
+    def _apply_catalog(self, payload: bytes, index: int, rows_at: int) -> None:
         change = decode_change(payload)
         for descriptor_id in change.deletes:
             self._descriptors.delete(_key(descriptor_id))
@@ -192,6 +200,8 @@ class MetadataState:
         self.change_count += 1
         self.audit.note(change, index)
         self.changed.note(self.catalog, change)
+        if needed_above(self.cluster) is not None:
+            self.past.note(self.change_count, min(change.timestamp, rows_at), self.catalog, change)
         self.catalog = apply_change(self.catalog, change, index)
         for callback in self.on_catalog_change:
             callback(self.catalog)

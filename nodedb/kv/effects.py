@@ -224,6 +224,16 @@ class SweptRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
     finished: tuple[int, ...] = ()
 
 
+class KeepChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=90):
+    """The slots of a version need the commits ``above`` a timestamp; None: they need none.
+
+    From cluster version 9 on (``nodedb.kv.journal``).
+    """
+
+    version: int
+    above: int | None
+
+
 MoveEffects = Union[CutFence, CopyBegun, CopiedRows, SweptRows]
 TransactionEffects = Union[
     Intent, LongIntent, OneGroupCommit, Outcome, CommitSteps, ForgetOutcomes, Fenced, VshardFence
@@ -238,6 +248,7 @@ Effects = Union[
     RowsPiece,
     TransactionEffects,
     MoveEffects,
+    KeepChanges,
 ]
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final[msgspec.msgpack.Decoder[Effects]] = msgspec.msgpack.Decoder(Effects)

@@ -22,7 +22,6 @@ descriptor leads to them.
 """
 
 import struct
-from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
@@ -46,6 +45,7 @@ from nodedb.kv.effects import (
     FinishPrepared,
     ForgetOutcomes,
     Intent,
+    KeepChanges,
     LongWrites,
     OneGroupCommit,
     Outcome,
@@ -58,6 +58,7 @@ from nodedb.kv.effects import (
     decode_effects,
     encode_effects,
 )
+from nodedb.kv.journal import Journal
 from nodedb.kv.kept_rows import KeptRows
 from nodedb.kv.keys import (
     FIRST_TABLE_STORAGE_ID,
@@ -68,7 +69,7 @@ from nodedb.kv.keys import (
     VSHARD_HEADERS,
     prefix_range,
 )
-from nodedb.kv.new_versions import VersionSpaces, put_each, put_fresh, put_run
+from nodedb.kv.new_versions import VersionSpaces, by_index, put_each, put_fresh, put_run
 from nodedb.kv.old_versions import collect_replaced, replaced_version
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
@@ -99,16 +100,6 @@ EMPTIED_MAX: Final = 10_000
 """So many dropped storages are remembered."""
 _STORAGE_BYTES: Final = 4
 Item = tuple[bytes, bytes]
-
-
-def _by_index(writes: list[Write]) -> Iterator[list[Write]]:
-    """Cut sorted writes where another index begins."""
-    start = 0
-    while start < len(writes):
-        _, behind = prefix_range(writes[start][1][: PREFIX.size])
-        end = bisect_left(writes, behind, start + 1, key=_write_key)
-        yield writes[start:end]
-        start = end
 
 
 def _prepared_key(transaction_id: int) -> bytes:
@@ -168,6 +159,7 @@ class DataGroup:
         self.vshard_bytes = [0] * VSHARD_COUNT
         self.kept = KeptRows()
         self.changes = ChangeLogs()
+        self.journal = Journal(self._meta, self.rows)
         self.dead = DeadRanges(self.rows)
         self.notes: CopyNotes | None = None
         """Of vshards that are being copied; in the memory of who led when that began."""
@@ -178,6 +170,7 @@ class DataGroup:
         self._spaces = VersionSpaces(self.rows, self.history, self.vshard_keys, self.vshard_bytes)
         self.completions.reset(self.last_timestamp)
         self.records.load(self.last_timestamp)
+        self.journal.load()
 
     def _load_state(self) -> None:
         found = self._meta.scan(_PREPARED, _PREPARED + b"\xff" * 9, 1 << 20)
@@ -216,6 +209,7 @@ class DataGroup:
         Called before each engine commit.
         """
         self.records.save()
+        self.journal.save()
         state = SavedGroup(
             self.last_timestamp,
             self.watermark,
@@ -292,17 +286,19 @@ class DataGroup:
                 )
             case CopyBegun() | CopiedRows() | SweptRows():
                 self._apply_hidden(value)
+            case KeepChanges():
+                self.journal.keep(value, self.last_timestamp)
         return None
 
     def _apply_hidden(self, value: CopyBegun | CopiedRows | SweptRows) -> None:
         """Apply an entry about rows that are another group's (``nodedb.kv.hidden_vshards``)."""
         if isinstance(value, CopiedRows):
             # The timestamp itself is that of their tombstones, should the copy be given up.
-            self._apply_writes(value.timestamp - 1, self._hidden.take(value))
+            self._apply_writes(value.timestamp - 1, self._hidden.take(value), is_commit=False)
             self.last_timestamp = max(self.last_timestamp, value.timestamp)
         elif isinstance(value, SweptRows):
             for timestamp, writes in self._hidden.sweep(value).items():
-                self._apply_writes(timestamp, writes)
+                self._apply_writes(timestamp, writes, is_commit=False)
         elif not self.records.vshard_fences.standing:  # A cut relies on its copy.
             self._hidden.begin(value)
 
@@ -393,7 +389,7 @@ class DataGroup:
         for part in slices:
             part.sort(key=_write_key)
             byte_count = 0
-            for run in _by_index(part):
+            for run in by_index(part):
                 for start in range(0, len(run), APPLY_STEP_ROWS):
                     byte_count += self._apply_run(timestamp, run[start : start + APPLY_STEP_ROWS])
                     if byte_count >= APPLY_SLICE_BYTES:
@@ -418,6 +414,8 @@ class DataGroup:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
+        if self.journal.is_on:
+            self.journal.note(timestamp, writes)
         has_rows = any(map(_write_payload, writes))
         if has_rows:
             self.dead.cut(first, last)
@@ -426,7 +424,9 @@ class DataGroup:
             self.dead.note_deleted(first)
         return byte_count
 
-    def _apply_writes(self, timestamp: int, writes: list[Write]) -> int:
+    def _apply_writes(self, timestamp: int, writes: list[Write], *, is_commit: bool = True) -> int:
+        if self.journal.is_on and is_commit:
+            self.journal.note(timestamp, writes)
         if self.kept.ranges:
             self.kept.forget_written(map(_write_key, writes))
         if self.kept.postings.indexes:
@@ -680,6 +680,8 @@ class DataGroup:
             del self._emptied[next(iter(self._emptied))]
         start, end = prefix_range(prefix)
         items = self.rows.scan(start, end, limit)
+        if self.journal.is_on:
+            self.journal.note_cleared(self.last_timestamp, items)
         for key, value in items:
             if len(value) > HEADER_BYTES:
                 vshard = HEADER.unpack_from(value)[1]

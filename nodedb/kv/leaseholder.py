@@ -37,6 +37,7 @@ from nodedb.kv.effects import (
     encode_effects,
     encode_slice,
 )
+from nodedb.kv.journal_requests import ReadChunks, ReadJournal
 from nodedb.kv.locks import ROW_SHARE_LOCK
 from nodedb.kv.served_commits import ServedCommits
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, wake
@@ -78,6 +79,8 @@ class Leaseholder(ServedCommits):
             r.Aggregate: self._aggregate,
             r.ReadVersions: self._versions,
             r.ReadChanges: self._changes,
+            ReadJournal: self._journal,
+            ReadChunks: self._chunks,
             r.Extract: self._extract,
             r.Commit: self._commit,
             r.Stage: self._stage,

@@ -8,14 +8,16 @@ write was applied before a crash.
 from __future__ import annotations
 
 import struct
+from bisect import bisect_left
 from functools import lru_cache
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.kv.keys import HEADER_BYTES, VSHARD_HEADERS
+from nodedb.kv.keys import HEADER_BYTES, PREFIX, VSHARD_HEADERS, prefix_range
 from nodedb.storage.key_parts import INVERTED
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from nodedb.kv.effects import Write
     from nodedb.storage.engine import Space
@@ -34,6 +36,16 @@ class VersionSpaces(NamedTuple):
     history: Space
     vshard_keys: list[int]
     vshard_bytes: list[int]
+
+
+def by_index(writes: list[Write]) -> Iterator[list[Write]]:
+    """Cut sorted writes where another index begins."""
+    start = 0
+    while start < len(writes):
+        _, behind = prefix_range(writes[start][1][: PREFIX.size])
+        end = bisect_left(writes, behind, start + 1, key=itemgetter(1))
+        yield writes[start:end]
+        start = end
 
 
 def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:

@@ -5,7 +5,8 @@ same bytes: each collects old versions and dropped storage at its own pace (``Da
 So these are left out, whether they are still there or not:
 
 * a replaced version whose successor is at or below the watermark, and a tombstone that is;
-* what stands under a prefix that is being cleared, also in the counts per vshard.
+* what stands under a prefix that is being cleared, also in the counts per vshard;
+* of the journal, all but the entries above its floor.
 
 Everything else counts: rows, readable history, prepared transactions, the Raft configuration, the
 watermark and the newest timestamp. Compare only replicas that have applied up to the same entry,
@@ -21,6 +22,7 @@ from typing import Final
 import msgspec
 
 from nodedb.kv.group import DataGroup
+from nodedb.kv.journal import JOURNAL_PREFIX
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_timestamp, prefix_range
 from nodedb.storage.engine import Engine, KeyValue, Snapshot
 from nodedb.storage.snapshot_digest import GroupDigest, digest
@@ -64,7 +66,11 @@ class _View:
             return [pair for pair in pairs if not self._is_removable(*pair)]
         if name == group.history.name:
             return [pair for pair in pairs if not self._is_collectable(*pair)]
-        return [(key, self._state if key == _STATE_KEY else value) for key, value in pairs]
+        return [
+            (key, self._state if key == _STATE_KEY else value)
+            for key, value in pairs
+            if not key.startswith(JOURNAL_PREFIX) or group.journal.is_alike(key)
+        ]
 
     def _is_removable(self, key: bytes, value: bytes) -> bool:
         if self._clearing and key.startswith(self._clearing):

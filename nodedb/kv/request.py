@@ -19,6 +19,7 @@ import msgspec
 
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.effects import Write
+from nodedb.kv.journal_requests import JournalPage, JournalRequest
 from nodedb.kv.move_requests import MoveAnswer, MoveRequest
 from nodedb.kv.recent_writes import Range
 from nodedb.kv.request_locks import Lock as Lock  # noqa: PLC0414
@@ -307,6 +308,7 @@ Request = Union[
     NoteWrites,
     FenceVshards,
     MoveRequest,
+    JournalRequest,
 ]
 
 
@@ -433,6 +435,7 @@ Answer = Union[
     AppliedUpTo,
     GivenTimestamps,
     MoveAnswer,
+    JournalPage,
     Payloads,
     Items,
     Groups,

@@ -14,6 +14,7 @@ from nodedb.kv.copy_reads import read_changes, read_versions
 from nodedb.kv.pushdown import PushdownCache, PushdownFailed
 from nodedb.kv.row_xmins import answer_read
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, ServedGroup, wake
+from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.effects import Write
     from nodedb.kv.group import Item
+    from nodedb.kv.journal_requests import JournalPage, ReadChunks, ReadJournal
 
 PUSHDOWN_ROWS: Final = 1024
 PUSHDOWN_BATCHES_MAX: Final = 64
@@ -97,6 +99,14 @@ class ServedReads(ServedGroup):
         await self._settle_range(request)
         return read_changes(self.group, request, self._term)
 
+    async def _journal(self, request: ReadJournal) -> JournalPage:
+        await self._settle(*TABLE_KEYS, request.timestamp)
+        return self.group.journal.read(request, self.group.last_timestamp)
+
+    async def _chunks(self, request: ReadChunks) -> r.Payloads:
+        await self._enter()
+        return r.Payloads(self.group.journal.chunks(request.keys))
+
     async def _extract(self, request: r.Extract) -> r.Extracted:
         await self._settle_range(request)
         scan = partial(
@@ -114,8 +124,10 @@ class ServedReads(ServedGroup):
     async def _settle_range(
         self, request: r.Scan | r.Aggregate | r.ReadVersions | r.ReadChanges | r.Extract
     ) -> None:
+        await self._settle(request.start, request.end, request.timestamp)
+
+    async def _settle(self, start: bytes, end: bytes, timestamp: int) -> None:
         """Wait until nothing can commit in a range at or below a timestamp any more."""
-        start, end, timestamp = request.start, request.end, request.timestamp
         self._newest.observe(timestamp)
         await self._enter()
         deadline = self._now() + WAIT_SECONDS_MAX

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
+from nodedb.kv.journal_requests import JournalPage, ReadJournal
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Level
 from nodedb.txn.part import Part
@@ -98,6 +99,7 @@ class CopyingMove:
         noting = await self._ask(source, r.NoteWrites(self._copy_id, vshards))
         assert isinstance(noting, r.Locked)
         self._term = noting.lock_lease
+        await self._await_journal()
         await self._ask(target, m.BeginCopy(self._copy_id, vshards))
         bound: bytes | None = TABLE_KEYS[0]
         while bound is not None:
@@ -105,6 +107,16 @@ class CopyingMove:
             assert isinstance(answer, r.Extracted)
             await self._write(answer.rows)
             bound = answer.bound
+
+    async def _await_journal(self) -> None:
+        """Wait until the new group, which may just have been founded, keeps what slots need."""
+        while version := self._router.routing.slots_version:
+            page = await self._ask(self._step.target, ReadJournal())
+            assert isinstance(page, JournalPage)
+            if page.version >= version:
+                return
+            await self._coordinator.pause(RETRY_SECONDS)
+            self._relocation.check_leader_term()
 
     async def _copy_noted(self) -> bool:
         """Copy a batch of what was written meanwhile; tells whether there is more."""

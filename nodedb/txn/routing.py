@@ -61,6 +61,12 @@ class Routing:
         return self._metadata.cluster.cluster_version
 
     @property
+    def slots_version(self) -> int:
+        """What a group has to have followed before it gets rows; 0 without replication slots."""
+        cluster = self._metadata.cluster
+        return cluster.slots_version if cluster.slots else 0
+
+    @property
     def groups(self) -> tuple[int, ...]:
         """The first group, and those that have vshards, had some, or are about to get some.
 

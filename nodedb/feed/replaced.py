@@ -1,0 +1,101 @@
+"""What a transaction that gives a table another storage writes for the journal.
+
+By its rows alone a rewrite looks like inserts, and TRUNCATE like nothing. So while there are slots
+it adds writes under the old storage, which is dropped anyway: what has happened, and after a
+rewrite the changes that it has made to the rewritten rows (``nodedb.kv.journal``).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.kv.journal import (
+    AFTER_REWRITE_INDEX_ID,
+    BURIED_INDEX_ID,
+    REPLACED_INDEX_ID,
+    joined_rows,
+    section_of,
+)
+from nodedb.kv.keys import PREFIX, index_prefix, storage_prefix, vshard_of
+from nodedb.storage.long_values import chunk_keys
+from nodedb.txn.large_buffer import PAYLOAD
+from nodedb.txn.long_writes import references_in
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.txn.transaction import Transaction
+
+STEP_WRITES: Final = 1024
+
+
+class Truncated(msgspec.Struct, frozen=True, array_like=True, tag=1):
+    """The table began anew, without rows."""
+
+    table_id: int
+    storage_id: int
+    is_cascade: bool
+    restarts_identity: bool
+
+
+class Rewritten(msgspec.Struct, frozen=True, array_like=True, tag=2):
+    """The rows of the table ``old`` were copied to a storage."""
+
+    old: Table
+    storage_id: int
+
+
+decode_replacement: Final = msgspec.msgpack.Decoder(Truncated | Rewritten).decode
+
+
+def write_truncated(transaction: Transaction, storage_id: int, how: Truncated) -> Iterator[None]:
+    """Say what has become of a storage, in one step."""
+    _put(transaction, index_prefix(storage_id, REPLACED_INDEX_ID), msgspec.msgpack.encode(how))
+    yield
+
+
+def write_rewritten(
+    transaction: Transaction, how: Rewritten, write_count: int, command: int
+) -> Iterator[None]:
+    """Do the same for a rewrite that was over after so many writes, and before a command."""
+    old_id = how.old.storage_id
+    _put(transaction, index_prefix(old_id, REPLACED_INDEX_ID), msgspec.msgpack.encode(how))
+    rows = index_prefix(how.storage_id, PRIMARY_INDEX_ID)
+    start = index_prefix(old_id, AFTER_REWRITE_INDEX_ID) + storage_prefix(how.storage_id)
+    for position in range(write_count, len(transaction.undo)):
+        key = transaction.undo[position]
+        if key.startswith(rows):
+            old, new = _payload(transaction, key, command), transaction.writes[key][PAYLOAD]
+            entry = start + section_of(old, new) + key
+            if (old or new) and entry not in transaction.writes:
+                _put(transaction, entry, joined_rows(old, new))
+                yield from _keep_chunks(transaction, how, old, command)
+        if not position % STEP_WRITES:
+            yield
+
+
+def _keep_chunks(
+    transaction: Transaction, how: Rewritten, row: bytes, command: int
+) -> Iterator[None]:
+    """Hand over the chunks of a rewritten row that were deleted before any group has had them."""
+    start = index_prefix(how.old.storage_id, BURIED_INDEX_ID)
+    for reference in references_in(row).values():
+        for number, key in enumerate(
+            chunk_keys(how.storage_id, reference.name, 0, reference.chunk_count)
+        ):
+            if not transaction.writes[key][PAYLOAD]:
+                _put(transaction, start + key, _payload(transaction, key, command))
+            if not number % STEP_WRITES:
+                yield
+
+
+def _payload(transaction: Transaction, key: bytes, command: int) -> bytes:
+    write = transaction.visible(key, command)
+    return b"" if write is None else write[PAYLOAD]
+
+
+def _put(transaction: Transaction, key: bytes, payload: bytes) -> None:
+    transaction.put(key, payload, vshard_of(key[PREFIX.size :]))

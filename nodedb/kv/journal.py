@@ -1,0 +1,206 @@
+"""A data group's journal: the old and new rows of its commits, in the order of their timestamps.
+
+It is written as entries are applied, and only while there is a replication slot (ADR 0082). It lies
+beside the group's small state, so every replica has it and a snapshot carries it::
+
+    journal/e | commit timestamp:8 | section:1 | the row's key  ->  length of old:4 | old | new
+    journal/c | a chunk's key                                   ->  the chunk, after its deletion
+
+A transaction that gives a table another storage says so by writes under three index ids of the old
+one, which go with it (``nodedb.feed.replaced``).
+
+Each replica removes at its own pace what is at or below ``floor``.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.kv.journal_requests import JournalPage
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, HEADER, HEADER_BYTES, PREFIX
+from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.kv.effects import KeepChanges, Write
+    from nodedb.kv.journal_requests import ReadJournal
+    from nodedb.storage.engine import KeyValue, Space
+
+REPLACED, DELETED, UPDATED, INSERTED, AFTER_REWRITE, _BURIED = (bytes((n,)) for n in range(6))
+"""The sections of a commit. In this order no row comes before the one in its way has gone."""
+REPLACED_INDEX_ID: Final = 0xFFFF
+"""Its one key says what has become of the storage."""
+AFTER_REWRITE_INDEX_ID: Final = 0xFFFE
+"""Behind it stands the rest of an entry's key; the payload is the entry's value."""
+BURIED_INDEX_ID: Final = 0xFFFD
+"""Behind it stands the key of a chunk that such an entry needs."""
+TIMESTAMP_BYTES: Final = 8
+PAGE_ENTRIES: Final = 1024
+PAGE_BYTES: Final = 256 * 1024
+JOURNAL_PREFIX: Final = b"journal/"
+_STATE_KEY: Final = JOURNAL_PREFIX + b"state"
+_ENTRIES: Final = JOURNAL_PREFIX + b"e"
+_CHUNKS: Final = JOURNAL_PREFIX + b"c"
+_LENGTH_BYTES: Final = 4
+_INDEX: Final = slice(4, PREFIX.size)
+_SECTION: Final = slice(TIMESTAMP_BYTES, TIMESTAMP_BYTES + 1)
+_ROWS, _CHUNK, _REPLACED, _AFTER_REWRITE, _TO_BURY = (
+    index_id.to_bytes(2, "big")
+    for index_id in (
+        PRIMARY_INDEX_ID,
+        CHUNKS_INDEX_ID,
+        REPLACED_INDEX_ID,
+        AFTER_REWRITE_INDEX_ID,
+        BURIED_INDEX_ID,
+    )
+)
+
+
+def first_key(timestamp: int) -> bytes:
+    """Return where the entries of a commit begin."""
+    return timestamp.to_bytes(TIMESTAMP_BYTES, "big")
+
+
+def section_of(old: bytes, new: bytes) -> bytes:
+    """Return where the change of a row belongs; b"" is no row."""
+    return UPDATED if old and new else DELETED if old else INSERTED
+
+
+def joined_rows(old: bytes, new: bytes) -> bytes:
+    """Return an entry's value."""
+    return b"".join((len(old).to_bytes(_LENGTH_BYTES, "big"), old, new))
+
+
+def split_rows(value: bytes) -> tuple[bytes, bytes]:
+    """Return the old and the new row of an entry."""
+    end = _LENGTH_BYTES + int.from_bytes(value[:_LENGTH_BYTES], "big")
+    return value[_LENGTH_BYTES:end], value[end:]
+
+
+class Journal:
+    """One group's. ``version`` is the ``slots_version`` that it has followed last."""
+
+    __slots__ = ("_meta", "_rows", "byte_count", "floor", "is_on", "version")
+
+    def __init__(self, meta: Space, rows: Space) -> None:
+        self._meta = meta
+        self._rows = rows
+        self.is_on = False
+        self.version = self.floor = self.byte_count = 0
+
+    def load(self) -> None:
+        """Read what is durable."""
+        saved = self._meta.get(_STATE_KEY)
+        state = (False, 0, 0, 0) if saved is None else msgspec.msgpack.decode(saved)
+        self.is_on, self.version, self.floor, self.byte_count = state
+
+    def save(self) -> None:
+        """Write the small state into the engine's open transaction."""
+        if self.version:
+            state = self.is_on, self.version, self.floor, self.byte_count
+            self._meta.put(_STATE_KEY, msgspec.msgpack.encode(state))
+
+    # Applying
+
+    def keep(self, effects: KeepChanges, last_timestamp: int) -> None:
+        """Begin, end, or raise the floor; unless newer slots were followed already."""
+        if effects.version < self.version:
+            return
+        goes_on = self.is_on and effects.above is not None
+        floor = min(effects.above or 0, last_timestamp) if goes_on else last_timestamp
+        self.version, self.floor = effects.version, max(self.floor, floor)
+        self.is_on = effects.above is not None
+
+    def note(self, timestamp: int, writes: Iterable[Write]) -> None:
+        """Note the writes of a commit, before they are applied."""
+        start, get = _ENTRIES + first_key(timestamp), self._rows.get
+        for _, key, payload in writes:
+            index = key[_INDEX]
+            is_row = index == _ROWS
+            if key < FIRST_TABLE_STORAGE_ID or not (is_row or index == _CHUNK or index >= _TO_BURY):
+                continue
+            stored = get(key) or b""
+            if stored and HEADER.unpack_from(stored)[0] >= timestamp:
+                continue  # It was applied before a crash, and noted then.
+            old = stored[HEADER_BYTES:]
+            if is_row:
+                if old or payload:
+                    self._put(start + section_of(old, payload) + key, joined_rows(old, payload))
+            elif index == _CHUNK:
+                if old:
+                    self._bury(timestamp, key, old)
+            elif index == _REPLACED:
+                self._put(start + REPLACED + key, payload)
+            elif index == _AFTER_REWRITE:
+                self._put(start + AFTER_REWRITE + key[PREFIX.size :], payload)
+            else:
+                self._bury(timestamp, key[PREFIX.size :], payload)
+
+    def note_cleared(self, last_timestamp: int, items: Iterable[KeyValue]) -> None:
+        """Keep the chunks of a storage that is being removed: entries may refer to them."""
+        for key, value in items:
+            if key[_INDEX] == _CHUNK and len(value) > HEADER_BYTES:
+                self._bury(last_timestamp, key, value[HEADER_BYTES:])
+
+    def _bury(self, timestamp: int, key: bytes, chunk: bytes) -> None:
+        if self._meta.get(_CHUNKS + key) is None:
+            self._put(_CHUNKS + key, chunk)
+            self._put(_ENTRIES + first_key(timestamp) + _BURIED + key, b"")
+
+    def _put(self, key: bytes, value: bytes) -> None:
+        self._meta.put(key, value)
+        self.byte_count += len(key) + len(value)
+
+    # Reading
+
+    def read(self, request: ReadJournal, last_timestamp: int) -> JournalPage:
+        """Return a page; the caller knows that no more commits come into its range."""
+        entries, bound = self._page(request.start, request.end)
+        entries = [entry for entry in entries if entry[0][_SECTION] != _BURIED]
+        floor = self.floor if self.is_on else last_timestamp
+        return JournalPage(entries, bound, floor, self.version, self.byte_count)
+
+    def _page(self, start: bytes, end: bytes) -> tuple[list[KeyValue], bytes | None]:
+        if start >= end:
+            return [], None
+        start, end, skipped = _ENTRIES + start, _ENTRIES + end, len(_ENTRIES)
+        values, bound = self._meta.scan_values(start, end, PAGE_ENTRIES, PAGE_BYTES)
+        items = self._meta.scan(start, end, len(values)) if values else []
+        entries = [(key[skipped:], value) for key, value in items]
+        return entries, None if bound is None else entries[-1][0] + b"\0"
+
+    def chunks(self, keys: list[bytes]) -> list[bytes | None]:
+        """Return those that are here. A key never has another chunk, so any version will do."""
+        return [
+            (value and value[HEADER_BYTES:]) or self._meta.get(_CHUNKS + key)
+            for key, value in zip(keys, self._rows.get_many(keys), strict=True)
+        ]
+
+    def has_entries(self, above: int, until: int) -> bool:
+        """Tell whether something is kept of the commits in (above, until]."""
+        start, end = _ENTRIES + first_key(above + 1), _ENTRIES + first_key(until + 1)
+        return start < end and self._meta.seek_first(start, end) is not None
+
+    def collect(self) -> int:
+        """Remove a page of what is at or below the floor; returns its bytes."""
+        before, end = self.byte_count, first_key(self.floor + 1)
+        entries, _ = self._page(b"", end)
+        for key, value in entries:
+            self.byte_count -= len(_ENTRIES) + len(key) + len(value)
+            if key[_SECTION] == _BURIED:
+                chunk_key = _CHUNKS + key[_SECTION.stop :]
+                self.byte_count -= len(chunk_key) + len(self._meta.get(chunk_key) or b"")
+                self._meta.delete(chunk_key)
+        if entries:
+            self._meta.delete_range(_ENTRIES, _ENTRIES + end, len(entries))
+        return before - self.byte_count
+
+    def is_alike(self, key: bytes) -> bool:
+        """Tell whether all replicas have a key under ``JOURNAL_PREFIX``, with the same value."""
+        rest = key[len(_ENTRIES) :]
+        is_needed = key.startswith(_ENTRIES) and rest >= first_key(self.floor + 1)
+        return is_needed and rest[_SECTION] != _BURIED
