@@ -49,7 +49,7 @@ from sql.catalog.descriptor import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection
 
 CatalogPair = tuple[AnyDescriptor | None, AnyDescriptor | None]
 """A descriptor before and after a statement: None for what was made, or is dropped."""
@@ -67,10 +67,15 @@ def object_resource(descriptor_id: int) -> CatalogResource:
     return CatalogResource("object", descriptor_id)
 
 
-def claims(pairs: Iterable[CatalogPair]) -> list[Claim]:
+def claims(pairs: Collection[CatalogPair]) -> list[Claim]:
     """Return the locks that changing these descriptors takes, in an order all sessions share."""
     result: set[Claim] = set()
+    unseen = _in_new_databases(pairs)
     for before, after in pairs:
+        if after is not None and after.parent_id in unseen:
+            outside = _needed_objects(after) - unseen
+            result.update(Claim(object_resource(number), ACCESS_SHARE) for number in outside)
+            continue
         if before is not None:
             mode = ACCESS_EXCLUSIVE if after is None else SHARE_UPDATE_EXCLUSIVE
             result.add(Claim(object_resource(before.id), mode))
@@ -85,6 +90,15 @@ def claims(pairs: Iterable[CatalogPair]) -> list[Claim]:
         for number in needed_relations(after) - read:
             result.add(Claim(number, ACCESS_SHARE))
     return sorted(result, key=repr)
+
+
+def _in_new_databases(pairs: Collection[CatalogPair]) -> set[int]:
+    """Return the ids of what CREATE DATABASE makes: until it commits, nobody can ask for them."""
+    made = [after for before, after in pairs if before is None and after is not None]
+    found = {each.id for each in made if isinstance(each, Database)}
+    for _ in ("what is in a database", "what is in a schema") if found else ():
+        found.update([each.id for each in made if each.parent_id in found])
+    return found
 
 
 def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:

@@ -35,14 +35,14 @@ from nodedb.catalog.ddl.newer import (
     tool_feature,
 )
 from nodedb.catalog.ddl.row_changes import follow_row_changes
-from nodedb.context.cluster_version import require_version
+from nodedb.context.cluster_version import has_version, require_version
 from nodedb.ddl import online_index
 from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
 from nodedb.ddl.events import WatchedCommand
 from nodedb.execution import constraints
 from nodedb.fibers import own_fiber
 from nodedb.kv.locks import ROW_EXCLUSIVE
-from sql.ast.ddl import CreateIndex, Drop, Rename
+from sql.ast.ddl import CreateIndex
 from sql.catalog.descriptor import Sequence, Table
 from sql.catalog.routines import EventTrigger
 from sql.errors import InternalError, SerializationFailure
@@ -50,8 +50,9 @@ from sql.errors import InternalError, SerializationFailure
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.context.context import SessionContext
+    from nodedb.context.context import NodeContext, SessionContext
     from sql.ast.ddl import DdlStatement
+    from sql.catalog.descriptor import AnyDescriptor
 
 ATTEMPTS_MAX: Final = 100
 """Attempts of one statement before it gives up with 40001."""
@@ -73,19 +74,10 @@ async def run_ddl(
     if session.catalog().snapshot.has_any(EventTrigger) and is_watched(statement):
         tag = await _run_watched(session, statement, in_block=in_block)
     else:
-        tag = await change_catalog(session, partial(_plan, session, statement), in_block=in_block)
+        tag = await change_catalog(session, partial(execute_ddl, statement), in_block=in_block)
     session.has_on_commit_tables |= bool(getattr(statement, "on_commit", ""))
     session.node.transactions.end_statement(transaction)
     return tag
-
-
-async def _plan(
-    session: SessionContext, statement: DdlStatement, environment: SessionDdlEnvironment
-) -> str:
-    is_on_database = isinstance(statement, Drop | Rename) and statement.kind == "database"
-    if is_on_database and session.node.transactions.has_lives:
-        await environment.count_sessions()
-    return await execute_ddl(statement, environment)
 
 
 async def _run_watched(session: SessionContext, statement: DdlStatement, *, in_block: bool) -> str:
@@ -129,19 +121,9 @@ async def change_catalog(
             changed = overlay.changed_since(before)
             if await follow_row_changes(environment, changed):
                 changed = overlay.changed_since(before)
-            for _, after in changed:
-                if feature := tool_feature(after):
-                    require_version(session.node, TOOLS_VERSION, feature)
-                if feature := table_feature(after):
-                    require_version(session.node, TABLES_VERSION, feature)
-                if feature := search_feature(after):
-                    require_version(session.node, SEARCH_VERSION, feature)
-                if feature := program_feature(after):
-                    require_version(session.node, PROGRAMS_VERSION, feature)
-                if feature := newer_feature(after):
-                    require_version(session.node, TYPES_VERSION, feature)
-                if isinstance(after, Table) and after.statistics_objects:
-                    require_version(session.node, STATISTICS_VERSION, "a statistics object")
+            if not has_version(session.node, TOOLS_VERSION):
+                for _, after in changed:
+                    _require_versions(session.node, after)
             for claim in claims(changed):
                 await environment.lock(claim)
             overlay = block.ensure_overlay()
@@ -163,6 +145,22 @@ async def change_catalog(
         block.undo_callbacks(callbacks)
         del session.notices[notice_count:]
     raise SerializationFailure("could not serialize access due to concurrent update")
+
+
+def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:
+    """Refuse (55000) a definition that some node of a cluster being upgraded could not read."""
+    if feature := tool_feature(after):
+        require_version(node, TOOLS_VERSION, feature)
+    if feature := table_feature(after):
+        require_version(node, TABLES_VERSION, feature)
+    if feature := search_feature(after):
+        require_version(node, SEARCH_VERSION, feature)
+    if feature := program_feature(after):
+        require_version(node, PROGRAMS_VERSION, feature)
+    if feature := newer_feature(after):
+        require_version(node, TYPES_VERSION, feature)
+    if isinstance(after, Table) and after.statistics_objects:
+        require_version(node, STATISTICS_VERSION, "a statistics object")
 
 
 def _fetch_ids(session: SessionContext) -> None:

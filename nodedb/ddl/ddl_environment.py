@@ -10,12 +10,11 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from nodedb.book.questions import CountSessions
 from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.ddl.relabel import UTC_ZONES
 from nodedb.context.assignment import check_stored
 from nodedb.context.roles import acting_as
-from nodedb.ddl import materialized, referenced_rows, schema_rows
+from nodedb.ddl import database_sessions, materialized, referenced_rows, schema_rows, templates
 from nodedb.ddl.lock_modes import LOCK_MODES
 from nodedb.ddl.truncate_triggers import fire_truncate
 from nodedb.execution import admission, constraints, planned, preparing
@@ -42,7 +41,7 @@ if TYPE_CHECKING:
     from sql.ast.node import ObjectDdl
     from sql.ast.query import Expression, Query
     from sql.binder.bound import BoundExpr, OutputColumn
-    from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
+    from sql.catalog.descriptor import Check, Column, Database, ForeignKey, Index, Table
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
     from sql.types.io import FormatContext
@@ -62,7 +61,6 @@ class SessionDdlEnvironment:
         self._script: tuple[int, tuple[str, ...]] | None = None
         self._seen = session.node.metadata.catalog
         """The catalog when the attempt began."""
-        self._session_counts: list[dict[int, int]] | None = None
         self._claimed: set[Claim] = set()
         self._taken: set[Claim] = set()
         self.pending_build: PendingBuild | None = None
@@ -193,21 +191,17 @@ class SessionDdlEnvironment:
         if self._script is None:
             self._session.services.programs.validate(routine_id)
 
-    async def count_sessions(self) -> None:
-        """Have ``connections_to`` know of those at other processes."""
-        self._session_counts = await self._session.node.transactions.table_locks.ask_everybody(
-            CountSessions(), dict[int, int], self._session.interrupts
-        )
+    async def sessions_staying(self, database_id: int) -> int:
+        """Return the number of other sessions in a database, which get some time to leave."""
+        return await database_sessions.sessions_staying(self._session, database_id)
 
-    def connections_to(self, database_id: int) -> int:
-        """Return the number of other sessions in a database."""
-        if self._session_counts is not None:
-            count = sum(counts.get(database_id, 0) for counts in self._session_counts)
-            return count - (database_id == self._session.database_id)
-        return sum(
-            s.database_id == database_id and s.process_id != self._session.process_id
-            for s in self._session.node.all_sessions()
-        )
+    async def end_sessions(self, database_id: int) -> None:
+        """End the sessions in another database."""
+        await database_sessions.end_sessions(self._session, database_id)
+
+    async def copy_database(self, template: Database, made: Database) -> None:
+        """Put a new database with all that is in its template."""
+        await templates.copy_database(self._session, self, self.lock, template, made)
 
     async def lock_table(self, table_id: int, mode: str) -> None:
         """Lock a relation until the transaction ends; ``LookAgain`` as below.

@@ -126,6 +126,13 @@ class Database(Descriptor, frozen=True, kw_only=True):
     icu_name: str | None = None
     """With one, ICU is its locale provider."""
     recorded_version: str = ""
+    template_mark: bool | None = None
+    """What IS_TEMPLATE has said, if anything."""
+
+    @property
+    def is_template(self) -> bool:
+        """Whether anybody may copy it, and nobody drop it: at first template1 and template0."""
+        return self.id in (1, 4) if self.template_mark is None else self.template_mark
 
     @cached_property
     def locale(self) -> Locale:

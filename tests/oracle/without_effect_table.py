@@ -10,7 +10,7 @@ OPTIONS: Final = """
 | `VACUUM (FREEZE, VERBOSE, SKIP_LOCKED, DISABLE_PAGE_SKIPPING, INDEX_CLEANUP, PROCESS_TOAST, TRUNCATE, PARALLEL)`, `ANALYZE (VERBOSE, SKIP_LOCKED)` | there are no pages to freeze or skip; a table that is locked is waited for |
 | `ANALYZE t (a)` | statistics of all columns are gathered |
 | `REINDEX (VERBOSE, TABLESPACE)`, `CONCURRENTLY` | an index is never in the way of its own rebuild |
-| `CREATE DATABASE ... STRATEGY, IS_TEMPLATE, OID` | a new database is empty, and gets the next OID |
+| `CREATE DATABASE ... STRATEGY, OID` | there is one way to copy a template, and a new database gets the next OID |
 | storage parameters of tables and indexes (`fillfactor`, `autovacuum_vacuum_...`, `toast....`, `deduplicate_items`), but for `distribute_by`, `writer_node`, `autovacuum_enabled`, `autovacuum_analyze_...` and `log_autovacuum_min_duration` | rows lie in one ordered store; `pg_class.reloptions` shows the parameters, and dumps keep them |
 | `ALTER TABLE ... ALTER COLUMN SET STATISTICS, SET STORAGE, SET COMPRESSION` | likewise |
 | `TABLESPACE pg_default`, `USING heap` | there are no others |

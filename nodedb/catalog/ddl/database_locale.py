@@ -19,10 +19,7 @@ if TYPE_CHECKING:
 
 
 def with_locale(database: Database, options: DatabaseOptions, template: Database) -> Database:
-    """Return a database with the locale that its options name, or else its template's.
-
-    A template is empty, so no index of it stands against another locale.
-    """
+    """Return a database with the locale that its options name, or else its template's."""
     locale = options.text("locale")
     collate = options.text("lc_collate") or locale or template.collate
     ctype = options.text("lc_ctype") or locale or template.ctype
@@ -42,3 +39,21 @@ def with_locale(database: Database, options: DatabaseOptions, template: Database
     made = replace(database, collate=collate, ctype=ctype, icu_name=icu_name)
     actual = actual_version(made)
     return replace(made, recorded_version=options.text("collation_version") or actual)
+
+
+def require_same_locale(database: Database, template: Database) -> None:
+    """InvalidParameterValue (22023) unless a template's indexes are in order in its copy too."""
+    providers = ["libc" if each.icu_name is None else "icu" for each in (database, template)]
+    for what, (new, old), verb in (
+        ("collation", (database.collate, template.collate), "is incompatible with"),
+        ("LC_CTYPE", (database.ctype, template.ctype), "is incompatible with"),
+        ("locale provider", providers, "does not match"),
+        ("ICU locale", (database.icu_name, template.icu_name), "is incompatible with"),
+    ):
+        if new != old:
+            named = what if what == "locale provider" else f"the {what}"
+            raise InvalidParameterValue(
+                f"new {what} ({new}) {verb} {named} of the template database ({old})",
+                hint=f"Use the same {what} as in the template database,"
+                " or use template0 as template.",
+            )

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import (
         Check,
         Column,
+        Database,
         ForeignKey,
         Index,
         Sequence,
@@ -131,8 +132,14 @@ class DdlEnvironment(Protocol):
     def validate_routine(self, routine_id: int) -> None:
         """Have its language check a routine that was just put."""
 
-    def connections_to(self, database_id: int) -> int:
-        """Return the number of other sessions in a database."""
+    async def sessions_staying(self, database_id: int) -> int:
+        """Return the number of other sessions in a database, which get some time to leave."""
+
+    async def end_sessions(self, database_id: int) -> None:
+        """End the sessions in another database. Raises InsufficientPrivilege (42501)."""
+
+    async def copy_database(self, template: Database, made: Database) -> None:
+        """Put a new database with all that is in its template. Waits as ``lock_table``."""
 
     async def lock_table(self, table_id: int, mode: str) -> None:
         """Lock a relation until the transaction ends; ``mode`` as in LOCK TABLE, in lower case.

@@ -35,6 +35,7 @@ from nodedb.catalog.ddl.alter import alter_table
 from nodedb.catalog.ddl.alter_object import ALTERED_KINDS, alter_object
 from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.comment import comment
+from nodedb.catalog.ddl.databases import alter_database, create_database, drop_database
 from nodedb.catalog.ddl.drop import drop, truncate
 from nodedb.catalog.ddl.enums import add_enum_value, create_enum, rename_enum_value
 from nodedb.catalog.ddl.grants import alter_default_privileges, grant
@@ -51,13 +52,7 @@ from nodedb.catalog.ddl.roles import (
     grant_role,
     reassign_owned,
 )
-from nodedb.catalog.ddl.schema import (
-    alter_database,
-    create_database,
-    create_schema,
-    drop_database,
-    set_schema,
-)
+from nodedb.catalog.ddl.schema import create_schema, set_schema
 from nodedb.catalog.ddl.sequence import alter_sequence, create_sequence
 from nodedb.catalog.ddl.statistics import alter_statistics, create_statistics, place_statistics
 from nodedb.catalog.ddl.table import create_table, create_table_as

@@ -139,6 +139,8 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
 
 def tool_feature(descriptor: AnyDescriptor | None) -> str:
     """Name what in a definition needs ``TOOLS_VERSION``, "" if nothing does."""
+    if isinstance(descriptor, Database) and descriptor.template_mark is not None:
+        return "IS_TEMPLATE"
     return "" if descriptor is None else _TOOL_KINDS.get(type(descriptor), "")
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from nodedb.catalog.ddl.constraints import constraint_id
+from nodedb.catalog.ddl.databases import require_unused
 from nodedb.catalog.ddl.enums import refuse_type_name
 from nodedb.catalog.ddl.family import Family
 from nodedb.catalog.ddl.objects import (
@@ -52,7 +53,6 @@ from sql.errors import (
     InvalidCatalogName,
     InvalidSchemaName,
     InvalidTableDefinition,
-    ObjectInUse,
     UndefinedColumn,
     UndefinedObject,
     WrongObjectType,
@@ -68,7 +68,7 @@ async def rename(env: DdlEnvironment, statement: Rename) -> str:
     """ALTER kind name RENAME."""
     match statement.kind:
         case "database":
-            _rename_database(env, statement)
+            await _rename_database(env, statement)
         case "schema":
             _rename_schema(env, statement)
         case "role":
@@ -83,7 +83,7 @@ async def rename(env: DdlEnvironment, statement: Rename) -> str:
     return f"ALTER {statement.kind.upper()}"
 
 
-def _rename_database(env: DdlEnvironment, statement: Rename) -> None:
+async def _rename_database(env: DdlEnvironment, statement: Rename) -> None:
     name, new = statement.name.name, statement.new_name
     database = env.overlay.snapshot.database(name)
     if database is None:
@@ -96,8 +96,7 @@ def _rename_database(env: DdlEnvironment, statement: Rename) -> None:
         raise DuplicateDatabase(f'database "{new}" already exists')
     if database.id == env.catalog.database_id:
         raise FeatureNotSupported("current database cannot be renamed")
-    if env.connections_to(database.id):
-        raise ObjectInUse(f'database "{name}" is being accessed by other users')
+    await require_unused(env, database)
     env.overlay.put(msgspec.structs.replace(database, name=new))
 
 

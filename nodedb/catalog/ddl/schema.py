@@ -1,6 +1,6 @@
-"""CREATE SCHEMA, ALTER ... SET SCHEMA, and databases.
+"""CREATE SCHEMA and ALTER ... SET SCHEMA.
 
-Source: PostgreSQL docs, "CREATE SCHEMA", "CREATE DATABASE", "DROP DATABASE", "ALTER DATABASE".
+Source: PostgreSQL docs, "CREATE SCHEMA", "ALTER TABLE".
 """
 
 from __future__ import annotations
@@ -11,9 +11,6 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from nodedb.catalog import acl
-from nodedb.catalog.bootstrap import public_schema
-from nodedb.catalog.ddl.database_locale import with_locale
-from nodedb.catalog.ddl.database_options import DatabaseOptions
 from nodedb.catalog.ddl.environment import DdlEnvironment
 from nodedb.catalog.ddl.objects import (
     find_any,
@@ -28,40 +25,30 @@ from nodedb.catalog.ddl.objects import (
     skip_missing,
     undefined,
 )
-from nodedb.catalog.derived import contents
 from sql.ast.ddl import (
-    AlterDatabase,
-    CreateDatabase,
     CreateIndex,
     CreateSchema,
     CreateSequence,
     CreateTable,
     CreateView,
     DdlStatement,
-    Drop,
     Grant,
     SchemaElement,
     SetSchema,
 )
 from sql.ast.triggers import CreateTrigger
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table, View
+from sql.catalog.descriptor import Schema, Sequence, Table, View
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, IndexPlace
 from sql.errors import (
-    ActiveSqlTransaction,
-    DuplicateDatabase,
     DuplicateObject,
     DuplicateSchema,
     DuplicateTable,
     FeatureNotSupported,
     InsufficientPrivilege,
-    InvalidCatalogName,
-    InvalidParameterValue,
     InvalidSchemaDefinition,
     InvalidSchemaName,
-    ObjectInUse,
     ReservedName,
-    UndefinedObject,
     WrongObjectType,
 )
 
@@ -196,114 +183,3 @@ async def set_schema(env: DdlEnvironment, statement: SetSchema) -> str:
             )
         env.overlay.put(msgspec.structs.replace(item, schema_id=target))
     return tag
-
-
-def _require_no_block(env: DdlEnvironment, what: str) -> None:
-    if env.in_transaction_block:
-        raise ActiveSqlTransaction(f"{what} cannot run inside a transaction block")
-
-
-async def create_database(env: DdlEnvironment, statement: CreateDatabase) -> str:
-    """CREATE DATABASE: an empty one; a template may be named if it is empty itself."""
-    _require_no_block(env, "CREATE DATABASE")
-    options = DatabaseOptions(statement.options)
-    options.check_values()
-    snapshot = env.overlay.snapshot
-    user = snapshot.role_by_id(env.catalog.user_id)
-    assert user is not None
-    owner = user.id
-    role = snapshot.role(options.text("owner"))
-    if role is None and options.text("owner"):
-        raise UndefinedObject(f'role "{options.text("owner")}" does not exist')
-    if not (user.superuser or user.create_db):
-        raise InsufficientPrivilege("permission denied to create database")
-    if role is not None:
-        if not user.superuser and role.id not in acl.memberships(
-            snapshot, user.id, env.catalog.database_id
-        ):
-            raise InsufficientPrivilege(f'must be member of role "{role.name}"')
-        owner = role.id
-    options.check_tablespace()
-    template = options.text("template") or "template1"
-    source = snapshot.database(template)
-    if source is None:
-        raise InvalidCatalogName(f'template database "{template}" does not exist')
-    if not (source.name.startswith("template") or env.catalog.owns(source)):
-        raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
-    if snapshot.database(statement.name) is not None:
-        raise DuplicateDatabase(f'database "{statement.name}" already exists')
-    if any(
-        not isinstance(item, Schema) or item.name != "public"
-        for item in contents(snapshot, source.id)
-    ):
-        raise FeatureNotSupported("copying a database that holds objects is not supported")
-    database_id = env.overlay.allocate_id()
-    made = Database(
-        id=database_id,
-        name=statement.name,
-        owner=owner,
-        connection_limit=options.connection_limit,
-        allow_connections=options.flag("allow_connections", default=True),
-    )
-    env.overlay.put(with_locale(made, options, source))
-    env.overlay.put(public_schema(env.overlay.allocate_id(), database_id))
-    return "CREATE DATABASE"
-
-
-async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
-    """DROP DATABASE with everything in it."""
-    _require_no_block(env, "DROP DATABASE")
-    name = statement.names[0].name
-    snapshot = env.overlay.snapshot
-    database = snapshot.database(name)
-    if database is None:
-        if not statement.if_exists:
-            raise InvalidCatalogName(f'database "{name}" does not exist')
-        skip_missing(env, f'database "{name}"')
-        return "DROP DATABASE"
-    require_owner(env, database)
-    if name.startswith("template"):
-        raise WrongObjectType("cannot drop a template database")
-    if database.id == env.catalog.database_id:
-        raise ObjectInUse("cannot drop the currently open database")
-    others = env.connections_to(database.id)
-    if others and not statement.force:
-        plural = "is 1 other session" if others == 1 else f"are {others} other sessions"
-        raise ObjectInUse(
-            f'database "{name}" is being accessed by other users',
-            detail=f"There {plural} using the database.",
-        )
-    for item in contents(snapshot, database.id):
-        env.overlay.delete(item.id)
-        if isinstance(item, Table):
-            await env.clear_storage(item.storage_id)
-        elif isinstance(item, Sequence):
-            await env.clear_sequence(item.storage_id)
-    for role in list(snapshot.all(Role)):
-        kept = tuple(s for s in role.settings if s[0] != database.id)
-        acls = tuple(d for d in role.default_acls if d.database_id != database.id)
-        if kept != role.settings or acls != role.default_acls:
-            env.overlay.put(msgspec.structs.replace(role, settings=kept, default_acls=acls))
-    env.overlay.delete(database.id)
-    return "DROP DATABASE"
-
-
-async def alter_database(env: DdlEnvironment, statement: AlterDatabase) -> str:
-    """ALTER DATABASE with options."""
-    options = DatabaseOptions(statement.options, alter=True)
-    database = env.overlay.snapshot.database(statement.name)
-    if database is None:
-        raise InvalidCatalogName(f'database "{statement.name}" does not exist')
-    require_owner(env, database)
-    options.flag("is_template", default=False)
-    options.check_tablespace()
-    if "connection_limit" in options:
-        limit = options.connection_limit
-        database = msgspec.structs.replace(database, connection_limit=limit)
-    if "allow_connections" in options:
-        allowed = options.flag("allow_connections", default=True)
-        if not allowed and database.id == env.catalog.database_id:
-            raise InvalidParameterValue("cannot disallow connections for current database")
-        database = msgspec.structs.replace(database, allow_connections=allowed)
-    env.overlay.put(database)
-    return "ALTER DATABASE"

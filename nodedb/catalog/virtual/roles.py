@@ -130,7 +130,7 @@ def pg_database(view: CatalogView) -> Iterator[Record]:
             "datdba": database.owner,
             "encoding": UTF8,
             "datlocprovider": "c" if database.icu_name is None else "i",
-            "datistemplate": database.name.startswith("template"),
+            "datistemplate": database.is_template,
             "datallowconn": database.allow_connections,
             "datconnlimit": database.connection_limit,
             "datfrozenxid": 0,

@@ -102,8 +102,11 @@ class FakeEnvironment:
     def may_store_setting(self, name):
         return True
 
-    def connections_to(self, database_id):
+    async def sessions_staying(self, database_id):
         return 0
+
+    async def end_sessions(self, database_id):
+        pass
 
     async def lock_table(self, table_id, mode):
         pass

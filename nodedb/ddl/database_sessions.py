@@ -1,0 +1,61 @@
+"""The other sessions of a database that is to be copied, renamed or dropped, at all processes."""
+
+from __future__ import annotations
+
+from itertools import chain
+from typing import TYPE_CHECKING, Final
+
+from nodedb.book.questions import CountSessions, SessionsIn
+from nodedb.catalog.ddl.newer import TOOLS_VERSION
+from nodedb.context.cluster_version import has_version
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+
+LEAVING_SECONDS: Final = 5.0
+"""As in PostgreSQL. A client that has closed its connection does not wait for its session's end."""
+_PAUSE_SECONDS_FIRST: Final = 0.001
+_PAUSE_SECONDS_MAX: Final = 0.1
+
+
+async def sessions_staying(session: SessionContext, database_id: int) -> int:
+    """Return how many others are still in a database after ``LEAVING_SECONDS``, or 0 sooner."""
+    left, pause = LEAVING_SECONDS, _PAUSE_SECONDS_FIRST
+    while (count := await _count(session, database_id)) and left > 0:
+        await session.node.transactions.pause(pause)
+        session.interrupts.check()
+        left, pause = left - pause, min(2 * pause, _PAUSE_SECONDS_MAX)
+    return count
+
+
+async def end_sessions(session: SessionContext, database_id: int) -> None:
+    """Do as pg_terminate_backend for all of them. Raises InsufficientPrivilege (42501)."""
+    manager = session.node.transactions
+    found = _here(session, database_id)
+    if manager.has_lives and has_version(session.node, TOOLS_VERSION):
+        question = SessionsIn(database_id)
+        answers = await manager.table_locks.ask_everybody(question, list[int], session.interrupts)
+        found = list(chain.from_iterable(answers))
+    notice_count = len(session.notices)
+    for process_id in found:
+        await session.services.terminate_backend(process_id, 0)
+    del session.notices[notice_count:]  # Of those that have left by themselves.
+
+
+async def _count(session: SessionContext, database_id: int) -> int:
+    manager = session.node.transactions
+    if not manager.has_lives:
+        return len(_here(session, database_id))
+    answers = await manager.table_locks.ask_everybody(
+        CountSessions(), dict[int, int], session.interrupts
+    )
+    count = sum(counts.get(database_id, 0) for counts in answers)
+    return count - (database_id == session.database_id)
+
+
+def _here(session: SessionContext, database_id: int) -> list[int]:
+    return [
+        other.process_id
+        for other in session.node.all_sessions()
+        if other.database_id == database_id and other.process_id != session.process_id
+    ]

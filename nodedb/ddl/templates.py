@@ -1,0 +1,148 @@
+"""CREATE DATABASE from a template that holds something: one transaction, of one snapshot.
+
+PostgreSQL keeps sessions out of a template while it is copied. Here one may come meanwhile:
+definitions and rows are taken in the same turn, with every table locked ACCESS SHARE, as a backup
+takes them (``nodedb.copy.backup``).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from msgspec.structs import replace
+
+from nodedb.book.message import CATALOG_COMMIT
+from nodedb.catalog.claims import Claim, object_resource
+from nodedb.catalog.database_copy import DatabaseCopy, template_contents
+from nodedb.execution import admission
+from nodedb.kv.locks import ACCESS_SHARE
+from nodedb.storage.long_values import LONG_LENGTH
+from nodedb.storage.row_codec import decode_stored, encode_stored
+from nodedb.txn.loading import put_long, put_stored
+from nodedb.txn.storage_copy import StorageCopy
+from sql.catalog.descriptor import Sequence, Table
+from sql.errors import InvalidCatalogName
+from sql.planner.tables import table_access
+from sql.types import catalog as types
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from nodedb.catalog.ddl.environment import DdlEnvironment
+    from nodedb.context.context import SessionContext
+    from nodedb.txn.store import StatementStore
+    from sql.catalog.descriptor import AnyDescriptor, Database
+
+_PAUSE_SECONDS: Final = 0.002
+_NAMING_TYPES: Final = frozenset(
+    (
+        *(types.REGCLASS, types.REGTYPE, types.REGPROC, types.REGPROCEDURE, types.REGOPER),
+        *(types.REGOPERATOR, types.REGNAMESPACE, types.REGCOLLATION, types.REGCONFIG),
+        types.REGDICTIONARY,
+    )
+)
+"""Their values are OIDs of a database's objects."""
+
+
+async def copy_database(
+    session: SessionContext,
+    env: DdlEnvironment,
+    lock: Callable[[Claim], Awaitable[None]],
+    template: Database,
+    made: Database,
+) -> None:
+    """Make a database with its template's objects, rows and values of sequences."""
+    session.node.ensure_room()
+    await lock(Claim(object_resource(template.id), ACCESS_SHARE))
+    originals, store = await _hold(session, lock, template)
+    copy = DatabaseCopy(env.overlay, template.id, made)
+    pairs = list(zip(originals, copy.put(originals), strict=True))
+    unfilled = []
+    for old, new in pairs:
+        if isinstance(old, Table) and isinstance(new, Table):
+            left = await _copy_rows(session, store, old, new, copy)
+            unfilled += [(new, index) for index in new.indexes if index.index_id in left]
+    # After the snapshot, so that none is behind a value that a row of it has.
+    states = await session.node.sequences.read_all(
+        [s for s in originals if isinstance(s, Sequence)]
+    )
+    sequences = (new for _, new in pairs if isinstance(new, Sequence))
+    for sequence, (value, is_called) in zip(sequences, states, strict=True):
+        await env.begin_sequence(sequence, value, is_called=is_called)
+    for table, index in unfilled:
+        # An index may run the programs of its database.
+        own, session.database_id = session.database_id, made.id
+        try:
+            env.overlay.put(table)  # The session's catalog is made anew with each snapshot.
+            await env.backfill_index(table, index)
+        finally:
+            session.database_id = own
+            env.overlay.put(table)
+
+
+async def _hold(
+    session: SessionContext, lock: Callable[[Claim], Awaitable[None]], template: Database
+) -> tuple[list[AnyDescriptor], StatementStore]:
+    """Return a template's definitions, and its rows as of a time at which they were these."""
+    manager, transaction = session.node.transactions, session.block.transaction
+    assert transaction is not None
+    while True:
+        snapshot = session.node.metadata.catalog
+        if snapshot.get(template.id) is None:
+            raise InvalidCatalogName(f'template database "{template.name}" does not exist')
+        originals = template_contents(snapshot, template.id)
+        for table in originals:
+            if isinstance(table, Table):
+                await lock(Claim(table.id, ACCESS_SHARE))
+        if not session.leadership.may_serve:
+            await admission.wait_until_served(session)
+        if manager.has_lives:
+            await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+            await manager.catch_up(session.interrupts)
+            manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+        while manager.change_count and not manager.has_lives:
+            await manager.pause(_PAUSE_SECONDS)
+            session.interrupts.check()
+        newest = session.node.metadata.catalog
+        if newest is snapshot or template_contents(newest, template.id) == originals:
+            return originals, manager.statement_store(transaction).newest()
+
+
+async def _copy_rows(
+    session: SessionContext, store: StatementStore, old: Table, new: Table, copy: DatabaseCopy
+) -> list[int]:
+    """Copy a table's rows; returns the ``index_id`` of the indexes that have no entries yet."""
+    transaction = session.block.transaction
+    assert transaction is not None
+    naming = {
+        column.position
+        for column in old.visible_columns
+        if (column.type.base.element or column.type).base in _NAMING_TYPES
+    }
+    if not naming:
+        return await StorageCopy(store, transaction, old, new.storage_id, session.checkpoint).run()
+    access = table_access(session.catalog(), replace(new, indexes=()))
+    scan = store.scan_stored(old)
+    while rows := await scan.next_batch():
+        for row in map(partial(_renamed, naming, copy.ids), rows):
+            if len(row) > LONG_LENGTH and session.node.transactions.may_write_chunks():
+                await put_long(store, transaction, access, row)
+            else:
+                put_stored(transaction, access, [row])
+        await session.checkpoint()
+    return [index.index_id for index in new.indexes]
+
+
+def _renamed(positions: set[int], ids: Mapping[int, int], row: bytes) -> bytes:
+    """Return a stored row whose values at some positions name the copy's objects."""
+
+    def changed(form: Any) -> Any:
+        if isinstance(form, list):  # An array: its elements, then its shape.
+            return [list(map(changed, form[0])), *form[1:]]
+        return ids.get(form, form)
+
+    values = enumerate(decode_stored(row))
+    return encode_stored(
+        tuple(changed(value) if at in positions else value for at, value in values)
+    )

@@ -1,0 +1,38 @@
+-- Template databases: who may copy one, and what a copy gets.
+select datname, datistemplate, datallowconn from pg_database where datname in ('postgres', 'template0', 'template1') order by 1;
+create role copier_210 createdb;
+create database model_210 is_template true allow_connections false connection limit 3;
+create database template_210;
+alter database model_210 set work_mem = '8MB';
+comment on database model_210 is 'not copied';
+revoke connect on database model_210 from public;
+select datname, datistemplate, datallowconn, datconnlimit from pg_database where datname like '%\_210' and datname <> current_database() order by 1;
+drop database model_210;
+drop database model_210 with (force);
+set role copier_210;
+create database copy_210 template template_210;
+create database copy_210 template model_210;
+create database copy_210 template model_210;
+alter database model_210 is_template false;
+select datistemplate, datallowconn, datconnlimit, datacl, datdba::regrole, shobj_description(oid, 'pg_database') from pg_database where datname = 'copy_210';
+select count(*) from pg_db_role_setting s join pg_database d on d.oid = setdatabase where datname = 'copy_210';
+alter database copy_210 is_template true;
+drop database copy_210;
+alter database copy_210 with is_template = false;
+drop database copy_210;
+reset role;
+-- The database of one's own session may be the template.
+create table kept (a serial primary key, b text);
+create database own_210 template corpus_210;
+create database other_210 template corpus_210 lc_collate 'C';
+create database other_210 template corpus_210 lc_ctype 'C';
+create database other_210 template corpus_210 locale_provider icu icu_locale 'de';
+drop database own_210;
+alter database model_210 rename to renamed_210;
+select datistemplate from pg_database where datname = 'renamed_210';
+alter database renamed_210 is_template maybe;
+alter database renamed_210 is_template false;
+drop database renamed_210;
+drop database template_210;
+drop database template0;
+drop role copier_210;
