@@ -26,6 +26,7 @@ from sql.catalog.descriptor import (
     View,
     ViewColumn,
 )
+from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
 from sql.catalog.routines import ProceduralLanguage, Routine
 from sql.functions.system_acl import RELATION_READERS
 
@@ -68,6 +69,8 @@ ALL_PRIVILEGES: Final = {
     "language": "U",
     "type": "U",
     "domain": "U",
+    "foreign data wrapper": "U",
+    "server": "U",
 }
 DATABASE_OWNER_ROLE: Final = 6171
 READ_ALL_DATA_ROLE: Final = 6181
@@ -93,6 +96,10 @@ def kind_of(descriptor: Descriptor) -> str:
             return "language"
         case Routine():
             return "function"
+        case ForeignDataWrapper():
+            return "foreign data wrapper"
+        case ForeignServer():
+            return "server"
         case TypeDescriptor():
             return "type"
         case _:

@@ -401,9 +401,11 @@ def permission_denied(relation: Relation) -> InsufficientPrivilege:
 
 
 def relation_kind(relation: Relation) -> str:
-    """Return table, view, materialized view or sequence."""
+    """Return table, foreign table, view, materialized view or sequence."""
     match relation:
         case Table():
+            if relation.foreign is not None:
+                return "foreign table"
             return "table" if relation.stored_query is None else "materialized view"
         case View():
             return "view"

@@ -15,6 +15,8 @@ from sql.ast.query import Expression, QualifiedName, Query, TypeName  # noqa: TC
 from sql.ast.sequences import SequenceOptions  # noqa: TC001 (decoded)
 from sql.ast.table_settings import (
     AlterColumnOptions,
+    ChangeForeignOptions,
+    OptionChange,
     ReplicaIdentity,
     SetColumnStatistics,
     SetParent,
@@ -135,6 +137,7 @@ class ColumnDefinition(Node, frozen=True):
     span: Span = NO_SPAN
     collation_span: Span = NO_SPAN
     compression: str = ""
+    foreign_options: tuple[OptionChange, ...] = ()
 
 
 class LikeClause(Node, frozen=True):
@@ -345,6 +348,7 @@ AlterTableAction = Union[
     SetParent,
     TableSetting,
     RowSecurity,
+    ChangeForeignOptions,
 ]
 
 
@@ -363,7 +367,7 @@ class AlterTable(Node, frozen=True):
     actions: tuple[AlterTableAction, ...]
     if_exists: bool = False
     only: bool = False
-    relation_kind: Literal["table", "index", "view", "materialized view", "sequence"] = "table"
+    relation_kind: ObjectKind = "table"
     span: Span = NO_SPAN
 
 

@@ -42,6 +42,10 @@ ObjectKind = Literal[
     "text search parser",
     "text search template",
     "trigger",
+    "foreign data wrapper",
+    "foreign table",
+    "server",
+    "user mapping",
 ]
 TEXT_SEARCH_KINDS: Final[dict[str, ObjectKind]] = {
     "configuration": "text search configuration",
@@ -52,13 +56,9 @@ TEXT_SEARCH_KINDS: Final[dict[str, ObjectKind]] = {
 ForeignKind = Literal[
     "access method",
     "conversion",
-    "foreign data wrapper",
-    "foreign table",
     "operator family",
-    "server",
     "subscription",
     "transform",
-    "user mapping",
 ]
 """Nothing of these kinds exists but what PostgreSQL brings along."""
 
@@ -78,7 +78,7 @@ class DropDetail(Node, frozen=True):
 
     ``arguments`` of a function (None: not given), an operator (None in it: NONE) or a cast;
     ``relation`` of a trigger, rule or policy; ``method``: the access method of an operator class,
-    the language of a transform, the server of a user mapping.
+    the language of a transform.
     """
 
     arguments: tuple[WrittenType | None, ...] | None = None

@@ -32,6 +32,21 @@ class AlterColumnOptions(Node, frozen=True):
     options: tuple[StorageOption, ...] = ()
 
 
+class OptionChange(Node, frozen=True):
+    """``[ADD | SET] name 'value'`` or ``DROP name`` in the OPTIONS of foreign data."""
+
+    verb: str
+    name: str
+    value: str = ""
+
+
+class ChangeForeignOptions(Node, frozen=True):
+    """``[ALTER COLUMN c] OPTIONS (change, ...)``."""
+
+    changes: tuple[OptionChange, ...]
+    column: str = ""
+
+
 class ReplicaIdentity(Node, frozen=True):
     """``REPLICA IDENTITY DEFAULT | FULL | NOTHING | USING INDEX index``."""
 

@@ -31,6 +31,11 @@ class ForeignDataWrapper(DatabaseObject, frozen=True, kw_only=True):
     validator_id: int = 0
     options: Options = ()
 
+    @property
+    def noun(self) -> str:
+        """What messages about privileges call it."""
+        return self.NAMES
+
     def needs(self) -> list[Need]:
         """Return its functions."""
         return [Need(self.handler_id), Need(self.validator_id)]
@@ -46,13 +51,18 @@ class ForeignServer(DatabaseObject, frozen=True, kw_only=True):
     server_version: str | None = None
     options: Options = ()
 
+    @property
+    def noun(self) -> str:
+        """What messages about privileges call it."""
+        return "foreign server"
+
     def needs(self) -> list[Need]:
         """Return its wrapper."""
         return [Need(self.wrapper_id)]
 
 
 class UserMapping(DatabaseObject, frozen=True, kw_only=True):
-    """Who a role is at a server; ``role_id`` 0 is PUBLIC. Its name is "", and nobody owns it."""
+    """Who a role is at a server; ``role_id`` 0 is PUBLIC. Its name is "", and that role owns it."""
 
     NAMES: ClassVar[str] = "user mapping"
 

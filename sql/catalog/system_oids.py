@@ -6,6 +6,7 @@ Source: PostgreSQL docs, "System Catalogs".
 from typing import Final
 
 from sql.catalog.descriptor import Descriptor
+from sql.catalog.foreign import SERVER_CATALOG_OID, USER_MAPPING_CATALOG_OID, WRAPPER_CATALOG_OID
 from sql.catalog.routines import PYTHON_LANGUAGE
 
 PG_DEFAULT_ACL: Final = 826
@@ -46,6 +47,7 @@ _CATALOGS: Final = {
     "database": PG_DATABASE,
     "event trigger": PG_EVENT_TRIGGER,
     "extension": PG_EXTENSION,
+    "foreign-data wrapper": WRAPPER_CATALOG_OID,
     "function": PG_PROC,
     "operator": PG_OPERATOR,
     "operator class": PG_OPCLASS,
@@ -55,11 +57,13 @@ _CATALOGS: Final = {
     "relation": PG_CLASS,
     "role": PG_AUTHID,
     "schema": PG_NAMESPACE,
+    "server": SERVER_CATALOG_OID,
     "text search configuration": PG_TS_CONFIG,
     "text search dictionary": PG_TS_DICT,
     "text search parser": PG_TS_PARSER,
     "text search template": PG_TS_TEMPLATE,
     "type": PG_TYPE,
+    "user mapping": USER_MAPPING_CATALOG_OID,
 }
 
 LANGUAGE_OIDS: Final = {

@@ -14,6 +14,12 @@ from sql.catalog.access_methods import METHOD_OIDS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.collation_names import collation_by_id, shown_collation
 from sql.catalog.descriptor import Sequence, Table, View, is_materialized
+from sql.catalog.foreign import (
+    SERVER_CATALOG_OID,
+    USER_MAPPING_CATALOG_OID,
+    WRAPPER_CATALOG_OID,
+    UserMapping,
+)
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.key_triggers import find_trigger
 from sql.catalog.listed_parts import listed_parts
@@ -80,6 +86,8 @@ def _relation_kind(relation: object) -> str:
     match relation:
         case View() | VirtualTable(is_view=True):
             return "view"
+        case Table() if relation.foreign is not None:
+            return "foreign table"
         case Table() | VirtualTable():
             return "materialized view" if is_materialized(relation) else "table"
         case Sequence():
@@ -235,6 +243,17 @@ def _part(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
     return found if kind != "constraint" else found._replace(type="table constraint", schema=schema)
 
 
+def _user_mapping(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    found = catalog.snapshot.get(oid)
+    server = catalog.snapshot.get(found.server_id) if isinstance(found, UserMapping) else None
+    if not isinstance(found, UserMapping) or server is None:
+        return None
+    role = catalog.snapshot.role_by_id(found.role_id)
+    name, place = "public" if role is None else role.name, f"on server {server.name}"
+    texts = f"{quote_identifier(name)} {place}", f"user mapping for {name} {place}"
+    return ObjectIdentity(found.NAMES, None, None, *texts, (name,), (server.name,))
+
+
 def _unqualified(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
     found = catalog.snapshot.get(oid)
     name = _BUILT_IN_NAMES.get(class_id, {}).get(oid)
@@ -274,6 +293,7 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
         "publication namespace",
         partial(_published, oids.PG_NAMESPACE),
     ),
+    USER_MAPPING_CATALOG_OID: ("user mapping", _user_mapping),
     oids.PG_TRIGGER: ("trigger", _trigger),
     oids.PG_REWRITE: ("rule", _rule),
     oids.PG_POLICY: ("policy", partial(_part, oids.PG_POLICY)),
@@ -288,6 +308,8 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
             (oids.PG_LANGUAGE, "language"),
             (oids.PG_EXTENSION, "extension"),
             (oids.PG_EVENT_TRIGGER, "event trigger"),
+            (WRAPPER_CATALOG_OID, "foreign-data wrapper"),
+            (SERVER_CATALOG_OID, "server"),
             (oids.PG_PUBLICATION, "publication"),
             (oids.PG_AM, "access method"),
         )

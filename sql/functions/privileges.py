@@ -17,6 +17,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
 from sql.catalog.routines import ProceduralLanguage
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.catalog.system_oids import LANGUAGE_NAMES, LANGUAGE_OIDS
@@ -51,7 +52,6 @@ _LETTERS: Final[dict[str, dict[str, str]]] = {
     "language": {"usage": "U"},
     "type": {"usage": "U"},
     "tablespace": {"create": "C"},
-    "foreign_data_wrapper": {"usage": "U"},
     "server": {"usage": "U"},
     "parameter": {"set": "s", "alter system": "A"},
 }
@@ -292,6 +292,25 @@ def _on_named(kind: str, shown: str, names: tuple[str, ...]) -> Callable[..., bo
     return check
 
 
+def _on_foreign(kind: type[Descriptor]) -> Callable[..., bool | None]:
+    """Check privileges on a wrapper or server."""
+
+    def check(context: ExecutionContext, role_id: int, target: Any, privilege: str) -> bool | None:
+        snapshot = context.catalog.snapshot
+        is_name = isinstance(target, str)
+        found = (
+            snapshot.find(kind, context.catalog.database_id, target)
+            if is_name
+            else snapshot.get(target)
+        )
+        if found is None and is_name:
+            raise UndefinedObject(f'{kind.NAMES} "{target}" does not exist')
+        wanted = _parse_privileges(privilege, "server")
+        return _holds_any(context, role_id, found, wanted) if isinstance(found, kind) else None
+
+    return check
+
+
 _CHECKS: Final[dict[str, Callable[..., bool | None]]] = {
     "has_table_privilege": _on("table"),
     "has_sequence_privilege": _sequence_privilege,
@@ -304,10 +323,8 @@ _CHECKS: Final[dict[str, Callable[..., bool | None]]] = {
     "has_parameter_privilege": _parameter_privilege,
     "has_language_privilege": _language_privilege,
     "has_tablespace_privilege": _on_named("tablespace", "tablespace", ("pg_default", "pg_global")),
-    "has_server_privilege": _on_named("server", "server", ()),
-    "has_foreign_data_wrapper_privilege": _on_named(
-        "foreign_data_wrapper", "foreign-data wrapper", ()
-    ),
+    "has_server_privilege": _on_foreign(ForeignServer),
+    "has_foreign_data_wrapper_privilege": _on_foreign(ForeignDataWrapper),
 }
 
 

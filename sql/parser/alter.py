@@ -38,6 +38,7 @@ from sql.ast.query import QualifiedName
 from sql.ast.sequences import SequenceOptions
 from sql.ast.table_settings import (
     AlterColumnOptions,
+    ChangeForeignOptions,
     ReplicaIdentity,
     SetColumnStatistics,
     SetParent,
@@ -52,7 +53,7 @@ from sql.parser.tables import TableParser
 if TYPE_CHECKING:
     from sql.ast.drops import ObjectKind
 
-RelationKind = Literal["table", "index", "view", "materialized view", "sequence"]
+RelationKind = Literal["table", "index", "view", "materialized view", "sequence", "foreign table"]
 _ROLE_WORDS: Final = frozenset(("current_user", "session_user", "current_role"))
 
 
@@ -140,7 +141,7 @@ class AlterParser(TableParser):
         sub_kind: ObjectKind = "column"
         if kind == "table" and self.accept("constraint"):
             sub_kind = "constraint"
-        elif kind in ("table", "view", "materialized view"):
+        elif kind in ("table", "view", "materialized view", "foreign table"):
             self.accept("column")
         else:
             raise self.unexpected()
@@ -152,6 +153,8 @@ class AlterParser(TableParser):
         )
 
     def _action(self) -> AlterTableAction:
+        if changes := self.parse_foreign_options(with_verbs=True):
+            return ChangeForeignOptions(changes)
         method = _ACTIONS.get(self.kinds[self.pos])
         if method is None:
             raise self.unexpected()
@@ -180,6 +183,8 @@ class AlterParser(TableParser):
         if self.kinds[self.pos] == "ICONST":
             return self._numbered_column()
         name = self.parse_name()
+        if changes := self.parse_foreign_options(with_verbs=True):
+            return ChangeForeignOptions(changes, name)
         word = self.expect_any(("set", "drop", "type", "add", "reset", "restart"))
         if word == "set":
             return self._alter_column_set(name)

@@ -50,7 +50,6 @@ _KINDS: Final[tuple[tuple[str, ObjectKind | ForeignKind, str], ...]] = (
     ("operator", "operator", "operators"),
     ("cast", "cast", "cast"),
     ("transform", "transform", "transform"),
-    ("user mapping", "user mapping", "user mapping"),
 )
 """(words, kind, what follows)."""
 _LISTED: Final = frozenset(("types", "routines", "aggregates", "operators"))
@@ -67,7 +66,7 @@ class DropParser(EnumParser):
         self.pos += 1
         word = self.kinds[self.pos]
         following = self.kinds[self.pos + 1]
-        if word in ("role", "group") or (word == "user" and following != "mapping"):
+        if word in ("role", "group", "user"):
             self.pos += 1
             return self.parse_drop_role(start)
         if word == "owned":
@@ -139,10 +138,8 @@ class DropParser(EnumParser):
                 return self._using_method()
             case "cast":
                 return (QualifiedName("cast"), DropDetail(self.parse_cast_types()))
-            case "transform":
-                return self._transform()
             case _:
-                return self._user_mapping()
+                return self._transform()
 
     def _drop_database(self, start: int) -> Drop:
         self.pos += 1
@@ -181,15 +178,3 @@ class DropParser(EnumParser):
         node = self.parse_shown_type()
         self.expect("language")
         return QualifiedName("transform"), DropDetail((node,), method=self.parse_name())
-
-    def _user_mapping(self) -> tuple[QualifiedName, DropDetail]:
-        self.expect("for")
-        at = self.pos
-        if self.accept("user"):
-            role = ""
-        else:
-            spec = self.parse_role_spec()
-            role = spec.name if spec.kind == "name" else ""
-        name = QualifiedName(role, span=self.token_span(at))
-        self.expect("server")
-        return name, DropDetail(method=self.parse_name())

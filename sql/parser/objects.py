@@ -37,13 +37,10 @@ from sql.parser.drops import DropParser
 _UNSUPPORTED_OBJECTS: Final = (
     ("conversion",),
     ("default", "conversion"),
-    ("foreign", "data", "wrapper"),
-    ("foreign", "table"),
     ("group",),
     ("large", "object"),
     ("operator", "class"),
     ("operator", "family"),
-    ("server",),
     ("subscription",),
     ("tablespace",),
     ("text", "search", "configuration"),
@@ -153,9 +150,6 @@ class ObjectParser(DropParser):
         start = self.pos
         word = self.kinds[start]
         self.pos += 1
-        if word == "import":
-            self.expect_all("foreign", "schema")
-            return self.skip_statement("IMPORT FOREIGN SCHEMA", start)
         if word == "security":
             self.expect("label")
             return self.skip_statement("SECURITY LABEL", start)
@@ -440,6 +434,10 @@ class ObjectParser(DropParser):
             name = self.parse_dotted_name()
         elif self.accept_words("access", "method"):
             kind, name = "access method", self.parse_single_name()
+        elif self.accept_all("foreign", "table"):
+            kind, name = "foreign table", self.parse_dotted_name()
+        elif self.accept_words("foreign", "data", "wrapper"):
+            kind, name = "foreign data wrapper", self.parse_single_name()
         elif self.accept_words("event", "trigger"):
             kind, name = "event trigger", self.parse_single_name()
         elif self.accept_words("text", "search"):

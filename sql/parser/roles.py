@@ -64,7 +64,7 @@ _SINGULAR_KINDS: Final[dict[str, ObjectKind]] = {
     "procedure": "procedure",
     "routine": "routine",
 }
-_UNSUPPORTED_GRANTS: Final = frozenset(("foreign", "large", "parameter", "tablespace"))
+_UNSUPPORTED_GRANTS: Final = frozenset(("large", "parameter", "tablespace"))
 
 
 class RoleParser(SignatureParser):
@@ -95,8 +95,6 @@ class RoleParser(SignatureParser):
 
     def parse_create_role(self, start: int, kind: Literal["role", "user", "group"]) -> DdlStatement:
         """CREATE ROLE, USER and GROUP."""
-        if kind == "user" and self.kinds[self.pos] == "mapping":
-            return self.skip_statement("CREATE USER MAPPING", start)
         name = self.parse_role_id()
         self.accept("with")
         options = self._role_options(create=True)
@@ -149,8 +147,6 @@ class RoleParser(SignatureParser):
 
     def parse_alter_role(self, start: int, kind: Literal["role", "user", "group"]) -> DdlStatement:
         """ALTER ROLE and USER: options, settings, rename; ALTER GROUP: members and rename."""
-        if kind == "user" and self.kinds[self.pos] == "mapping":
-            return self.skip_statement("ALTER USER MAPPING", start)
         if kind != "group" and self.accept("all"):
             return self._role_settings(None, start)
         role = self.parse_role_spec()
@@ -187,8 +183,6 @@ class RoleParser(SignatureParser):
 
     def parse_drop_role(self, start: int) -> DdlStatement:
         """DROP ROLE, USER and GROUP."""
-        if self.kinds[self.pos - 1] == "user" and self.kinds[self.pos] == "mapping":
-            return self.skip_statement("DROP USER MAPPING", start)
         if_exists = self.accept_if_exists()
         return DropRole(self.parse_roles(), if_exists, self.span(start))
 
@@ -312,6 +306,11 @@ class RoleParser(SignatureParser):
             self.pos += 1
             kind = _PLURAL_KINDS[self.expect_any(_PLURAL_KINDS)]
             self.expect_all("in", "schema")
+            return kind, self.parse_list(self.parse_single_name), ()
+        if self.accept("foreign"):
+            kind = "server" if self.accept("server") else "foreign data wrapper"
+            if kind != "server":
+                self.expect_all("data", "wrapper")
             return kind, self.parse_list(self.parse_single_name), ()
         is_kind = word in _SINGULAR_KINDS and self.kinds[self.pos + 1] not in (
             ",",

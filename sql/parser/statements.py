@@ -17,6 +17,7 @@ from sql.parser import (
     definitions,
     enums,
     extensions,
+    foreign,
     policies,
     publications,
     routines,
@@ -51,6 +52,7 @@ class Parser(
     text_search.TextSearchDdlParser,
     triggers.TriggerParser,
     policies.PolicyParser,
+    foreign.ForeignDataParser,
     publications.PublicationParser,
 ):
     """Every statement."""
@@ -209,6 +211,7 @@ _PRODUCTIONS: Final[Productions] = {
     **publications.PRODUCTIONS,
     **text_search.PRODUCTIONS,
     **collations.PRODUCTIONS,
+    **foreign.PRODUCTIONS,
 }
 _BEGINNINGS: Final = frozenset(
     words.rsplit(" ", cut)[0] for words in _PRODUCTIONS for cut in range(words.count(" ") + 1)
@@ -253,7 +256,6 @@ _STATEMENTS: Final = {
     "revoke": Parser.parse_revoke,
     "reassign": Parser.parse_reassign,
     "cluster": Parser.parse_unsupported,
-    "import": Parser.parse_unsupported,
     "load": Parser.parse_load,
     "refresh": Parser.parse_refresh,
     "security": Parser.parse_unsupported,

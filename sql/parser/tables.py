@@ -32,6 +32,7 @@ from sql.ast.indexes import ExclusionConstraint, IndexElement, OptionValue, Stor
 from sql.ast.partitions import PartitionOf
 from sql.ast.query import OperatorName, QualifiedName, Select, TypeName
 from sql.ast.sequences import SequenceOptions
+from sql.ast.table_settings import OptionChange
 from sql.ast.utility import CreateFromPrepared
 from sql.errors import FeatureNotSupported
 from sql.parser.cursor import COL_ID
@@ -97,19 +98,7 @@ class TableParser(SessionParser):
                 temporary=temporary,
                 unlogged=unlogged,
             )
-        elements: tuple[TableElement, ...] = ()
-        if self.accept("("):
-            if named or parent:
-                elements = self.parse_list(self._typed_table_element)
-            elif self.kinds[self.pos] != ")":
-                elements = self.parse_list(self._table_element)
-            self.expect(")")
-        inherits: tuple[QualifiedName, ...] = ()
-        partition_of = None if parent is None else PartitionOf(parent, parse_bound(self))
-        if not (named or parent) and self.accept("inherits"):
-            self.expect("(")
-            inherits = self.parse_list(self.parse_qualified_name)
-            self.expect(")")
+        elements, partition_of, inherits = self.parse_table_body(parent, is_typed=bool(named))
         partition_by = parse_partition_by(self, self.parse_index_expression)
         method = self.parse_name() if self.accept("using") else ""
         options, on_commit, tablespace = self._table_suffixes()
@@ -129,6 +118,40 @@ class TableParser(SessionParser):
             partition_of,
             method,
         )
+
+    def parse_table_body(
+        self, parent: QualifiedName | None, *, is_typed: bool
+    ) -> tuple[tuple[TableElement, ...], PartitionOf | None, tuple[QualifiedName, ...]]:
+        """Parse a table's elements, and its bound as a partition or the tables it inherits from."""
+        elements: tuple[TableElement, ...] = ()
+        if self.accept("("):
+            if is_typed or parent:
+                elements = self.parse_list(self._typed_table_element)
+            elif self.kinds[self.pos] != ")":
+                elements = self.parse_list(self._table_element)
+            self.expect(")")
+        inherits: tuple[QualifiedName, ...] = ()
+        partition_of = None if parent is None else PartitionOf(parent, parse_bound(self))
+        if not (is_typed or parent) and self.accept("inherits"):
+            self.expect("(")
+            inherits = self.parse_list(self.parse_qualified_name)
+            self.expect(")")
+        return elements, partition_of, inherits
+
+    def parse_foreign_options(self, *, with_verbs: bool = False) -> tuple[OptionChange, ...]:
+        """``[OPTIONS (name 'value', ...)]``; ``with_verbs``: ADD, SET or DROP may come first."""
+        if not self.accept("options"):
+            return ()
+        self.expect("(")
+        changes = self.parse_list(lambda: self._option_change(with_verbs=with_verbs))
+        self.expect(")")
+        return changes
+
+    def _option_change(self, *, with_verbs: bool) -> OptionChange:
+        verb = "add"
+        if with_verbs and self.kinds[self.pos] != "EOF" and self.kinds[self.pos + 1] != "SCONST":
+            verb = self.accept_any(("add", "set", "drop")) or verb
+        return OptionChange(verb, self.parse_label(), "" if verb == "drop" else self.parse_string())
 
     def _table_suffixes(
         self,
@@ -275,10 +298,10 @@ class TableParser(SessionParser):
         start = self.pos
         name = self.parse_name()
         type_name = self.parse_type_name()
-        if not self.accept("compression"):
-            return self.parse_column_qualifiers(start, name, type_name)
-        method = self.parse_label()
-        return replace(self.parse_column_qualifiers(start, name, type_name), compression=method)
+        method = self.parse_label() if self.accept("compression") else ""
+        options = self.parse_foreign_options()
+        column = self.parse_column_qualifiers(start, name, type_name)
+        return replace(column, compression=method, foreign_options=options)
 
     def parse_column_qualifiers(
         self, start: int, name: str, type_name: TypeName

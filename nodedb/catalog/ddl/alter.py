@@ -22,6 +22,8 @@ from nodedb.catalog.ddl.constraints import (
 )
 from nodedb.catalog.ddl.exclusion import add_exclusion
 from nodedb.catalog.ddl.family import Family
+from nodedb.catalog.ddl.foreign_options import alter_foreign_options
+from nodedb.catalog.ddl.foreign_tables import require_possible, suits_table, unsuitable
 from nodedb.catalog.ddl.index_classes import index_options
 from nodedb.catalog.ddl.inheritance import inherited_check, whole_row_error
 from nodedb.catalog.ddl.objects import find_any, kind_of, require_owner, require_table
@@ -60,6 +62,7 @@ from sql.ast.ddl import (
 from sql.ast.indexes import ExclusionConstraint
 from sql.ast.table_settings import (
     AlterColumnOptions,
+    ChangeForeignOptions,
     ReplicaIdentity,
     SetColumnStatistics,
     SetParent,
@@ -113,6 +116,8 @@ def _action_name(action: AlterTableAction) -> str:
         return f"ALTER COLUMN ... {'SET' if action.not_null else 'DROP'} NOT NULL"
     if isinstance(action, SetFiring | TableSetting):
         return action.words
+    if isinstance(action, ChangeForeignOptions):
+        return "ALTER COLUMN ... OPTIONS" if action.column else "OPTIONS"
     if isinstance(action, RowSecurity):
         return f"{action.kind.upper()} ROW SECURITY"
     if isinstance(action, SetParent):
@@ -191,6 +196,9 @@ async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
             return tag
         table = allowed
     _require_kind(statement, table)
+    for action in statement.actions:
+        if not suits_table(table, action):
+            raise unsuitable(table, _action_name(action))
     mode = max(map(_lock_mode, statement.actions), key=_LOCK_MODES.index)
     await env.lock_table(table.id, mode)
     env.require_unused(table, "ALTER TABLE")
@@ -331,6 +339,8 @@ class _Alteration:
                 await table_settings.apply_setting(editor, action)
             case SetParent():
                 await set_parent(editor, action)
+            case ChangeForeignOptions():
+                await alter_foreign_options(editor, action)
             case RowSecurity():
                 self.editor.table = with_row_security(self.editor.table, action)
             case _:
@@ -338,6 +348,7 @@ class _Alteration:
 
     async def _add_constraint(self, action: AddConstraint) -> None:
         constraint = action.constraint
+        require_possible(self.editor.table, constraint)
         if (
             isinstance(constraint, UniqueConstraint)
             and constraint.primary

@@ -22,6 +22,7 @@ from nodedb.catalog.ddl.columns import (
 )
 from nodedb.catalog.ddl.constraints import primary_positions
 from nodedb.catalog.ddl.family import NOT_ONLY
+from nodedb.catalog.ddl.foreign_options import set_column_options
 from nodedb.catalog.ddl.inheritance import inherited_column, require_same_type, whole_row_error
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row
@@ -76,6 +77,7 @@ async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
         )
     with without_position():
         column = await add_column(editor, definition)
+        await set_column_options(editor, column.name, definition.source.foreign_options)
         if definition.generated is not None:
             set_generated(editor, column.position, definition.generated)
         column = editor.table.columns[column.position]
@@ -160,6 +162,8 @@ async def set_type(family: Family, action: AlterColumnType) -> None:
     if (column.type_oid, column.typmod) != (old.type_oid, old.typmod):
         raise FeatureNotSupported(f'cannot alter type of column "{name}" twice')
     require_outside_key(root.table, column, "alter")
+    if root.table.foreign is not None and action.using is not None:
+        raise WrongObjectType(f'"{root.table.name}" is not a table')
     await alter_type(root, action)
     family.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
     for child, parent_count in (await family.descendants()).items():

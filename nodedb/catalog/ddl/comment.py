@@ -68,7 +68,7 @@ async def comment(env: DdlEnvironment, statement: Comment) -> str:
             env.overlay.put(msgspec.structs.replace(role, comment=text))
         case "column" | "constraint":
             await _comment_part(env, statement, text)
-        case "table" | "view" | "sequence" | "index" | "materialized view":
+        case "table" | "view" | "sequence" | "index" | "materialized view" | "foreign table":
             await _comment_relation(env, statement, text)
         case "statistics":
             await comment_statistics(env, name, text)

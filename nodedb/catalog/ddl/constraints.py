@@ -358,7 +358,7 @@ def _referenced_table(editor: TableEditor, constraint: ForeignKeyConstraint) -> 
         raise WrongObjectType(f'"{name.name}" is an index')
     if isinstance(found, VirtualTable):
         raise system_catalog(found)
-    if not is_plain_table(found):
+    if not is_plain_table(found) or found.foreign is not None:
         raise WrongObjectType(f'referenced relation "{name.name}" is not a table')
     if found.id == own.id:
         return own

@@ -56,6 +56,7 @@ _MISSING: Final = {
     "materialized view": UndefinedTable,
     "sequence": UndefinedTable,
     "index": UndefinedObject,
+    "foreign table": UndefinedObject,
 }
 
 

@@ -1,4 +1,4 @@
-"""DROP of what nodedb never has: conversions, servers, operator families....
+"""DROP of what nodedb never has: conversions, operator families....
 
 All that exists of these kinds is built in, and stays. The rest is missing, which IF EXISTS turns
 into a notice: migrations and dumps begin with such statements.
@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.catalog.ddl.objects import (
     find_any,
-    not_a,
     required_by,
     undefined,
 )
@@ -38,11 +37,10 @@ _BUILT_IN: Final[dict[str, frozenset[str]]] = {
     "language": frozenset(("internal", "c", "sql")),
 }
 _TABLESPACES: Final = frozenset(("pg_default", "pg_global"))
-_NOUNS: Final = {"foreign data wrapper": "foreign-data wrapper", "statistics": "statistics object"}
+_NOUNS: Final = {"statistics": "statistics object"}
 _IN_SCHEMAS: Final = frozenset(
     (
         "conversion",
-        "foreign table",
         "operator family",
         "statistics",
     )
@@ -74,16 +72,10 @@ def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDe
         return _missing_transform(env, detail)
     if kind == "language" and name.name in ("plpgsql", PYTHON_LANGUAGE):
         raise required_by(f"language {name.name}", f"extension {name.name}")
-    if kind == "user mapping":
-        if name.name and env.overlay.snapshot.role(name.name) is None:
-            return _object(f'role "{name.name}"')
-        return _object(f'server "{detail.method}"')
     if kind == "tablespace" and name.name in _TABLESPACES:
         raise InsufficientPrivilege(f"permission denied for tablespace {name.name}")
     if name.name in _BUILT_IN.get(kind, ()) and name.schema in ("", "pg_catalog"):
         raise required_by(f"{kind} {quote_identifier(name.name)}")
-    if kind == "foreign table" and (found := find_any(env, name)) is not None:
-        raise not_a(kind, found, name.name, to_drop=True)
     shown = f'{_NOUNS.get(kind, kind)} "{name.name}"'
     if kind == "operator family":
         if detail.method not in METHOD_OIDS:

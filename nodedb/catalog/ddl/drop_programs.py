@@ -125,4 +125,4 @@ def _absence(kind: str, name: QualifiedName, detail: DropDetail) -> str:
         shown = f"from type {' to type '.join(types)}"
     else:
         shown = written_name(name) if kind == "operator" else f'"{written_name(name)}"'
-    return f"{kind} {shown} does not exist"
+    return f"{kind.replace('foreign data', 'foreign-data')} {shown} does not exist"

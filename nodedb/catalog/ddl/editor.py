@@ -190,7 +190,7 @@ class TableEditor:
         if self.table != old:
             self.env.overlay.put(self.table)
         self._link_referenced()
-        if old is None:
+        if old is None or old.foreign is not None:
             return
         table = self.table
         # Tools that review migrations learn from these messages what a statement costs.

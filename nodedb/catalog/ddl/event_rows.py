@@ -15,6 +15,7 @@ from nodedb.catalog.acl import columns_of
 from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.objects import find_any, kind_of, programs_of
 from sql.ast import ddl
+from sql.ast.foreign import CreateForeignTable
 from sql.ast.query import QualifiedName
 from sql.catalog import system_oids as oids
 from sql.catalog.base import Descriptor, TypeDescriptor
@@ -110,7 +111,7 @@ def _commands(
             if not (isinstance(each, Sequence) and each.owned_by):
                 yield from _with_implied(f"CREATE {kind_of(each).upper()}", each, made)
     elif (
-        isinstance(statement, ddl.CreateTable | ddl.AlterTable)
+        isinstance(statement, ddl.CreateTable | ddl.AlterTable | CreateForeignTable)
         and entry is not None
         and (table := env.overlay.snapshot.table(entry.oid))
     ):
@@ -163,6 +164,8 @@ def _subject(
     if isinstance(statement, ddl.AlterTable | ddl.RefreshView):
         found = find_any(env, statement.name)
         return _entry_of(found) if isinstance(found, Descriptor) else None
+    if isinstance(statement, CreateForeignTable):
+        return _subject(env, statement.table, before, changed)
     written = (
         statement.new_name if isinstance(statement, ddl.Rename) else getattr(statement, "name", "")
     )

@@ -18,6 +18,7 @@ from nodedb.catalog.ddl import (
     domains,
     event_triggers,
     extensions,
+    foreign_data,
     hash_classes,
     operators,
     partition_indexes,
@@ -122,6 +123,7 @@ _HANDLERS: Final[Handlers] = {
     **partition_indexes.HANDLERS,
     **text_search.HANDLERS,
     **collations.HANDLERS,
+    **foreign_data.HANDLERS,
 }
 
 

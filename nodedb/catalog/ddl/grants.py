@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     from sql.ast.ddl import AlterDefaultPrivileges, Grant, Privilege, RoleSpec
 
 _DEFAULT_KINDS: Final = {"table": "r", "sequence": "S", "function": "f", "type": "T", "schema": "n"}
+_NOUNS: Final = {"foreign data wrapper": "foreign-data wrapper", "server": "foreign server"}
 Items = tuple[AclItem, ...]
 
 
@@ -176,7 +177,7 @@ def _letters(privileges: tuple[Privilege, ...], kind: str, *, columns: bool) -> 
             raise SqlSyntaxError(f'unrecognized privilege type "{privilege.name}"')
         if letter not in allowed:
             raise InvalidGrantOperation(
-                f"invalid privilege type {privilege.name.upper()} for {what}"
+                f"invalid privilege type {privilege.name.upper()} for {_NOUNS.get(what, what)}"
             )
         result += letter
     return acl.ordered(result)

@@ -132,7 +132,7 @@ def _table_to_index(env: DdlEnvironment, statement: CreateIndex) -> Table:
     if found is None:
         raise undefined(env, statement.table)
     refuse_system(env, found)
-    if not isinstance(found, Table):
+    if not isinstance(found, Table) or found.foreign is not None:
         raise WrongObjectType(
             f'cannot create index on relation "{statement.table.name}"',
             detail=f"This operation is not supported for {kinds_of(found)}.",

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, TypeGuard
 
 from msgspec.structs import replace
 
+from nodedb.catalog.ddl.foreign_options import find_server, find_wrapper
 from nodedb.catalog.ddl.hash_classes import find_hash_class
 from nodedb.catalog.ddl.languages import find_language
 from nodedb.catalog.ddl.objects import find_any, programs_of, require_owner, undefined
@@ -52,6 +53,7 @@ OBJECT_KINDS: Final = (
     | {"publication"}
     | {"access method"}
     | {"operator", "operator class", "cast", "collation", "event trigger", "language", *KINDS}
+    | {"foreign data wrapper", "server"}
 )
 """What ``find_object`` finds."""
 
@@ -79,6 +81,8 @@ def find_object(
         return replace(language, id=language.id or env.overlay.allocate_id())
     if kind == "publication":
         return publication_named(env.overlay.snapshot, env.catalog.database_id, name.name)
+    if kind in ("foreign data wrapper", "server"):
+        return (find_server if kind == "server" else find_wrapper)(env, name.name)
     if kind == "event trigger":
         return find_event_trigger(env, name.name)
     source, target = operand_oids(env, detail)
@@ -128,6 +132,8 @@ def require_object_owner(
     """Raise 42501 unless the role owns an object, in the words of DROP and COMMENT."""
     if isinstance(found, UserCast):
         require_either_type(env, found.signature)
+    elif kind in ("foreign data wrapper", "server"):
+        require_owner(env, found)
     else:
         require_owner(env, found, "type" if kind in TYPE_KINDS else kind, written_name(name))
 

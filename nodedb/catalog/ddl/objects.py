@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from nodedb.catalog.ddl.routine_names import shown_types
-from nodedb.catalog.session_catalog import undefined_relation
+from nodedb.catalog.session_catalog import relation_kind, undefined_relation
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
 from sql.catalog import text_search_names
@@ -32,10 +32,12 @@ from sql.catalog.descriptor import (
     is_plain_table,
 )
 from sql.catalog.extensions import Extension
+from sql.catalog.foreign import ForeignServer, UserMapping
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.publications import PublicationMember
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import IndexPlace
+from sql.catalog.system_oids import catalog_of
 from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import Composite
 from sql.errors import (
@@ -50,6 +52,7 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.hash_classes import class_name
+from sql.functions.object_identity import identify
 from sql.functions.object_names import signature_text
 from sql.functions.reg import RegResolver
 
@@ -96,7 +99,9 @@ def kind_of(found: AnyRelation | Descriptor) -> str:
     """Return what a message calls an object."""
     match found:
         case Table():
-            return "table" if found.stored_query is None else "materialized view"
+            return relation_kind(found)
+        case ForeignServer():
+            return found.noun
         case View():
             return "view"
         case Sequence():
@@ -177,6 +182,10 @@ def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
     if isinstance(descriptor, PublicationMember):
         whole, member = filter(None, map(env.overlay.snapshot.get, descriptor.signature))
         return f"publication of {describe(env, member)} in publication {whole.name}"
+    if isinstance(descriptor, ForeignServer | UserMapping):
+        found = identify(env.catalog, catalog_of(descriptor), descriptor.id)
+        assert found is not None, descriptor.id
+        return found.description
     if isinstance(descriptor, UserCast):
         return f"cast from {shown_types(env, *descriptor.signature, separator=' to ')}"
     return f"{kind_of(descriptor)} {quote_identifier(descriptor.name)}"

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from nodedb.catalog import acl
+from nodedb.catalog.ddl.foreign_options import require_usage, wrapper_of
 from nodedb.catalog.ddl.objects import (
     find_any,
     kind_of,
@@ -23,6 +24,7 @@ from nodedb.catalog.ddl.objects import (
 from sql.catalog.base import SchemaObject
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import AclItem, AnyDescriptor, Schema, Sequence, Table, View
+from sql.catalog.foreign import ForeignDataWrapper, ForeignServer, UserMapping
 from sql.catalog.publications import Publication, PublishedSchema
 from sql.catalog.routines import EventTrigger
 from sql.catalog.snapshot import IndexPlace
@@ -76,9 +78,14 @@ async def alter_owner(env: DdlEnvironment, statement: AlterOwner) -> str:
 async def change_owner(env: DdlEnvironment, descriptor: AnyDescriptor, spec: RoleSpec) -> None:
     """Give an object to another role; the role must own it and be a member of the new owner."""
     new_owner = role_id(env, spec)
+    catalog = env.catalog
+    if isinstance(descriptor, ForeignDataWrapper) and not catalog.is_superuser:
+        raise InsufficientPrivilege(
+            f'permission denied to change owner of foreign-data wrapper "{descriptor.name}"',
+            hint="Must be superuser to change owner of a foreign-data wrapper.",
+        )
     if descriptor.owner == new_owner:
         return
-    catalog = env.catalog
     if isinstance(descriptor, Sequence) and descriptor.owned_by is not None:
         table = env.overlay.snapshot.table(descriptor.owned_by[0])
         assert table is not None
@@ -112,6 +119,8 @@ def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: i
         require_create_schema(env)
     if isinstance(descriptor, Publication):
         _require_fit_publisher(env, descriptor, new_owner)
+    if isinstance(descriptor, ForeignServer):
+        require_usage(env, wrapper_of(env, descriptor.id), new_owner)
     if not isinstance(descriptor, SchemaObject):
         return
     schema = env.overlay.snapshot.get(descriptor.schema_id)
@@ -137,12 +146,15 @@ def _require_fit_publisher(env: DdlEnvironment, publication: Publication, new_ow
 
 def give(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:
     """Replace the owner in an object, its privileges and its owned sequences, whoever asks."""
-    if isinstance(descriptor, EventTrigger) and not acl.is_superuser(
+    if isinstance(descriptor, UserMapping):
+        return  # It says who the role itself is.
+    if isinstance(descriptor, EventTrigger | ForeignDataWrapper) and not acl.is_superuser(
         env.overlay.snapshot, new_owner
     ):
+        article = "an" if isinstance(descriptor, EventTrigger) else "a"
         raise InsufficientPrivilege(
-            f'permission denied to change owner of event trigger "{descriptor.name}"',
-            hint="The owner of an event trigger must be a superuser.",
+            f'permission denied to change owner of {descriptor.NAMES} "{descriptor.name}"',
+            hint=f"The owner of {article} {descriptor.NAMES} must be a superuser.",
         )
     old_owner = descriptor.owner
 

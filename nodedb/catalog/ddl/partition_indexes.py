@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from nodedb.catalog.ddl.constraints import add_key
 from nodedb.catalog.ddl.editor import TableEditor
+from nodedb.catalog.ddl.foreign_tables import refuse_unique
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     find_any,
@@ -101,6 +102,9 @@ async def provide_part(
     snapshot = env.overlay.snapshot
     partition = snapshot.table(partition_id)
     assert partition is not None, partition_id
+    if partition.foreign is not None:
+        refuse_unique(parent, index, partition, "attach" if is_attaching else "index")
+        return
     if attached_index(partition, index.id) is not None:
         return
     for own in all_indexes(partition):

@@ -119,7 +119,7 @@ async def _locked_table(env: DdlEnvironment, name: QualifiedName) -> Table:
         raise undefined(env, name)
     if isinstance(found, VirtualTable):
         raise system_catalog(found)
-    if not is_plain_table(found):
+    if not is_plain_table(found) or found.foreign is not None:
         raise WrongObjectType(f'"{name.name}" is not a table')
     require_owner(env, found)
     await env.lock_table(found.id, "access exclusive")

@@ -73,7 +73,7 @@ async def rename(env: DdlEnvironment, statement: Rename) -> str:
             _rename_schema(env, statement)
         case "role":
             _rename_role(env, statement)
-        case "table" | "view" | "materialized view" | "sequence" | "index":
+        case "table" | "view" | "materialized view" | "sequence" | "index" | "foreign table":
             await _rename_relation(env, statement)
         case "column" | "constraint":
             await _rename_part(env, statement)
@@ -144,7 +144,7 @@ async def _rename_relation(env: DdlEnvironment, statement: Rename) -> None:
     refuse_system(env, found)
     assert not isinstance(found, VirtualTable)
     if (
-        kind in ("view", "sequence", "index", "materialized view")
+        kind != "table"
         and kind_of(found) != kind
         and not (kind == "index" and not isinstance(found, IndexPlace))
     ):

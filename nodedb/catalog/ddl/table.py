@@ -23,6 +23,8 @@ from nodedb.catalog.ddl.constraints import add_check, add_foreign_key, add_key, 
 from nodedb.catalog.ddl.editor import TableEditor
 from nodedb.catalog.ddl.enums import refuse_type_name
 from nodedb.catalog.ddl.exclusion import add_exclusion
+from nodedb.catalog.ddl.foreign_options import set_column_options
+from nodedb.catalog.ddl.foreign_tables import require_possible
 from nodedb.catalog.ddl.inheritance import Heritage, link_heir, named_parents
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
@@ -116,8 +118,13 @@ async def create_table(env: DdlEnvironment, statement: CreateTable) -> str:
     if statement.partition_by is not None:
         _check_partitioned(statement)
     set_keeping(env, editor, statement)
-    await _Builder(editor).build(statement)
+    await build_table(editor, statement)
     return "CREATE TABLE"
+
+
+async def build_table(editor: TableEditor, statement: CreateTable) -> None:
+    """Give a new table its columns, constraints and parents, and store it."""
+    await _Builder(editor).build(statement)
 
 
 def _check_partitioned(statement: CreateTable) -> None:
@@ -246,6 +253,8 @@ class _Builder:
                 case _:
                     self.constraints.append(definition)
         self.heritage.finish()
+        for constraint in self.constraints:
+            require_possible(self.editor.table, constraint)
         self._require_one_primary()
         for position, generated in self.generated:
             set_generated(self.editor, position, generated)
@@ -272,6 +281,7 @@ class _Builder:
     async def _add(self, definition: Definition) -> None:
         column = self._place(new_column(self.editor, definition))
         self.heritage.override(column, definition)
+        await set_column_options(self.editor, column.name, definition.source.foreign_options)
         await give_values(self.editor, column, definition)
         if definition.generated is not None:
             self.generated.append((column.position, definition.generated))
@@ -341,6 +351,8 @@ class _Builder:
 
     async def _copy_columns(self, clause: LikeClause) -> None:
         name = clause.table
+        if self.editor.table.foreign is not None:
+            raise FeatureNotSupported("LIKE is not supported for creating foreign tables")
         found = find_any(self.env, name) or self.env.catalog.find_type(name.name, name.schema)
         if isinstance(found, VirtualTable | View | Composite):
             if isinstance(found, Composite):

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from msgspec.structs import replace
 
 from nodedb.catalog.ddl.analyzed import analyzed
+from nodedb.catalog.ddl.foreign_tables import check_foreign_trigger
 from nodedb.catalog.ddl.objects import find_any, kinds_of, system_catalog, undefined
 from nodedb.catalog.ddl.partition_triggers import hand_down, replaced_trigger, set_firing_of_copies
 from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
@@ -58,7 +59,9 @@ def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> 
         raise undefined(env, name)
     if isinstance(found, VirtualTable):
         raise system_catalog(found)
-    if isinstance(found, View) or is_plain_table(found):
+    if isinstance(found, View) or (
+        is_plain_table(found) and (parts == "triggers" or not found.foreign)
+    ):
         return found
     raise WrongObjectType(
         f'relation "{name.name}" cannot have {parts}',
@@ -114,6 +117,7 @@ async def create_trigger(env: DdlEnvironment, statement: CreateTrigger) -> None:
 def _check_relation(statement: CreateTrigger, relation: Table | View) -> None:
     is_instead = statement.timing == "instead of"
     if isinstance(relation, Table):
+        check_foreign_trigger(relation, statement)
         if is_instead:
             raise WrongObjectType(
                 f'"{relation.name}" is a table', detail="Tables cannot have INSTEAD OF triggers."

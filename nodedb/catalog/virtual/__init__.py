@@ -15,6 +15,7 @@ def virtual_tables() -> VirtualTables:
         collations,
         dependencies,
         extensions,
+        foreign_data,
         index_classes,
         information_schema,
         partitions,
@@ -37,5 +38,7 @@ def virtual_tables() -> VirtualTables:
 
     assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
     assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
-    assert all((collations, index_classes, partitions, policies, publications, text_search))
+    assert all(
+        (collations, foreign_data, index_classes, partitions, policies, publications, text_search)
+    )
     return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

@@ -24,6 +24,7 @@ from sql.ast.walk import walk
 from sql.catalog.base import WHOLE, SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.extensions import Extension
+from sql.catalog.foreign import SERVER_CATALOG_OID, ForeignDataWrapper, ForeignServer, UserMapping
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.partitioned_indexes import all_indexes, find_index
 from sql.catalog.publications import PublicationMember
@@ -126,7 +127,7 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
             for row in support_functions(subject):
                 yield Reference(PG_AMPROC, row["oid"]), "i", [own]
                 yield Reference(PG_AMPROC, row["oid"]), "n", users_objects(PG_PROC, row["amproc"])
-        case TextSearchObject():
+        case TextSearchObject() | ForeignDataWrapper() | ForeignServer() | UserMapping():
             needed = filter(None, (snapshot.get(need.on) for need in subject.needed))
             yield own, "n", [Reference(catalog_of(each), each.id) for each in needed]
         case Extension():
@@ -254,6 +255,8 @@ def _default(
 def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     own = Reference(PG_CLASS, table.id)
     yield own, "n", users_objects(PG_TYPE, table.of_type)
+    if table.foreign is not None:
+        yield own, "n", [Reference(SERVER_CATALOG_OID, table.foreign.server_id)]
     yield own, "n", users_objects(PG_AM, table.method_id)
     for each in table.policies:
         policy = Reference(PG_POLICY, each.id)

@@ -51,7 +51,7 @@ from sql.types.typmod import numeric_precision_and_scale
 if TYPE_CHECKING:
     from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.ast.query import Expression
-    from sql.catalog.base import SchemaObject
+    from sql.catalog.base import Descriptor, SchemaObject
     from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
     from sql.types.base import SqlType
@@ -104,16 +104,16 @@ class RoleView:
         """Tell whether the role holds something on every column by the relation's own list."""
         return self.owns(relation) or bool(self._held(relation) & {*acl.ALL_PRIVILEGES["column"]})
 
-    def _held(self, target: SchemaObject) -> set[str]:
+    def _held(self, target: Descriptor) -> set[str]:
         snapshot, database_id = self.catalog.snapshot, self.catalog.database_id
         return acl.held(snapshot, self.role_id, target, database_id)
 
-    def owns(self, target: SchemaObject) -> bool:
+    def owns(self, target: Descriptor) -> bool:
         """Tell whether the role has the owner's rights."""
         return self.superuser or target.owner in self.roles
 
-    def may_use(self, target: SchemaObject) -> bool:
-        """Tell whether the role owns a type or routine, or has its one privilege."""
+    def may_use(self, target: Descriptor) -> bool:
+        """Tell whether the role owns an object that is no relation, or has its one privilege."""
         return self.owns(target) or bool(self._held(target))
 
     def tables(self) -> Iterator[Table]:
@@ -204,9 +204,10 @@ def _schemata(view: RoleView) -> Iterator[Record]:
 @information_table("tables")
 def _tables(view: RoleView) -> Iterator[Record]:
     for table in view.tables():
+        kind = "BASE TABLE" if table.foreign is None else "FOREIGN"
         yield {
             **view.place("table", table),
-            "table_type": "LOCAL TEMPORARY" if table.temporary_session else "BASE TABLE",
+            "table_type": "LOCAL TEMPORARY" if table.temporary_session else kind,
             "is_insertable_into": "YES",
             "is_typed": yes(table.of_type),
             **(view.type_named("user_defined_type", table.of_type) if table.of_type else {}),

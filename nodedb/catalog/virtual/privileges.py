@@ -12,7 +12,9 @@ from nodedb.catalog import acl
 from nodedb.catalog.virtual.information_schema import RoleView, information_table, yes
 from nodedb.catalog.virtual.routines import listed_routines
 from nodedb.catalog.virtual.standard_routines import routine_names
+from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import AclItem, Role, Table, View
+from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
 from sql.catalog.user_types import Composite, Domain
 
 if TYPE_CHECKING:
@@ -129,6 +131,12 @@ information_table("udt_privileges")(partial(_type_grants, with_public=True))
 information_table("role_udt_grants")(partial(_type_grants, with_public=False))
 
 
+_FOREIGN_KINDS: Final[dict[str, type[Descriptor]]] = {
+    "FOREIGN DATA WRAPPER": ForeignDataWrapper,
+    "FOREIGN SERVER": ForeignServer,
+}
+
+
 def _usage(view: RoleView, *, with_public: bool) -> Iterator[Record]:
     for each in (*view.catalog.defined(Domain), *view.catalog.sequences):
         # Of a sequence PostgreSQL has no row for what is so by default.
@@ -136,6 +144,16 @@ def _usage(view: RoleView, *, with_public: bool) -> Iterator[Record]:
         kind = "DOMAIN" if isinstance(each, Domain) else "SEQUENCE"
         for row in _grants(view, each.owner, items, "U", with_public=with_public):
             yield {**row, **view.place("object", each), "object_type": kind}
+    for kind, defined in _FOREIGN_KINDS.items():
+        for found in view.catalog.defined(defined):
+            names = {
+                "object_catalog": view.database,
+                "object_schema": "",
+                "object_name": found.name,
+            }
+            items = acl.effective_acl(found)
+            for row in _grants(view, found.owner, items, "U", with_public=with_public):
+                yield {**row, **names, "object_type": kind}
 
 
 @information_table("usage_privileges")

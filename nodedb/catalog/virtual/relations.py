@@ -119,7 +119,7 @@ def _class_row(oid: int, name: str, schema_id: int, owner: int, kind: str, width
         "oid": oid,
         "relname": name,
         "relnamespace": schema_id,
-        "reltype": oid if kind in "rpvmc" else 0,
+        "reltype": oid if kind in "rpvmcf" else 0,
         "reloftype": 0,
         "relowner": owner,
         "relam": 0,
@@ -173,6 +173,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
         statistics = table.statistics
         stored = table.stored_query
         kind = "m" if stored is not None else "r" if table.partitioning is None else "p"
+        kind = kind if table.foreign is None else "f"
         yield {
             **_class_row(table.id, table.name, table.schema_id, table.owner, kind, numbers),
             "reloftype": table.of_type,
@@ -181,7 +182,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             "relhasrules": stored is not None or bool(table.rules),
             "relispopulated": stored is None or stored.is_populated,
             "relam": 0 if kind == "p" else table.method_id or HEAP,
-            "relfilenode": 0 if kind == "p" else table.storage_id,
+            "relfilenode": 0 if kind in "pf" else table.storage_id,
             "relispartition": table.is_partition,
             "relpartbound": bound_reference(table.id) if table.is_partition else None,
             "relhasindex": bool(table.primary_name or table.indexes),
@@ -286,6 +287,7 @@ def _column(view: CatalogView, table: Table, column: Column) -> Record:
         "attstorage": column.storage or storage_of(column.type),
         "attcompression": column.compression,
         "attoptions": _reloptions(column.options),
+        "attfdwoptions": _reloptions(column.foreign_options),
     }
     if column.dropped:
         result.update(atttypid=0, attisdropped=True)

@@ -29,7 +29,7 @@ def pg_tables(view: CatalogView) -> Iterator[Record]:
             yield _table_row(
                 view.schema_names[item.schema_id], item.name, view.role_name(10), indexed=True
             )
-    for table in view.plain_tables:
+    for table in (each for each in view.plain_tables if each.foreign is None):
         yield {
             **_table_row(
                 view.schema_names[table.schema_id],
