@@ -73,6 +73,8 @@ def all_parts(snapshot: CatalogSnapshot, table: Table, index: Index) -> Iterator
 def is_complete(snapshot: CatalogSnapshot, table: Table, oid: int) -> bool:
     """Tell whether every partition, at any depth, has its part of an index, and has it built."""
     for partition in partitions_of(snapshot, table):
+        if partition.foreign is not None:
+            continue
         part = attached_index(partition, oid)
         if part is None or not is_valid(snapshot, partition, part):
             return False

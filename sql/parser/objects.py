@@ -81,6 +81,7 @@ _COMMENT_KINDS: Final[dict[str, ObjectKind]] = {
     "statistics": "statistics",
     "collation": "collation",
     "publication": "publication",
+    "server": "server",
 }
 
 

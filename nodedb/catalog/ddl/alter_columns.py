@@ -162,8 +162,6 @@ async def set_type(family: Family, action: AlterColumnType) -> None:
     if (column.type_oid, column.typmod) != (old.type_oid, old.typmod):
         raise FeatureNotSupported(f'cannot alter type of column "{name}" twice')
     require_outside_key(root.table, column, "alter")
-    if root.table.foreign is not None and action.using is not None:
-        raise WrongObjectType(f'"{root.table.name}" is not a table')
     await alter_type(root, action)
     family.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
     for child, parent_count in (await family.descendants()).items():

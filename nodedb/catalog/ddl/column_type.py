@@ -23,6 +23,7 @@ from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.sequence import change_sequence
 from nodedb.catalog.ddl.statistics import with_new_type
 from nodedb.catalog.ddl.system_names import columns_for
+from nodedb.catalog.ddl.type_use import columns_holding, type_defined_by
 from nodedb.catalog.ddl.types import (
     check_collation,
     check_column_type,
@@ -48,7 +49,12 @@ from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.publications import PublishedTable
 from sql.catalog.routines import Routine
 from sql.catalog.row_types import layouts_of
-from sql.errors import DatatypeMismatch, FeatureNotSupported, InvalidColumnDefinition
+from sql.errors import (
+    DatatypeMismatch,
+    FeatureNotSupported,
+    InvalidColumnDefinition,
+    WrongObjectType,
+)
 from sql.functions.builtin import REGISTRY
 from sql.functions.reg import RegResolver
 from sql.types.domains import type_collation
@@ -78,7 +84,9 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
     if column.identity:
         check_identity_type(msgspec.structs.replace(column, type_oid=new_type.oid))
     collation = check_collation(editor.env, action.collation, new_type)
-    if action.using is not None:
+    if table.foreign is not None:
+        _check_foreign(editor, action)
+    elif action.using is not None:
         # A constant gets its value from the conversion, not from the expression.
         with without_position(unless=not isinstance(action.using, StringLiteral)):
             bind_over(
@@ -125,6 +133,18 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
         sequence = editor.env.overlay.snapshot.get(column.sequence_id)
         assert isinstance(sequence, Sequence), column
         await change_sequence(editor.env, sequence, SequenceOptions(data_type=action.type_name))
+
+
+def _check_foreign(editor: TableEditor, action: AlterColumnType) -> None:
+    """Refuse what would need stored values converted: any type will do for a foreign column."""
+    table = editor.table
+    if action.using is not None:
+        raise WrongObjectType(f'"{table.name}" is not a table')
+    for holder, column in columns_holding(editor.env, type_defined_by(table)):
+        raise FeatureNotSupported(
+            f'cannot alter foreign table "{table.name}"'
+            f' because column "{holder.name}.{column.name}" uses its row type'
+        )
 
 
 def _orderings(table: Table) -> list[str]:

@@ -15,7 +15,7 @@ from nodedb.catalog.ddl.partition_links import current
 from sql.catalog.derived_keys import all_derived, same_columns
 from sql.catalog.partitioned_indexes import all_indexes, attached_index, family_of
 from sql.catalog.snapshot import constraint_names
-from sql.errors import FeatureNotSupported
+from sql.errors import FeatureNotSupported, WrongObjectType
 from sql.functions.partition_bounds import bounds_of
 
 if TYPE_CHECKING:
@@ -90,6 +90,8 @@ async def derive_for_referencing(
     """Have a partition keep a key of its parent: by one that is alike, or by a new one."""
     await env.lock_table(partition_id, "share row exclusive")
     partition = current(env, partition_id)
+    if partition.foreign is not None:
+        raise WrongObjectType(f'"{partition.name}" is a foreign table')
     env.require_unused(partition, "ALTER TABLE")
     wanted = replace(
         key,

@@ -80,7 +80,10 @@ def _collation(table: Table, key: IndexKey) -> str:
 def inherit_indexes(editor: TableEditor, parent: Table) -> None:
     """Give a table that is being made as a partition its part of each index of its parent."""
     for index in all_indexes(parent):
-        _add_part(editor, parent, index)
+        if editor.table.foreign is None:
+            _add_part(editor, parent, index)
+        else:
+            refuse_unique(parent, index, editor.table, "create")
 
 
 async def spread_index(

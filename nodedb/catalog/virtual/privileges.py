@@ -12,7 +12,6 @@ from nodedb.catalog import acl
 from nodedb.catalog.virtual.information_schema import RoleView, information_table, yes
 from nodedb.catalog.virtual.routines import listed_routines
 from nodedb.catalog.virtual.standard_routines import routine_names
-from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import AclItem, Role, Table, View
 from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
 from sql.catalog.user_types import Composite, Domain
@@ -131,7 +130,7 @@ information_table("udt_privileges")(partial(_type_grants, with_public=True))
 information_table("role_udt_grants")(partial(_type_grants, with_public=False))
 
 
-_FOREIGN_KINDS: Final[dict[str, type[Descriptor]]] = {
+_FOREIGN_KINDS: Final[dict[str, type[ForeignDataWrapper | ForeignServer]]] = {
     "FOREIGN DATA WRAPPER": ForeignDataWrapper,
     "FOREIGN SERVER": ForeignServer,
 }
