@@ -60,6 +60,9 @@ EXTENSIONS: Final = {
     "intarray": AvailableExtension(
         "1.5", "functions, operators, and index support for 1-D arrays of integers", "1.2 1.3 1.4"
     ),
+    "isn": AvailableExtension(
+        "1.2", "data types for international product numbering standards", "1.1"
+    ),
     "ltree": AvailableExtension("1.2", "data type for hierarchical tree-like structures", "1.1"),
     "pg_cron": AvailableExtension(
         "1.6", "Job scheduler for PostgreSQL", trusted=False, has_module=False

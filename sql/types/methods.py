@@ -69,6 +69,8 @@ class TypeMethods(NamedTuple):
     """What the names of its input and output functions begin with, if not ``name_``."""
     write_floats: Callable[[Callable[[float], str]], Callable[[Datum], str]] | None = None
     """Makes ``write`` from the writer of float8, for texts that follow extra_float_digits."""
+    length: int = -1
+    """Its size in bytes as clients and pg_type are told; -1 if that varies."""
 
 
 class ExtensionType(SqlType):
@@ -77,7 +79,7 @@ class ExtensionType(SqlType):
     __slots__ = ("methods",)
 
     def __init__(self, oid: int, name: str, display_name: str, methods: TypeMethods) -> None:
-        super().__init__(oid, name, -1, methods.category, display_name=display_name)
+        super().__init__(oid, name, methods.length, methods.category, display_name=display_name)
         self.methods = methods
 
     def made_of(self) -> tuple[object, ...]:

@@ -1,0 +1,34 @@
+-- The extension isn: forms, check digits, hyphens, casts, comparisons, keys.
+-- @exact
+create extension isn;
+select '1436-4522'::issn, '1436-4522'::issn13, '9771436452008'::issn, '0317-847?'::issn;
+select '0-393-04002-x'::isbn, '039304002X'::isbn13, '978 0 393 04002 9'::isbn, '9791090636071'::isbn;
+select '9789996760?'::isbn;
+select '978999676000?'::isbn, '978699999999?'::isbn, '979123456789?'::isbn13;
+select 'M-3452-4680-5'::ismn, 'm345246805'::ismn13, '9790345246805'::ismn;
+select '220356483481'::upc, '0220356483481'::upc, '0220356483481'::ean13;
+select '422035648348?'::ean13, '150035648348?'::ean13, '9771436452008'::ean13;
+select '1436-4523'::issn;
+select '0-393-04002-1'::isbn;
+select '1436-4522'::isbn;
+select '220356483481'::ean13;
+select '4220356483487'::isbn;
+select '97803930400291'::isbn;
+select 'abc'::upc;
+select ''::ismn;
+select n, is_valid(n), make_valid(n), is_valid(make_valid(n)) from (select '0-393-04002-1!'::isbn as n) as one;
+select '9780393040029'::ean13::isbn, '0-393-04002-X'::isbn::ean13, '0-393-04002-X'::isbn::isbn13;
+select '9780393040029'::ean13::issn;
+select '422035648348?'::ean13::upc;
+select '1436-4522'::issn::isbn;
+select '0-393-04002-X'::isbn = '9780393040029'::ean13, '0-393-04002-X'::isbn13 < '0-393-04002-1!'::isbn;
+select isn_weak(), isn_weak(false);
+create table books (id isbn primary key, code ean13 unique);
+insert into books values ('3-16-148410-0', '3-16-148410-0'::isbn), ('0-393-04002-X', null);
+insert into books values ('9783161484100', null);
+select * from books order by id;
+select code from books where id = '978-3-16-148410-0';
+select a.id from books as a join books as b on a.id = b.code;
+select array_agg(id order by id desc) from books;
+drop table books;
+drop extension isn;
