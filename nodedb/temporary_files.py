@@ -77,18 +77,27 @@ class SessionLimits(Protocol):
     """-1: no limit."""
 
 
+class FileCounts(Protocol):
+    """The statistics of a session's database."""
+
+    temporary_files: int
+    temporary_bytes: int
+
+
 class SessionFiles:
     """Those of one session."""
 
-    __slots__ = ("files", "settings", "used_bytes")
+    __slots__ = ("counts", "files", "settings", "used_bytes")
 
-    def __init__(self, files: TemporaryFiles, settings: SessionLimits) -> None:
+    def __init__(self, files: TemporaryFiles, settings: SessionLimits, counts: FileCounts) -> None:
+        self.counts = counts
         self.files = files
         self.settings = settings
         self.used_bytes = 0
 
     def open(self) -> SessionFile:
         """Return a new one."""
+        self.counts.temporary_files += 1
         return SessionFile(self)
 
     def charge(self, byte_count: int) -> None:
@@ -99,6 +108,7 @@ class SessionFiles:
                 f"temporary file size exceeds temp_file_limit ({limit // 1024}kB)"
             )
         self.files.charge(byte_count)
+        self.counts.temporary_bytes += byte_count
         self.used_bytes += byte_count
 
 

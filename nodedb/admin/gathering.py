@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import msgspec
 
 from nodedb.context.reports import Subject, type_of
+from nodedb.context.time_slice import SLICE_SECONDS
 from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -29,6 +30,11 @@ _MISSING: Final[dict[Subject, str]] = {
     "statements": "its statements are not included",
     "statements' history": "its statements are not included",
     "statements' reset": "its statistics are not reset",
+    "objects": "what it has counted is not included",
+    "log": "what it has counted is not included",
+    "progress": "its sessions are not shown",
+    "reset": "its statistics are not reset",
+    "sizes": "the rows of groups that it leads may be missing",
 }
 
 
@@ -66,6 +72,20 @@ async def let_others_run(node: NodeContext) -> None:
     turn: Waiter[None] = Waiter()
     node.schedule.soon(lambda: _wake(turn))
     await turn
+
+
+class Pacer:
+    """Lets others run now and then amid work that no session does."""
+
+    def __init__(self, node: NodeContext) -> None:
+        self._node = node
+        self._since = node.clock.monotonic()
+
+    async def checkpoint(self) -> None:
+        """Go on in the next turn of the loop if the time slice is over."""
+        if self._node.clock.monotonic() - self._since > SLICE_SECONDS:
+            await let_others_run(self._node)
+            self._since = self._node.clock.monotonic()
 
 
 def _wake(waiter: Waiter[None]) -> None:

@@ -11,6 +11,7 @@ Source: PostgreSQL docs, "Message Flow".
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, NamedTuple, Protocol
 
+from nodedb.context.database_statistics import SessionEnding
 from nodedb.waiter import Waiter
 from sql.catalog.descriptor import Table
 from sql.errors import SqlError
@@ -315,7 +316,7 @@ class FrontEndSession(Protocol):
     def interrupt(self, error: Exception) -> None:
         """Have the running statement raise ``error`` at its next safe point."""
 
-    async def close(self) -> None:
+    async def close(self, ending: SessionEnding = "orderly") -> None:
         """End the session: roll back, release locks, drop temporary state. Idempotent."""
 
 

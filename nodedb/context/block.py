@@ -13,14 +13,17 @@ pages.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Final, Literal, Protocol
 
 from nodedb.book.message import COMMIT_MODE, NOTIFY_COMMIT
-from nodedb.catalog.changes import Author, CatalogOverlay, IdAllocator, OverlayMark
+from nodedb.catalog.changes import Author, CatalogOverlay, IdAllocator
 from nodedb.context.advisory_locks import SessionLockOwner
+from nodedb.context.block_marks import CallbackMark, SavepointMark
+from nodedb.context.database_statistics import DatabaseStatistics, SessionTimes
 from nodedb.context.portals import Portals
 from nodedb.errors import LeaderChanged
 from nodedb.lives.calls import in_background, started
+from nodedb.txn.counts import undo_writes
 from nodedb.txn.prepared_rows import LONG_BYTES
 from sql.errors import (
     InFailedSqlTransaction,
@@ -28,7 +31,7 @@ from sql.errors import (
     NoActiveSqlTransaction,
     StatementCompletionUnknown,
 )
-from sql.executor.foreign_keys import Deferrable, DeferredChecks, DeferredMark
+from sql.executor.foreign_keys import Deferrable, DeferredChecks
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -39,7 +42,7 @@ if TYPE_CHECKING:
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.part import Part
     from nodedb.txn.store import StatementStore
-    from nodedb.txn.transaction import Mark, Transaction
+    from nodedb.txn.transaction import Transaction
     from nodedb.variables.settings import Settings
     from nodedb.waiter import Interrupts, Waiter
     from sql.catalog.descriptor import Index, Table
@@ -60,37 +63,6 @@ class CommitNews(Protocol):
 
     async def call_off(self, *, may_have_committed: bool) -> None:
         """Say that they will not come."""
-
-
-class _Savepoint(NamedTuple):
-    name: str
-    mark: Mark
-    overlay: OverlayMark | None
-    settings: int
-    cleared: int
-    deferred: DeferredMark
-    deferral: tuple[bool | None, dict[int, bool]]
-    callbacks: CallbackMark
-    portals: int
-
-
-class CallbackMark(NamedTuple):
-    """How many callbacks the block had at a point to go back to."""
-
-    before_commit: int
-    on_commit: int
-    on_rollback: int
-
-
-class Outcomes:
-    """How many transactions of a database ended in which way, and how many sessions it had."""
-
-    __slots__ = ("commits", "rollbacks", "sessions")
-
-    def __init__(self) -> None:
-        self.commits = 0
-        self.rollbacks = 0
-        self.sessions = 0
 
 
 class TransactionBlock:
@@ -123,12 +95,13 @@ class TransactionBlock:
         "on_commit",
         "on_each_commit",
         "on_rollback",
-        "outcomes",
         "overlay",
         "point_store",
         "read_timestamp",
         "started_at",
         "state",
+        "statistics",
+        "times",
         "transaction",
         "was_gateway",
     )
@@ -144,11 +117,11 @@ class TransactionBlock:
         *,
         portals: Portals | None = None,
         author: Callable[[], Author] = Author,
-        outcomes: Outcomes | None = None,
+        statistics: DatabaseStatistics | None = None,
     ) -> None:
         """Begin idle. ``portals`` end with savepoints, ``author`` says who commits.
 
-        ``outcomes`` is where the ends of transactions are counted.
+        ``statistics`` is where transactions are counted as they end.
         """
         self._manager = manager
         self._metadata = metadata
@@ -158,7 +131,8 @@ class TransactionBlock:
         self._interrupts = interrupts
         self._portals = Portals() if portals is None else portals
         self.author = author
-        self.outcomes = Outcomes() if outcomes is None else outcomes
+        self.statistics = statistics or DatabaseStatistics()
+        self.times = SessionTimes(self.statistics)
         self.state: BlockState = "idle"
         self.executor_state: BlockState = "idle"
         """The state of the block that the session has open at another node."""
@@ -172,7 +146,7 @@ class TransactionBlock:
         self.deferred = DeferredChecks(self._is_deferred)
         self._all_deferred: bool | None = None
         self._deferred_by_id: dict[int, bool] = {}
-        self._savepoints: list[_Savepoint] = []
+        self._savepoints: list[SavepointMark] = []
         self.before_commit: list[Callable[[], None]] = []
         """What adds to the transaction's writes at its end."""
         self.on_commit: list[Callable[[], None]] = []
@@ -234,6 +208,7 @@ class TransactionBlock:
             return False
         self.ensure_transaction(now)
         self.state = "open"
+        self.times.begin_block()
         return True
 
     def read_at(self, timestamp: int) -> None:
@@ -320,6 +295,7 @@ class TransactionBlock:
         assert self.state == "idle", self.state
         self.ensure_transaction(started_at)
         self.state = "open"
+        self.times.begin_block()
         self.has_snapshot = has_snapshot
 
     def begin_failed(self, now: int) -> None:
@@ -383,6 +359,7 @@ class TransactionBlock:
         self.undo_callbacks(CallbackMark(0, 0, 0))
         self._drop_foreign()
         self._manager.restart(self.transaction)
+        self.transaction.counts.clear()
         self.point_store = None
         self.overlay = None
         self.deferred = DeferredChecks(self._is_deferred)
@@ -542,9 +519,11 @@ class TransactionBlock:
             if committed or self.transaction.has_other_effects:
                 self.lasting_count += 1
             if committed:
-                self.outcomes.commits += 1
+                self.statistics.commits += 1
             else:
-                self.outcomes.rollbacks += 1
+                self.statistics.rollbacks += 1
+            if self.transaction.counts:
+                self.statistics.end_transaction(self.transaction.counts, committed=committed)
         self.state = "idle"
         self.transaction = self.point_store = None
         self.started_at = 0
@@ -622,7 +601,7 @@ class TransactionBlock:
         """Set a savepoint in any transaction, and return its position; a program's has no name."""
         assert self.transaction is not None
         self._savepoints.append(
-            _Savepoint(
+            SavepointMark(
                 name,
                 self.transaction.mark(),
                 None if self.overlay is None else self.overlay.mark(),
@@ -632,6 +611,7 @@ class TransactionBlock:
                 (self._all_deferred, self._deferred_by_id.copy()),
                 self.mark_callbacks(),
                 self._portals.made_count,
+                self.transaction.counts.copy(),
             )
         )
         return len(self._savepoints) - 1
@@ -669,9 +649,10 @@ class TransactionBlock:
         self._restore(self._savepoints[position])
         self.state = "open"
 
-    def _restore(self, savepoint: _Savepoint) -> None:
+    def _restore(self, savepoint: SavepointMark) -> None:
         assert self.transaction is not None
         self._portals.undo(savepoint.portals)
+        undo_writes(self.transaction.counts, savepoint.counts)
         if self.foreign is not None:
             self.foreign.undo([each is savepoint for each in self._savepoints].index(True) + 1)
         self.undo_callbacks(savepoint.callbacks)

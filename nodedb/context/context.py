@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.context.api import Notification
-    from nodedb.context.block import Outcomes
     from nodedb.context.client import ClientIdentity
+    from nodedb.context.database_statistics import DatabaseStatistics
     from nodedb.context.forwarding import Forwarding
     from nodedb.context.node_services import FrontEnd
     from nodedb.context.prepared import NestedUtility, OpenedPlan
@@ -88,6 +88,7 @@ class SessionContext:
         "portals",
         "prepared",
         "process_id",
+        "progress",
         "query_start",
         "query_text",
         "random",
@@ -115,7 +116,7 @@ class SessionContext:
         defaults: dict[str, str],
         *,
         make_services: Callable[[SessionContext], SessionServices],
-        outcomes: Outcomes,
+        statistics: DatabaseStatistics,
         leadership: Leadership,
         executor: FrontEnd | None = None,
         interrupts: Interrupts | None = None,
@@ -147,7 +148,7 @@ class SessionContext:
             self.interrupts,
             portals=self.portals,
             author=self._author,
-            outcomes=outcomes,
+            statistics=statistics,
         )
         is_shared = executor is not None or node.forwarding is not None
         self.prepared: dict[str, PreparedStatement] = PreparedNames() if is_shared else {}
@@ -161,7 +162,9 @@ class SessionContext:
         self.checkpoint = self.time_slice.checkpoint
         """To be awaited every now and then by what takes long."""
         files = node.temporary_files
-        self._new_temporary_file = None if files is None else SessionFiles(files, settings).open
+        self._new_temporary_file = (
+            None if files is None else SessionFiles(files, settings, statistics).open
+        )
         self._catalog: SessionCatalog | None = None
         self._catalog_key: object = None
         self.point_context: ExecutionContext | None = None
@@ -206,6 +209,8 @@ class SessionContext:
         """The vshard of the one row that it is about, -1 for none."""
         self.opened_plans: list[OpenedPlan] = []
         """What it executes, if plans are logged."""
+        self.progress: dict[str, dict[str, int | str]] = {}
+        """Its rows of ``pg_stat_progress_*``, by the end of that name."""
         self.is_sleeping = False
         """It waits in pg_sleep."""
         self.tables_in_work: tuple[Table, ...] = ()

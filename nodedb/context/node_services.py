@@ -15,8 +15,8 @@ from cluster.metadata.command import encode_command
 from nodedb.catalog.changes import IdAllocator
 from nodedb.catalog.session_catalog import SessionCatalog
 from nodedb.clock import sql_timestamp
-from nodedb.context.block import Outcomes
 from nodedb.context.cluster_view import SoloClusterView
+from nodedb.context.database_statistics import DatabaseStatistics
 from nodedb.context.forwarding import Forwarding
 from nodedb.context.notifications import ChannelUser, NotificationHub
 from nodedb.context.statement_statistics import StatementStatistics
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from nodedb.columns.pool import ColumnWorkers
     from nodedb.context.client import ClientIdentity
     from nodedb.context.cluster_view import ClusterView
-    from nodedb.context.reports import Colleagues
+    from nodedb.context.reports import Colleagues, LogCounts
     from nodedb.fibers import BackgroundRoutines
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.signals import Signals
@@ -129,11 +129,11 @@ class NodeServices(Generic[SessionT]):
         "leadership",
         "lives",
         "load",
+        "log_zeros",
         "make_scram_secret",
         "metadata",
         "node_id",
         "notifications",
-        "outcomes",
         "plans",
         "propose_metadata",
         "restart_count",
@@ -147,6 +147,7 @@ class NodeServices(Generic[SessionT]):
         "stale_reads",
         "started_us",
         "statement_statistics",
+        "statistics",
         "temporary_files",
         "tls_facts",
         "tracer",
@@ -192,8 +193,10 @@ class NodeServices(Generic[SessionT]):
         self.allocate_id = IdAllocator(metadata.catalog)
         metadata.on_catalog_change.append(self.allocate_id.observe)
         self.sessions: dict[int, SessionT] = {}
-        self.outcomes: defaultdict[int, Outcomes] = defaultdict(Outcomes)
-        """Ends of transactions by database."""
+        self.statistics: defaultdict[int, DatabaseStatistics] = defaultdict(DatabaseStatistics)
+        """By database."""
+        self.log_zeros: dict[str, LogCounts] = {}
+        """Where the figures of pg_stat_wal and its like stood at their last reset."""
         self.node_id = node_id
         self.rpc_address = rpc_address
         self.leadership: Leadership = AlwaysLeader()

@@ -28,6 +28,11 @@ Subject = Literal[
     "statements",
     "statements' history",
     "statements' reset",
+    "objects",
+    "log",
+    "progress",
+    "reset",
+    "sizes",
 ]
 
 
@@ -81,6 +86,35 @@ class DatabaseCounts(NamedTuple):
     rollbacks: int
     deadlocks: int
     sessions: int
+    figures: dict[str, int | float] = {}  # noqa: RUF012  nobody changes it
+    """The other columns of pg_stat_database."""
+    reset_at: int = 0
+
+
+class ObjectCounts(NamedTuple):
+    """What a node has counted of a database's objects, by the kinds of ``nodedb.txn.counts``."""
+
+    counts: dict[int, dict[int, int]]
+    """By OID and kind; to be added up."""
+    latest: list[tuple[int, int, int]]
+    """OID, kind, and a value of which the highest holds: mostly a time."""
+
+
+class LogCounts(NamedTuple):
+    """Columns of pg_stat_wal or its like, and since when they are counted."""
+
+    figures: dict[str, int | float]
+    since: int
+
+
+class ProgressRow(NamedTuple):
+    """What a session is amid (``nodedb.context.progress``)."""
+
+    view: str
+    process_id: int
+    database_id: int
+    user_id: int
+    columns: dict[str, int | str]
 
 
 class Stored(NamedTuple):
@@ -166,4 +200,9 @@ _TYPES: Final[dict[Subject, Any]] = {
     "statements": list[CountedStatement],
     "statements' history": StatementsHistory,
     "statements' reset": None,
+    "objects": ObjectCounts,
+    "log": dict[str, LogCounts],
+    "progress": list[ProgressRow],
+    "reset": None,
+    "sizes": dict[int, list[int]],
 }

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.context.api import CopyIn, Result
 from nodedb.context.prepared import Portal, PreparedStatement
+from nodedb.context.progress import begin_progress, end_progress
 from nodedb.copy.backup import BACKUP, RESTORE, send_backup, send_digests
 from nodedb.copy.copy_binary import HEADER, TRAILER, BinaryCopyDecoder, binary_row
 from nodedb.copy.copy_fields import FieldReader
@@ -201,7 +202,20 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
     sink.fire_first()
     result = Result("COPY 0")
     result.copy_in = _CopyIn(session, sink, columns, parsed, context)
+    _begin_progress(session, table.id, "COPY FROM")
     return result
+
+
+def _begin_progress(session: SessionContext, table_id: int, command: str) -> None:
+    counts = {"bytes_processed": 0, "bytes_total": 0, "tuples_processed": 0}
+    begin_progress(session, "copy", relid=table_id, command=command, type="PIPE", **counts)
+
+
+def _note_progress(session: SessionContext, byte_count: int, row_count: int) -> None:
+    """Show so many bytes more, and so many rows in all."""
+    if (shown := session.progress.get("copy")) is not None:
+        shown["bytes_processed"] = int(shown["bytes_processed"]) + byte_count
+        shown["tuples_processed"] = row_count
 
 
 def _refuse_policies(session: SessionContext, table: Table) -> None:
@@ -272,6 +286,7 @@ class _CopyIn(CopyIn):
         if len(self._head) < HEAD_BYTES:
             self._head += chunk[:HEAD_BYTES]
         await self._take(self._decoder.feed(chunk))
+        _note_progress(self._session, len(chunk), self._sink.count)
 
     async def _take(self, rows: Sequence[Sequence[Any]] | ColumnRows) -> None:
         """Take the rows that the decoder has made, and the fault that it has found behind them."""
@@ -302,6 +317,7 @@ class _CopyIn(CopyIn):
         await self._sink.finish()
         session = self._session
         session.row_count += self._sink.count
+        end_progress(session, "copy")
         await committing.end_copy(session)
         return f"COPY {self._sink.count}"
 
@@ -314,14 +330,14 @@ class _CopyIn(CopyIn):
 
 
 async def _copy_out(session: SessionContext, statement: u.Copy) -> Result:
-    relation, known = "", []
+    table_id, relation, known = 0, "", []
     if statement.query is not None:
         parsed = _options(session, statement)
         portal = await _open(session, statement.query)
     else:
         table = _copy_table(session, statement)
         assert statement.table is not None
-        relation, known = table.name, _names(table)
+        table_id, relation, known = table.id, table.name, _names(table)
         targets = tuple(
             q.Target(q.ColumnRef((column.name,))) for column in _columns(table, statement.columns)
         )
@@ -339,6 +355,7 @@ async def _copy_out(session: SessionContext, statement: u.Copy) -> Result:
     result = Result("COPY 0")
     out = _CopyOut(session, portal, parsed, result)
     result.copy_out = out
+    _begin_progress(session, table_id, "COPY TO")
     return result
 
 
@@ -415,6 +432,7 @@ class _CopyOut:
             execution.close()
             self._portal.execution = None
             self._session.end_command()
+            end_progress(self._session, "copy")
             self._session.row_count += self._count
             self._set_tag(f"COPY {self._count}")
             if self._trailer is not None:
@@ -422,6 +440,7 @@ class _CopyOut:
             return chunk
         self._count += len(batch)
         written = self._write(batch)
+        _note_progress(self._session, sum(map(len, written)), self._count)
         if self._prefix:
             written[0] = self._prefix + written[0]
             self._prefix = b""

@@ -146,6 +146,7 @@ async def rewrite_table(
             await context.store.insert(access, rows)
         except UniqueViolation as error:
             raise duplicated_key(session, error, new) from error
+        context.store.count_as_rewritten(new, len(rows))
         await session.checkpoint()
     _check_keys(session, new)
     session.end_command()

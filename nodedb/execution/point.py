@@ -15,10 +15,12 @@ from nodedb.context.api import Result
 from nodedb.execution import admission
 from nodedb.kv import request as r
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_UPDATE
+from nodedb.txn.counts import FOUND_KEYS, SCANS
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import TableCodec, codec_of
 from nodedb.waiter import Waiter
 from sql.errors import SqlError
+from sql.executor.scan_counts import by_index
 from sql.functions.long_calls import TakesLong, gives_up
 
 if TYPE_CHECKING:
@@ -169,8 +171,12 @@ async def _get(
             if not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
                 return None
             row = await _fetch(session, codec, key)
+    counted = by_index(point.table)[0], SCANS if row is None else FOUND_KEYS, 0
     if session.block.transaction is None:
-        session.block.outcomes.commits += 1
+        session.block.statistics.commits += 1
+        session.block.statistics.tally(counted).count += 1
+    else:
+        session.block.transaction.count(counted, 1)
     if row is None:
         return result
     condition = point.condition
@@ -339,6 +345,7 @@ async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> 
                 old = seen
             if store.has_left(encoded, purpose):
                 return None
+    store.count_scan(by_index(point.table), 1, bool(old))
     if not old:
         return None
     if point.kind == "delete":

@@ -69,6 +69,10 @@ _HARMLESS: Final = frozenset(
         "gin_clean_pending_list",
         "pg_cancel_backend",
         "pg_collation_actual_version",
+        "pg_control_checkpoint",
+        "pg_control_init",
+        "pg_control_recovery",
+        "pg_control_system",
         "pg_database_collation_actual_version",
         "pg_database_size",
         "pg_extension_config_dump",
@@ -79,6 +83,9 @@ _HARMLESS: Final = frozenset(
         "pg_last_wal_receive_lsn",
         "pg_last_wal_replay_lsn",
         "pg_last_xact_replay_timestamp",
+        "pg_ls_archive_statusdir",
+        "pg_ls_tmpdir",
+        "pg_ls_waldir",
         "pg_partition_ancestors",
         "pg_partition_tree",
         "pg_relation_size",
@@ -86,6 +93,7 @@ _HARMLESS: Final = frozenset(
         "pg_sleep_for",
         "pg_sleep_until",
         "pg_stat_clear_snapshot",
+        "pg_stat_force_next_flush",
         "pg_table_size",
         "pg_tablespace_size",
         "pg_terminate_backend",
@@ -130,9 +138,10 @@ _LEADER_VIEWS: Final = frozenset(
         "pg_cursors",
         "pg_locks",
         "pg_sequences",
-        "pg_stat_all_tables",
         "pg_stat_progress_create_index",
-        "pg_stat_user_tables",
+        "pg_stat_xact_all_tables",
+        "pg_stat_xact_user_functions",
+        "pg_stat_xact_user_tables",
         "schedule_history",
         "schedules",
     )
@@ -251,7 +260,7 @@ def _place_node(node: Any) -> Placement:
 
 
 def _place_function(name: str, volatility: str) -> Placement:
-    if name in _READS_LEADER:
+    if name in _READS_LEADER or name.startswith("pg_stat_get_xact_"):
         return Placement.LEADER
     if name in _NUMBERS_TRANSACTION or name.startswith(_RUN_QUERIES):
         return Placement.EFFECTS

@@ -17,6 +17,7 @@ import msgspec
 from msgspec.structs import astuple
 
 from nodedb.errors import StorageError
+from nodedb.kv.engine_commits import EngineCommits
 from nodedb.kv.fates import surely_not_applied
 from nodedb.kv.fault_points import PassPlace, Place
 from nodedb.kv.replay import REPLAY_BYTES
@@ -101,6 +102,7 @@ class Applier:
         self._stopped = False
         self._is_saved = True
         self.commit_count = 0
+        self.commits = EngineCommits()
 
     def note_unsaved(self, byte_count: int = 0) -> None:
         """Note what the start of a replica has changed in the engine, for the next commit."""
@@ -332,6 +334,7 @@ class Applier:
             return
         self._commit_is_scheduled = False
         if self._uncommitted_bytes and not self._stopped:
+            self.commits.timed_count += 1
             self.commit()
             self._fill_log(FILL_STEPS)
 
@@ -351,7 +354,8 @@ class Applier:
             return
         try:
             self._pass(Place.COMMIT_BEGIN)
-            self._engine.commit()
+            with self.commits.counting(self._uncommitted_bytes, self._replicas.values()):
+                self._engine.commit()
             self._uncommitted_bytes = 0
             self.commit_count += 1
             self._pass(Place.COMMIT_END)

@@ -55,6 +55,7 @@ if TYPE_CHECKING:
 
     from cluster.multiraft.message import Beat
     from cluster.raft.message import ConfChange, EntryId, Message
+    from nodedb.kv.engine_commits import EngineCommits
     from nodedb.schedule import Schedule
     from nodedb.storage.engine import Engine
     from nodedb.storage.wal import Wal
@@ -606,6 +607,16 @@ class Replicator:
     def commit_count(self) -> int:
         """How often the engine was committed."""
         return self._applier.commit_count
+
+    @property
+    def engine_commits(self) -> EngineCommits:
+        """What else is known of that."""
+        return self._applier.commits
+
+    @property
+    def log_files(self) -> tuple[str, int]:
+        """The log's folder, and the size of a segment."""
+        return self._wal.files
 
     def note_local_change(self, byte_count: int) -> None:
         """Have a change of the engine without an entry (garbage collected) committed too."""

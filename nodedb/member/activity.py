@@ -21,13 +21,15 @@ from nodedb.admin.range_rows import report_load
 from nodedb.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Subject
 from nodedb.gateway.calls import begin_call
 from nodedb.gateway.signals import Signals
+from nodedb.views import database_rows
 from nodedb.views.activity_rows import report_sessions
 from nodedb.views.lock_rows import report_locks
+from nodedb.views.sizes import report_sizes
 from nodedb.views.statement_rows import report_history, report_statements, reset_here
-from nodedb.views.system_rows import report_databases
+from nodedb.views.table_rows import report_objects
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from cluster.transport.api import Peer, Transport
     from nodedb.session.manager import SessionManager
@@ -122,22 +124,37 @@ class Activity:
         subject = cast("Subject", name)
         if subject not in get_args(Subject):
             raise RemoteError("0A000", f"this node has no report about {subject!r}")
-        node = self._node
-        if subject == "load":
-            return msgspec.msgpack.encode(await report_load(node))
-        if subject == "locks":
-            return msgspec.msgpack.encode(await report_locks(node))
-        if subject == "written":
-            return msgspec.msgpack.encode(node.transactions.written.own())
-        if subject == "databases":
-            return msgspec.msgpack.encode(await report_databases(node))
-        if subject == "statements":
-            return msgspec.msgpack.encode(await report_statements(node))
-        if subject == "statements' history":
-            return msgspec.msgpack.encode(await report_history(node))
-        if subject == "statements' reset":
-            await reset_here(node, tuple(map(int, arguments)))
-            return msgspec.msgpack.encode(None)
-        count = min(len(node.sessions) + len(node.executors), SESSIONS_MAX)
-        report = await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
-        return msgspec.msgpack.encode(report)
+        report = _REPORTS[subject](self._node, tuple(map(int, arguments)))
+        return msgspec.msgpack.encode(await report)
+
+
+async def _report_written(node: SessionManager, _arguments: tuple[int, ...]) -> object:
+    return node.transactions.written.own()
+
+
+async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) -> object:
+    """Leave the last fields out for a node of an earlier release, which sends no argument."""
+    found = await database_rows.report_databases(node)
+    return found if arguments else [each[:-2] for each in found]
+
+
+async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) -> object:
+    count = min(len(node.sessions) + len(node.executors), SESSIONS_MAX)
+    return await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
+
+
+_REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaitable[object]]]] = {
+    "sessions": _report_sessions,
+    "locks": lambda node, _: report_locks(node),
+    "databases": _report_databases,
+    "load": lambda node, _: report_load(node),
+    "written": _report_written,
+    "statements": lambda node, _: report_statements(node),
+    "statements' history": lambda node, _: report_history(node),
+    "statements' reset": reset_here,
+    "objects": lambda node, given: report_objects(node, given[0], with_dead=bool(given[1])),
+    "log": lambda node, _: database_rows.report_log(node),
+    "progress": lambda node, _: database_rows.report_progress(node),
+    "reset": database_rows.reset_here,
+    "sizes": report_sizes,
+}

@@ -40,6 +40,7 @@ from nodedb.pgwire.direct import READ_TAG, SYNC_TAG, DirectAnswers
 from nodedb.pgwire.errors import (
     ConnectionLost,
     FatalError,
+    ending_of,
     error_fields,
     is_fatal,
     last_words,
@@ -441,15 +442,16 @@ class Connection(DirectAnswers):
             self._gate = self.make_gate(self.session)
             self._ready(self.session)
             await self._serve(self.session)
-        except ConnectionLost:
-            pass
+        except ConnectionLost as lost:
+            ending = ending_of(lost)
         except Exception as error:  # noqa: BLE001  the last resort: one connection ends, not the node
+            ending = ending_of(error)
             log_unless_expected(error)
             asides.append_error(self.out, last_words(error), self.encoding)
         if self._gate is not None:
             self._gate.let_go()
         if self.session is not None:
-            await self.session.close()
+            await self.session.close(ending)
         self.flush()
         self.io.close()
 

@@ -13,6 +13,7 @@ import logging
 from typing import Final
 
 from nodedb.context.api import Notice
+from nodedb.context.database_statistics import SessionEnding
 from nodedb.errors import (
     LogCorrupted,
     MapFull,
@@ -37,6 +38,14 @@ class FatalError(Exception):
 
 class ConnectionLost(Exception):
     """The client is gone, or nothing more may be written to it."""
+
+
+def ending_of(error: Exception) -> SessionEnding:
+    """Return as what the end of a session by an error is counted."""
+    if isinstance(error, ConnectionLost):
+        return "orderly" if str(error) == "terminated" else "abandoned"
+    is_killed = isinstance(error, FatalError) and isinstance(error.error, sql_errors.AdminShutdown)
+    return "killed" if is_killed else "fatal"
 
 
 def framing_lost(message: str) -> FatalError:

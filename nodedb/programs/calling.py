@@ -14,6 +14,7 @@ from nodedb.catalog.ddl.languages import require_language
 from nodedb.context import assignment, roles
 from nodedb.context.api import Result
 from nodedb.execution import admission, preparing
+from nodedb.programs.call_counts import CallCounter
 from nodedb.programs.call_stack import NOT_CAUGHT, Activation
 from nodedb.programs.compiling import EventCall, ProgramCache
 from nodedb.programs.host import SessionHost
@@ -53,6 +54,7 @@ class SessionPrograms:
         self._session = session
         self.host = SessionHost(session, run)
         self._cache = ProgramCache(self.host)
+        self._counter = CallCounter(session)
         self._action_depth = 0
         self.ddl_event: DdlEvent | None = None
 
@@ -76,11 +78,19 @@ class SessionPrograms:
         if program.routine.strict and None in arguments:
             return () if program.routine.returns_set else None
         activation = Activation(context, program.is_volatile)
-        if program.has_clauses:
+        if program.has_clauses or self._session.settings.tracked_functions:
             return self._run(activation, program, arguments)
         return host.run(activation, program.function, arguments)
 
     def _run(
+        self, activation: Activation, program: CompiledProgram, arguments: Sequence[Datum]
+    ) -> Datum:
+        if not self._session.settings.tracked_functions:
+            return self._run_uncounted(activation, program, arguments)
+        with self._counter.timing(program.routine):
+            return self._run_uncounted(activation, program, arguments)
+
+    def _run_uncounted(
         self, activation: Activation, program: CompiledProgram, arguments: Sequence[Datum]
     ) -> Datum:
         if not program.has_clauses:
@@ -171,7 +181,7 @@ class SessionPrograms:
         host.refresh()
         program = self._cache.find(trigger, context)
         results: list[Row | None] = []
-        if program.has_clauses or not (olds or news):
+        if program.has_clauses or self._session.settings.tracked_functions or not (olds or news):
             return results
 
         def fire_each() -> None:

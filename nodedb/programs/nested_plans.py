@@ -21,6 +21,7 @@ from sql.binder.tree import walk
 from sql.errors import SqlError
 from sql.executor.node import row_bytes
 from sql.executor.pace import Pace, paced
+from sql.executor.scan_counts import by_index
 from sql.functions.long_calls import TakesLong
 from sql.planner.codegen import value_function
 from sql.planner.physical import Execution
@@ -127,6 +128,7 @@ class NestedPlan:
         if plan.kind == "get":
             key = plan.make_key(context)
             row = None if key is None else await store.get(plan.table, key)
+            store.count_scan(by_index(plan.table), 1, row is not None)
             if row is not None and plan.condition is not None and not plan.condition(row, context):
                 row = None
         elif plan.make_row_async is not None:

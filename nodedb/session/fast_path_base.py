@@ -52,6 +52,7 @@ class FastStatement(OwnMethods):
         "_session",
         "_snapshot",
         "_started",
+        "_times",
         "_wall_us",
         "columns",
         "rows",
@@ -72,6 +73,7 @@ class FastStatement(OwnMethods):
         self._epoch = session.settings.search_path_version
         self._has_lives = session.node.transactions.has_lives
         self._started = 0.0
+        self._times = session.block.times
         self._row_count = 0
         self._key: tuple[Datum, ...] | None = None
         """The primary key that the last run was about."""
@@ -168,6 +170,7 @@ class FastStatement(OwnMethods):
         """Count what has just been executed: its time, its rows, now and then its vshard."""
         latency, entry, monotonic = self._latency, self._entry, self._monotonic
         seconds = monotonic() - self._started
+        self._times.active_seconds += seconds
         if entry.is_dropped:
             entry = self._entry = counts_for(self._session, self._prepared.text)
         if latency.count + 1 < self._load.next_count:
@@ -261,7 +264,7 @@ class FastRollback(_FastControl):
             return None
         if (part := session.block.part) is not None and part.life and part.lock_leases:
             return None  # It waits for the rows' leaders.
-        self._begin()
+        self._times.end_block(self._begin() - session.block.started_at)
         session.rollback()
         self._note(0)
         return True
@@ -290,5 +293,5 @@ class FastCommit(_FastControl):
             except SerializationFailure:
                 session.rollback()
                 raise
-        self._begin()
+        self._times.end_block(self._begin() - block.started_at)
         return self._commit()

@@ -127,9 +127,12 @@ class RoutedRead(FastRead):
             self.rows, self.tag = NO_ROWS, "SELECT 0"
         else:
             self.rows, self.tag = (point.project(row, context),), "SELECT 1"
+        tally = self._found if payload else self._missed
         if block.transaction is None:
-            block.outcomes.commits += 1
+            block.statistics.commits += 1
+            tally.count += 1
         else:
+            block.transaction.count(tally.key, 1)
             block.has_snapshot = True
         self._note(len(self.rows))
         return True

@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, Any
 from nodedb.execution.point import lock_row, purpose_of
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.session.fast_path_base import NO_ROWS, FastStatement
+from nodedb.txn.counts import FOUND_KEYS, SCANS, WRITE_KINDS, write_key
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.errors import SerializationFailure, SqlError
+from sql.executor.scan_counts import by_index
 from sql.functions.long_calls import gives_up
 
 if TYPE_CHECKING:
@@ -28,7 +30,7 @@ if TYPE_CHECKING:
 class FastPoint(FastStatement):
     """A statement on one row of a known key."""
 
-    __slots__ = ("_codec", "_encode_key", "_manager", "_point", "_table_id")
+    __slots__ = ("_codec", "_encode_key", "_found", "_manager", "_missed", "_point", "_table_id")
 
     def __init__(
         self,
@@ -44,6 +46,9 @@ class FastPoint(FastStatement):
         self._encode_key = self._codec.rows.key
         self._manager = session.node.transactions
         self._table_id = point.table.id
+        key_id, _ = by_index(point.table)
+        self._found = session.block.statistics.tally((key_id, FOUND_KEYS, 0))
+        self._missed = session.block.statistics.tally((key_id, SCANS, 0))
 
     def _vshard(self) -> int:
         key = self._key
@@ -92,7 +97,7 @@ class FastRead(FastPoint):
         if transaction is not None:
             block.has_snapshot = True
         else:
-            block.outcomes.commits += 1
+            block.statistics.commits += 1
         if row is None:
             self.rows, self.tag = NO_ROWS, "SELECT 0"
             self._note(0)
@@ -108,6 +113,11 @@ class FastRead(FastPoint):
         if key is None:
             return None
         payload = self._manager.read_row(transaction, self._codec, self._encode_key(key), key)
+        tally = self._found if payload else self._missed
+        if transaction is None:
+            tally.count += 1
+        else:
+            transaction.count(tally.key, 1)
         if not payload:
             return None
         row = self._codec.decode(payload)
@@ -121,7 +131,7 @@ class FastRead(FastPoint):
 class FastWrite(FastPoint):
     """INSERT, UPDATE or DELETE of one row, in a block or committing by itself."""
 
-    __slots__ = ("_is_temporary", "_makers", "_tags", "_taken", "_waiting", "_written")
+    __slots__ = ("_is_temporary", "_makers", "_tags", "_taken", "_tallies", "_waiting", "_written")
 
     def __init__(
         self,
@@ -136,6 +146,9 @@ class FastWrite(FastPoint):
         self._makers = dict(point.access.makers)
         self._is_temporary = bool(point.table.temporary_session)
         self._written = self._manager.written.of(point.table.id)
+        tally = session.block.statistics.tally(write_key(point.table, WRITE_KINDS[point.kind]))
+        self._tallies = (tally,) if point.kind == "insert" else (tally, self._found)
+        """What a row that it writes adds one to."""
         self._taken: tuple[bytes, int] | None = None
         """The row's key that the last run found locked, and how it has to lock that."""
         self._waiting: tuple[Waiter[None], StatementStore, tuple[Datum, ...], bytes] | None = None
@@ -255,9 +268,18 @@ class FastWrite(FastPoint):
             return None
         if row:
             self._written[self._point.kind] += 1
+            is_alone = block.state == "implicit"
+            for tally in self._tallies:
+                if is_alone:
+                    tally.count += 1
+                else:
+                    transaction.count(tally.key, 1)
             return 1
         self.rows = NO_ROWS
-        return None if row is None else 0
+        if row is None:
+            return None
+        transaction.count(self._missed.key, 1)
+        return 0
 
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         """Return the row written, () when there was none to write; None declines."""

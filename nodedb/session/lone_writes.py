@@ -122,6 +122,8 @@ class LoneWrite(FastWrite):
             if not isinstance(error, SurelyNotCommitted):
                 self._given, self._penalty = (), self._penalty * 7 // 8
                 self._written[self._point.kind] += error is None
+                for tally in self._tallies:
+                    tally.count += error is None
                 return FastStatement.finish(self, failure)
             session.is_running = False
             session.block.abandon()

@@ -189,7 +189,7 @@ class SessionManager(NodeServices[SessionContext]):
                 self.schedule.soon(socket.follow)
         self.sessions[client.process_id] = session
         self.census.note(client.process_id, role_id=role.id, database_id=found.id)
-        session.block.outcomes.sessions += 1
+        session.block.statistics.sessions += 1
         return opened
 
     def forget(self, session: SessionContext) -> None:
@@ -219,7 +219,7 @@ class SessionManager(NodeServices[SessionContext]):
             client,
             defaults,
             make_services=Services,
-            outcomes=self.outcomes[client.database_id],
+            statistics=self.statistics[client.database_id],
             leadership=leadership,
             executor=executor,
             interrupts=interrupts,

@@ -134,6 +134,7 @@ class Request:
         """Count what has just been executed: its time, its rows."""
         node, session = self._node, self._session
         seconds = now - session.work_start
+        session.block.times.active_seconds += seconds
         bucket = node.latency.record(seconds)
         text = self.statistics_text or session.query_text
         entry = counts_for(session, text, has_run=has_run)

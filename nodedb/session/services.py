@@ -6,7 +6,7 @@ Variables, sequences, advisory locks, other sessions, timers.
 from __future__ import annotations
 
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from nodedb.admin import backends
 from nodedb.admin.alter_system import reload_conf
@@ -15,12 +15,13 @@ from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
-from nodedb.txn.token_entries import entries_bytes
 from nodedb.vectors.search import GraphSearch
 from nodedb.views import activity_rows, statement_rows, system_rows
+from nodedb.views.database_rows import reset_everywhere
 from nodedb.views.lock_rows import has_transaction_id
+from nodedb.views.sizes import stored_bytes
 from nodedb.waiter import Waiter
-from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.descriptor import Sequence
 from sql.errors import ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
@@ -32,12 +33,6 @@ if TYPE_CHECKING:
     from sql.executor.nearest import VectorSource
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
-
-_ROW_BYTES: Final = 64
-_ENTRY_BYTES: Final = 32
-"""What a row and an index's entry are taken to need."""
-_SEQUENCE_BYTES: Final = 8192
-"""One page, as in PostgreSQL."""
 
 
 class Services:
@@ -282,22 +277,15 @@ class Services:
             return None
         return GraphSearch(graphs, source, context, session.interrupts)
 
-    def relation_size(self, relation_id: int) -> int:
-        """Return bytes stored for a relation, approximately."""
-        snapshot = self._session.catalog().snapshot
-        relation = snapshot.get(relation_id)
-        if isinstance(relation, Sequence):
-            return _SEQUENCE_BYTES
-        row_bytes = _ROW_BYTES
-        if relation is None and (place := snapshot.index_by_id(relation_id)) is not None:
-            index, transactions = place.definition, self._session.node.transactions
-            if index is not None and not index.is_ordered and transactions.router is None:
-                return entries_bytes(transactions.group.rows, place.table, index)
-            # The clustering key is the table itself.
-            relation, row_bytes = place.table, 0 if place.definition is None else _ENTRY_BYTES
-        if not isinstance(relation, Table) or relation.partitioning is not None:
-            return 0
-        return self._session.node.transactions.approximate_rows(relation) * row_bytes
+    async def stored_bytes(
+        self, relation_ids: SequenceOf[int], *, with_long_values: bool = True
+    ) -> int:
+        """Return the bytes of tables, indexes and sequences together."""
+        return await stored_bytes(self._session, relation_ids, with_long_values=with_long_values)
+
+    async def reset_statistics(self, what: int | str) -> None:
+        """Have all nodes count anew for an object, 0: for the database; or for a shared view."""
+        await reset_everywhere(self._session, what)
 
     def notice(self, severity: str, sqlstate: str, message: str) -> None:
         """Queue a NoticeResponse."""

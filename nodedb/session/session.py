@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from nodedb.context.context import SessionContext
+    from nodedb.context.database_statistics import SessionEnding
     from nodedb.context.forwarding import Forwarding
     from sql.catalog.descriptor import Table
     from sql.functions.programs import RoutineCaller
@@ -464,7 +465,7 @@ class Session:
         """Have the running statement raise an error at its next safe point."""
         self.context.interrupts.interrupt(error)
 
-    async def close(self) -> None:
+    async def close(self, ending: SessionEnding = "orderly") -> None:
         """End the session: the client is gone."""
         session = self.context
         if session.is_closed:
@@ -478,6 +479,10 @@ class Session:
         session.advisory_locks.end()
         for waiter in session.on_end:
             waiter.set_result(True)
+        session.block.times.end_work()
+        if session.node.sessions.get(session.process_id) is session:
+            lasted_us = session.now() - session.client.connected_at
+            session.block.statistics.end_session(lasted_us, ending)
         session.node.forget(session)
         if session.node.transactions.has_lives:
             await try_to_drop_temporary(session)

@@ -38,6 +38,7 @@ from nodedb.kv.locks import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change.lockers import pause_for
 from nodedb.statements.upkeep import REST_SECONDS, STEP_SECONDS, sample_table
 from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.counts import AUTOMATIC_ANALYSES
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.table_locks import Taken
 from nodedb.txn.transaction import Transaction
@@ -127,6 +128,11 @@ class AutoAnalyze:
         self._timer = None
         catalog = self._node.metadata.catalog
         self._node.transactions.written.forget_dropped(lambda i: catalog.table(i) is not None)
+        for database_id, statistics in list(self._node.statistics.items()):
+            if database_id and catalog.get(database_id) is None:
+                del self._node.statistics[database_id]
+            else:
+                statistics.sweep(catalog)
         for table_id in [i for i in self._turns if catalog.table(i) is None]:
             del self._turns[table_id]
         leader_term = self._node.transactions.leader_term
@@ -345,6 +351,7 @@ class AutoAnalyze:
         for table, statistics, written, _ in stored:
             at = statistics.analyzed_at
             manager.written.note_analyzed(table.id, written, at, is_automatic=True)
+            node.statistics[catalog.database_of(table)].note(table.id, AUTOMATIC_ANALYSES, at)
             turn = self._turns.get(table.id, _Turn(now, 0))
             self._turns[table.id] = _Turn(now, max(turn.rows_max, statistics.rows))
 

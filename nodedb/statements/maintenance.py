@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.context.api import Result
+from nodedb.context.progress import in_progress
 from nodedb.context.roles import acting_as
 from nodedb.ddl.ddl import locked_table
 from nodedb.execution import admission
 from nodedb.statements.upkeep import vacuum_everywhere
+from nodedb.txn.counts import ANALYSES, VACUUMS
 from sql.ast import utility as u
 from sql.catalog.descriptor import StatisticsObject, Table, View
 from sql.errors import (
@@ -194,6 +196,7 @@ async def _analyze_table(
     objects: list[StatisticsObject] = []
 
     async def look_further(sample: list[Row], count: int) -> None:
+        session.progress["analyze"]["phase"] = "computing statistics"
         for above in pools if pool is None else ():
             await above.add(current, sample, count, context)
         makers = statistics_makers(session.catalog(), current) if current.statistics_objects else []
@@ -201,7 +204,8 @@ async def _analyze_table(
             found = await analyzed_object(current, each, make, sample, count, context.checkpoint)
             objects.append(found)
 
-    with acting_as(session, current.owner):
+    progress = in_progress(session, "analyze", relid=table.id, phase="acquiring sample rows")
+    with acting_as(session, current.owner), progress:
         if pool is None:
             statistics = await gather_statistics(current, context, look_further)
         else:
@@ -213,6 +217,7 @@ async def _analyze_table(
         msgspec.structs.replace(current, statistics=statistics, statistics_objects=tuple(objects))
     )
     written.note_analyzed(table.id, before, statistics.analyzed_at)
+    session.block.statistics.note(table.id, ANALYSES, statistics.analyzed_at)
     overlay.statements.append("ANALYZE")
 
 
@@ -238,8 +243,22 @@ async def vacuum(
     if session.block.state == "open" or in_multi_statement or session.is_pipelined:
         raise ActiveSqlTransaction("VACUUM cannot run inside a transaction block")
     tables = _tables(session, statement)
-    await vacuum_everywhere(session.node, session.interrupts, is_full=bool(chosen.get("full")))
+    # Garbage is collected in all tables at once.
+    relid = tables[0].id if len(tables) == 1 else 0
+    with in_progress(session, "vacuum", relid=relid, phase="vacuuming heap"):
+        await vacuum_everywhere(session.node, session.interrupts, is_full=bool(chosen.get("full")))
+    for table in tables:
+        _note_vacuumed(session, table)
     if chosen.get("analyze"):
         for table in tables:
             await _analyze_table(session, table)
     return Result("VACUUM")
+
+
+def _note_vacuumed(session: SessionContext, table: Table) -> None:
+    statistics, written = session.block.statistics, session.node.transactions.written
+    statistics.note(table.id, VACUUMS, session.now())
+    statistics.inserted_at_vacuum[table.id] = written.total(table.id).inserted
+    for partition_id in table.child_ids if table.partitioning is not None else ():
+        if (partition := session.catalog().snapshot.table(partition_id)) is not None:
+            _note_vacuumed(session, partition)

@@ -144,6 +144,8 @@ class Wal:
         self.flush_bytes_max = sys.maxsize
         self._read_cache: tuple[WalBatch, bytes] | None = None
         self._segments = SegmentSet(directory, segment_bytes)
+        self.files = directory.path, segment_bytes
+        """Its folder, and the size of a segment."""
         self._recover(is_read_only=is_read_only)
         self._oldest_generation = (
             self._segments.live[0].header.generation if self._segments.live else 0

@@ -75,6 +75,7 @@ async def commit(session: SessionContext, statement: u.CommitStatement) -> Resul
         if block.state == "implicit":
             await commit_transaction(session)
         return Result("COMMIT")
+    block.times.end_block(session.query_start - block.started_at)
     failed = block.state == "failed"
     characteristics = session.settings.characteristics()
     session.timeouts.stop_statement()  # As in PostgreSQL, COMMIT has no time limit.
@@ -94,6 +95,7 @@ async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
         session.notice("WARNING", "25P01", "there is no transaction in progress")
         await roll_back(session)
         return Result("ROLLBACK")
+    session.block.times.end_block(session.query_start - session.block.started_at)
     characteristics = session.settings.characteristics()
     await roll_back(session)
     if statement.chain:

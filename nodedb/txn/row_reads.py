@@ -17,6 +17,7 @@ from nodedb.storage.key_codec import prefix_end
 from nodedb.storage.long_values import MARK, HasLongValues, ValueReference, chunks_prefix
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.storage.stamps import unstamped
+from nodedb.txn.counts import INSERTED, REWRITTEN, SCANS, WRITE_KINDS, write_key
 from nodedb.txn.long_reads import LongRows, fetch
 from nodedb.txn.routed_scan import LockedScan, RoutedAggregate, RoutedScan, only_key, vshards_of
 from nodedb.txn.row_locks import STRENGTHS, RowLocks
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import Item
     from nodedb.kv.kept_postings import KeptToken
     from nodedb.kv.kept_rows import KeptScan
+    from sql.executor.scan_counts import Scanned
     from sql.executor.store import (
         Cursor,
         GroupCursor,
@@ -144,6 +146,27 @@ class RowReads(RowLocks):
                 whole = cursor if is_counting else RowScan(source, codec, None, self.fetching)
                 return KeptRowScan(source, kept, cursor, whole)
         return cursor
+
+    def count_scan(self, scanned: Scanned, scans: int, rows: int) -> None:
+        """Count scans that have begun, and rows that they have read."""
+        counts = self._transaction.counts
+        oid, kind = scanned
+        if scans:
+            key = oid, SCANS, 0
+            counts[key] = counts.get(key, 0) + scans
+        if rows:
+            key = oid, kind, 0
+            counts[key] = counts.get(key, 0) + rows
+
+    def count_written(self, table: Table, kind: str, rows: int) -> None:
+        """Count rows of an "insert", "update" or "delete": for the views, and for ANALYZE."""
+        self._manager.written.of(table.id)[kind] += rows
+        self._transaction.count(write_key(table, WRITE_KINDS[kind]), rows)
+
+    def count_as_rewritten(self, table: Table, rows: int) -> None:
+        """Say of rows just inserted that they are no new ones."""
+        self._transaction.count(write_key(table, INSERTED), -rows)
+        self._transaction.count(write_key(table, REWRITTEN), rows)
 
     def may_meet_chunks(self, codec: TableCodec) -> bool:
         """Tell whether any version of a table's rows may refer to values outside it."""

@@ -144,7 +144,7 @@ class StatementStore(RowVersions):
         pause.
         """
         codec = codec_of(access.table)
-        self._manager.written.of(access.table.id)["insert"] += len(rows)
+        self.count_written(access.table, "insert", len(rows))
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         position = codec.rowid_position
         is_fresh = False
@@ -491,7 +491,7 @@ class StatementStore(RowVersions):
     ) -> None:
         """Replace locked rows, one after the other."""
         codec = codec_of(access.table)
-        self._manager.written.of(access.table.id)["update"] += len(old_rows)
+        self.count_written(access.table, "update", len(old_rows))
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if not has_long_values(codec, new_rows) and not has_references(self, codec, old_rows):
             await self._update(codec, makers, old_rows, new_rows)
@@ -633,7 +633,7 @@ class StatementStore(RowVersions):
     async def delete(self, access: TableAccess, rows: Sequence[Row]) -> None:
         """Delete locked rows and their index entries."""
         codec = codec_of(access.table)
-        self._manager.written.of(access.table.id)["delete"] += len(rows)
+        self.count_written(access.table, "delete", len(rows))
         makers = dict(access.makers) if access.makers else _NO_MAKERS
         if not has_references(self, codec, rows):
             await self._delete(codec, makers, rows)

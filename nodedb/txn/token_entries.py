@@ -10,11 +10,9 @@ all its entries, ordered as the rows are. It has the vshard where that is not th
 from __future__ import annotations
 
 from functools import lru_cache
-from random import Random
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.keys import PREFIX, VSHARD_HEADERS, index_prefix, prefix_range
-from nodedb.kv.sampling import Reservoir, sample_range
+from nodedb.kv.keys import PREFIX, VSHARD_HEADERS, index_prefix
 from nodedb.storage.key_codec import KeyColumn, is_decodable, is_key_type, key_decoder, key_encoder
 from sql.ast.query import ColumnRef, Star
 from sql.ast.walk import walk
@@ -27,7 +25,6 @@ from sql.types.stored import stored_type
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.storage.engine import Space
     from sql.catalog.descriptor import Index, Table
     from sql.types.base import Datum, Row, SqlType
 
@@ -98,20 +95,6 @@ def _pointer_reader(
     source = f"lambda pointers: [({', '.join(codes)},) for k in map(decode, pointers)]"
     reader: Callable[[list[bytes]], list[Row]] = eval(source, {"decode": decode})  # noqa: S307  built from positions only
     return reader
-
-
-def entries_bytes(space: Space, table: Table, index: Index) -> int:
-    """Estimate what an index's entries take in a space, from a sample of them."""
-    start, end = prefix_range(index_prefix(table.storage_id, index.index_id))
-    chance = Random(0)
-    steps = sample_range(space, start, end, Reservoir(1, 1, chance), chance, bool, _STRATA)
-    first = space.scan(start, end, _MEASURED_ENTRIES, False)  # noqa: FBT003  the engine's own
-    size = sum(len(key) + len(value) + _NODE_BYTES for key, value in first)
-    while True:
-        try:
-            next(steps)
-        except StopIteration as done:
-            return int(done.value * size / max(len(first), 1))
 
 
 class TokenEntries:

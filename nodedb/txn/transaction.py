@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.locks import LockRequest
     from nodedb.kv.recent_writes import Range, ReadSet
+    from nodedb.txn.counts import CountKey
     from nodedb.txn.part import Part
     from nodedb.txn.presumed_keys import PresumedKeys
     from sql.catalog.descriptor import Index
@@ -121,6 +122,7 @@ class Transaction:
         "cleared",
         "command",
         "completion",
+        "counts",
         "deadlock_name",
         "deferred",
         "defers",
@@ -185,6 +187,8 @@ class Transaction:
         self.writes: dict[bytes, BufferedWrite] | LargeBuffer = {}
         self.undo: list[bytes] = []
         self.byte_count = 0
+        self.counts: dict[CountKey, int] = {}
+        """What it has read, written and called, for the statistics views."""
         self.moves: list[RowMove] = []
         """Rows that left their keys, for those who wait for them."""
         self.encoded: list[bytes] = []
@@ -376,6 +380,11 @@ class Transaction:
         Commands only grow along it. So a statement that scans while it writes sorts nothing.
         """
         return at < len(self.undo) and self.visible(self.undo[at], before_command) is not None
+
+    def count(self, key: "CountKey", count: int) -> None:
+        """Add to one of its ``counts``."""
+        counts = self.counts
+        counts[key] = counts.get(key, 0) + count
 
     def mark(self) -> Mark:
         """Return the present point."""

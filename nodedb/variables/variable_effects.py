@@ -60,6 +60,7 @@ class EffectiveSettings(ABC):
         "search_path_version",
         "statement_timeout_ms",
         "temporary_bytes_max",
+        "tracked_functions",
         "tracked_statements",
         "tracks_planning",
         "tracks_utility",
@@ -104,6 +105,8 @@ class EffectiveSettings(ABC):
         self.tracked_statements = "top"
         self.tracks_planning = False
         self.tracks_utility = True
+        self.tracked_functions = ""
+        """Empty for none."""
         """As the variables of pg_stat_statements say."""
         self.is_watched = False
         """Tell whether a statement's time, or the time between two, has to be looked at."""
@@ -349,6 +352,7 @@ EFFECTS: Final[dict[str, Callable[[EffectiveSettings, str], None]]] = {
         s, "tracks_planning", v == "on"
     ),
     "pg_stat_statements.track_utility": lambda s, v: _set_tracking(s, "tracks_utility", v == "on"),
+    "track_functions": lambda s, v: setattr(s, "tracked_functions", "" if v == "none" else v),
     "log_duration": lambda s, v: _set_log(s, "log_duration", v == "on"),
     "log_statement": lambda s, v: _set_log(s, "log_statement", LOG_STATEMENT.index(v)),
     "log_min_error_statement": lambda s, v: setattr(s, "log_errors", v not in _ABOVE_ERRORS),

@@ -4716,10 +4716,9 @@ WITHOUT_EFFECT: Final = (
         """,
     ),
     (
-        "`/metrics` and `pg_stat_statements` count always.",
+        "`/metrics` and the statistics views count always, and time no reads or writes.",
         """
-        compute_query_id stats_fetch_consistency track_counts track_functions track_io_timing
-        track_wal_io_timing
+        compute_query_id stats_fetch_consistency track_counts track_io_timing track_wal_io_timing
         """,
     ),
     (

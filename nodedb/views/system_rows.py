@@ -9,33 +9,29 @@ Views").
 from __future__ import annotations
 
 import contextlib
-from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.admin.gathering import reports
 from nodedb.clock import sql_timestamp
 from nodedb.context.assignment import may_examine
-from nodedb.context.reports import DatabaseCounts
 from nodedb.execution.preparing import plan_restored
 from nodedb.variables.settings import BY_NAME
 from nodedb.views.activity_rows import activity_rows
 from nodedb.views.cluster_rows import SYSTEM_ROWS, view_rows
+from nodedb.views.control_rows import CONTROL_VIEWS
+from nodedb.views.database_rows import DATABASE_VIEWS
 from nodedb.views.lock_rows import blocker_rows, lock_rows
 from nodedb.views.statement_rows import history_rows, statement_rows
+from nodedb.views.table_rows import OBJECT_VIEWS
 from nodedb.views.tls_rows import tls_rows
-from sql.catalog.descriptor import Database
 from sql.errors import InsufficientPrivilege, SqlError
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from nodedb.context.context import NodeContext, SessionContext
+    from nodedb.context.context import SessionContext
     from sql.types.base import Row
-
-
-_NO_COUNTS: Final = (0,) * (len(DatabaseCounts._fields) - 1)
 
 
 def rows(session: SessionContext, view: str) -> list[Row]:
@@ -126,62 +122,6 @@ def _statements(session: SessionContext) -> list[Row]:
     return session.node.statement_statistics.rows(session)
 
 
-async def _databases(session: SessionContext) -> list[Row]:
-    """Return a row for what belongs to no database, then one per database, of all nodes."""
-    sums: dict[int, list[int]] = {}
-    for report in await reports(session, "databases", report_databases):
-        for number, *counts in report:
-            sums[number] = [
-                a + b for a, b in zip(sums.get(number, _NO_COUNTS), counts, strict=True)
-            ]
-    names: list[tuple[int, str | None]] = [(0, None)]
-    names += [(d.id, d.name) for d in session.node.metadata.catalog.all(Database)]
-    result: list[Row] = []
-    for number, name in names:
-        backends, commits, rollbacks, deadlocks, sessions = sums.get(number, _NO_COUNTS)
-        result.append(
-            (
-                number,
-                name,
-                backends,
-                commits,
-                rollbacks,
-                *(0,) * 7,  # Blocks and rows.
-                0,  # Nothing recovers beside the sessions, so nothing conflicts with them.
-                0,
-                0,
-                deadlocks,
-                None,
-                None,
-                *(0.0,) * 5,
-                sessions,
-                *(0,) * 3,
-                None,
-            )
-        )
-    return result
-
-
-async def report_databases(node: NodeContext) -> list[DatabaseCounts]:
-    """Return what a node has counted of each database; number 0 is of none."""
-    backends = Counter(session.database_id for session in node.sessions.values())
-    deadlocks = node.transactions.locks.deadlocks
-    result = []
-    for number in (0, *(database.id for database in node.metadata.catalog.all(Database))):
-        outcomes = node.outcomes[number]
-        result.append(
-            DatabaseCounts(
-                number,
-                backends[number],
-                outcomes.commits,
-                outcomes.rollbacks,
-                deadlocks.get(number, 0),
-                outcomes.sessions,
-            )
-        )
-    return result
-
-
 def _channels(session: SessionContext) -> list[Row]:
     return [(channel,) for channel in session.node.notifications.channels(session)]
 
@@ -192,20 +132,6 @@ async def _index_builds(session: SessionContext) -> list[Row]:
 
 def _start_time(session: SessionContext) -> list[Row]:
     return [(sql_timestamp(session.node.started_us),)]
-
-
-def _written_rows(session: SessionContext) -> list[Row]:
-    """Return (table id, rows inserted, updated, deleted, the same since ANALYZE, its counts)."""
-    written = session.node.transactions.written
-    return [
-        (
-            table,
-            *written.total(table),
-            *written.since_analyze(table),
-            *written.analyses(table)[1:],
-        )
-        for table in written.tables()
-    ]
 
 
 def _ddl_audit(session: SessionContext) -> list[Row]:
@@ -236,14 +162,15 @@ _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "pg_listening_channels": _channels,
     "nodedb_ddl_audit": _ddl_audit,
     "start time": _start_time,
-    "written rows": _written_rows,
+    **CONTROL_VIEWS,
 }
 _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "pg_locks": lock_rows,
     "pg_stat_progress_create_index": _index_builds,
     "blockers": blocker_rows,
     "pg_stat_activity": activity_rows,
-    "pg_stat_database": _databases,
+    **DATABASE_VIEWS,
+    **OBJECT_VIEWS,
     "statements": statement_rows,
     "statements' history": history_rows,
     **{name: partial(view_rows, view=view) for name, view in SYSTEM_ROWS},

@@ -333,6 +333,7 @@ class AggregateNode(PlanNode):
         except NotPushedDown:
             part.release()
             return False
+        context.store.count_scan(scan.scanned(), 1, 0)
         return True
 
     async def _add(

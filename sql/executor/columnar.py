@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.executor.node import INSTRUMENTATION, Batches, PlanNode
+from sql.executor.scan_counts import whole_table
 from sql.types import catalog as types
 from sql.types.typmod import numeric_precision_and_scale
 
@@ -140,6 +141,8 @@ class ColumnarNode(PlanNode):
             if measures is not None:
                 measures[id(self), REFUSAL] = str(refusal)
         else:
+            for table, _ in query.tables:
+                context.store.count_scan(whole_table(table), 1, 0)
             for columns in batches:
                 yield query.make_rows(columns)
                 await context.checkpoint()

@@ -22,6 +22,7 @@ from sql.executor.node import (
     chunks,
     read_all,
 )
+from sql.executor.scan_counts import by_index
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -263,12 +264,16 @@ class IndexJoinNode(JoinNode):
         if self._index_id is None:
             rows = await context.store.get_many(self._access.table, wanted, self._columns)
             found = {key: [row] for key, row in zip(wanted, rows, strict=True) if row is not None}
+            context.store.count_scan(by_index(self._access.table), len(wanted), len(found))
         else:
             groups = await context.store.get_by_index(
                 self._access, self._index_id, wanted, self._columns
             )
             found = {key: group for key, group in zip(wanted, groups, strict=True) if group}
-            meter.add(list(chain.from_iterable(groups)))
+            fetched = list(chain.from_iterable(groups))
+            scanned = by_index(self._access.table, self._index_id)
+            context.store.count_scan(scanned, len(wanted), len(fetched))
+            meter.add(fetched)
         return await self._staged(found, context)
 
     async def _staged(

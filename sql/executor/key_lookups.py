@@ -19,6 +19,7 @@ from sql.errors import FeatureNotSupported
 from sql.executor.key_casts import KeyCast
 from sql.executor.key_partitions import Key, compare_alike, converted, spread
 from sql.executor.node import BATCH_ROWS
+from sql.executor.scan_counts import by_index, whole_table
 from sql.executor.store import KeySpan, TableAccess
 from sql.types.collated import collated_type
 from sql.types.compare import hash_key
@@ -186,9 +187,12 @@ async def parent_rows(
     store = context.store.parents() if for_child else context.store.current()
     if index_id == PRIMARY_INDEX_ID:
         rows = await store.get_many(parent, looked_up, frozenset(key_positions(parent)))
-        return {key: row for key, row in zip(whole, rows, strict=True) if row is not None}
-    groups = await store.get_by_index(TableAccess(parent), index_id, looked_up)
-    return {key: group[0] for key, group in zip(whole, groups, strict=True) if group}
+        found = {key: row for key, row in zip(whole, rows, strict=True) if row is not None}
+    else:
+        groups = await store.get_by_index(TableAccess(parent), index_id, looked_up)
+        found = {key: group[0] for key, group in zip(whole, groups, strict=True) if group}
+    store.count_scan(by_index(parent, index_id), len(looked_up), len(found))
+    return found
 
 
 async def referencing_rows(
@@ -206,7 +210,9 @@ async def referencing_rows(
     found, key_of = _child_index(constraint), constraint.finder(wanted)
     if found is None:
         cursor = store.scan(child)
+        store.count_scan(whole_table(child), 1, 0)
         while batch := await cursor.next_batch():
+            store.count_scan(whole_table(child), 0, len(batch))
             rows += [row for row in batch if key_of(row)]
             await context.checkpoint()
         return rows
@@ -222,6 +228,7 @@ async def referencing_rows(
         else:
             rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
         await context.checkpoint()
+    store.count_scan(by_index(child, index_id), len(wanted), len(rows))
     # An index of citext finds more than a parent of text asks for.
     is_wider = any(is_text_like(child.columns[at].type.base) for at in columns)
     return list(filter(key_of, rows)) if is_wider else rows

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.executor.node import INSTRUMENTATION, Batches, PlanNode, close_generator
 from sql.executor.scan import FIRST_ROWS, StagedNode
+from sql.executor.scan_counts import FETCHED_ROWS, Scanned, whole_table
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Hashable, Sequence
@@ -105,14 +106,21 @@ class ProposedScanNode(StagedNode):
         """Yield what was proposed, or in the last round all else."""
         search: NearestSearch | None
         search, is_last = context.cache[self]
+        whole = whole_table(self.source.table)
         if search is not None and not is_last:
+            index_id = self.source.index_id
+            scanned: Scanned = (index_id, FETCHED_ROWS) if index_id else whole
+            context.store.count_scan(scanned, 1, 0)
             while rows := await search.next_rows(self.columns):
+                context.store.count_scan(scanned, 0, len(rows))
                 if rows := await self.staged(rows, context):
                     yield rows
                 await context.checkpoint()
             return
         cursor = context.store.scan(self.source.table, columns=self.columns)
+        context.store.count_scan(whole, 1, 0)
         while rows := await cursor.next_batch():
+            context.store.count_scan(whole, 0, len(rows))
             if rows := await self.staged(search.not_proposed(rows) if search else rows, context):
                 yield rows
             await context.checkpoint()

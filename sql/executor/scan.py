@@ -26,6 +26,7 @@ from sql.executor.node import (
     chunks,
     row_bytes,
 )
+from sql.executor.scan_counts import INDEX_ENTRIES, Scanned, by_index, whole_table
 from sql.executor.store import ColumnUse, OrderedSpans
 from sql.types.array import ArrayValue
 from sql.types.catalog import TEXT, VARCHAR
@@ -219,6 +220,7 @@ class TableScanNode(StagedNode):
         self.index_join_name = ""
         self.is_bitmap = False
         """One of several whose rows are put together (``sql.executor.bitmap``)."""
+        self._scanned: Scanned | None = None
 
     def title(self) -> str:
         """Return EXPLAIN's name."""
@@ -230,13 +232,25 @@ class TableScanNode(StagedNode):
             if self.alias in {"", self.table.name}
             else f"{self.table.name} {self.alias}"
         )
-        if self.spans is None and not self.reverse and not self.uses_order:
+        if self._is_sequential():
             return f"Seq Scan on {on}"
         return f"Index Scan{back} using {self.index_name()} on {on}"
 
     def index_name(self) -> str:
         """Return the name of the index that is scanned."""
         return self.table.primary_name or f"{self.table.name}_rowid"
+
+    def _is_sequential(self) -> bool:
+        return self.spans is None and not self.reverse and not self.uses_order
+
+    def scanned(self) -> Scanned:
+        """Return for whom its scans are counted, as EXPLAIN names them; once it is planned."""
+        if self._scanned is None:
+            self._scanned = self._find_scanned()
+        return self._scanned
+
+    def _find_scanned(self) -> Scanned:
+        return whole_table(self.table) if self._is_sequential() else by_index(self.table)
 
     def cursor(
         self, context: ExecutionContext, spans: Sequence[KeySpan] | None, limit: int | None
@@ -285,7 +299,10 @@ class TableScanNode(StagedNode):
         plain = (
             stage is not None and not self.stage_is_async and INSTRUMENTATION not in context.cache
         )
+        store, scanned, scans = context.store, self.scanned(), 1
         while batch := await cursor.next_batch():
+            store.count_scan(scanned, scans, len(batch))
+            scans = 0
             if plain:
                 assert stage is not None
                 batch = stage(batch, context)
@@ -294,6 +311,8 @@ class TableScanNode(StagedNode):
             if batch:
                 yield batch
             await context.checkpoint()
+        if scans:
+            store.count_scan(scanned, 1, 0)
 
     def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
         """Return the rows of a few keys in one plain call."""
@@ -316,6 +335,7 @@ class TableScanNode(StagedNode):
         found = rows if self.stage is None else self.stage(rows, context)
         if len(rows) == count and (wanted is None or len(found) < wanted):
             return None
+        context.store.count_scan(self._scanned or self.scanned(), 1, len(rows))
         return found
 
 
@@ -347,6 +367,10 @@ class IndexScanNode(TableScanNode):
     def index_name(self) -> str:
         """Return the name of the index that is scanned."""
         return next(i.name for i in self.table.indexes if i.index_id == self.index_id)
+
+    def _find_scanned(self) -> Scanned:
+        scanned = by_index(self.table, self.index_id)
+        return (scanned[0], INDEX_ENTRIES) if self.is_index_only else scanned
 
     def cursor(
         self, context: ExecutionContext, spans: Sequence[KeySpan] | None, limit: int | None

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sql.catalog.tokens import NOTHING, Exact, all_of, any_of
 from sql.executor.node import INSTRUMENTATION, Batches, Measure, PlanNode, close_generator
 from sql.executor.scan import StagedNode
+from sql.executor.scan_counts import FETCHED_ROWS
 from sql.indexes.classes import class_key, is_bounded, key_tag, tagged
 
 if TYPE_CHECKING:
@@ -101,6 +102,12 @@ async def _query_of(
     return tagged(condition.key.tag, query), is_exact
 
 
+def _index_ids(condition: KeyCondition | JoinedConditions) -> list[int]:
+    if isinstance(condition, JoinedConditions):
+        return [oid for part in condition.parts for oid in _index_ids(part)]
+    return [condition.key.definition.id]
+
+
 class ShownNode(PlanNode):
     """A step of a search that only EXPLAIN knows as a node."""
 
@@ -136,6 +143,8 @@ class SearchScanNode(StagedNode):
         self.is_bitmap = False
         """One of several whose rows are put together (``sql.executor.bitmap``)."""
         self._searched = tuple(searched)
+        self.index_ids = [oid for each in searched for oid in _index_ids(each.condition)]
+        """OIDs of the indexes that it asks; fetched rows are counted for the first."""
 
     def title(self) -> str:
         """Return EXPLAIN's name."""
@@ -159,6 +168,8 @@ class SearchScanNode(StagedNode):
         exact = [query for query, is_exact in asked if is_exact]
         left = [each for each, (_, e) in zip(self._searched, asked, strict=True) if not e]
         pointers = await searcher.find(all_of(query for query, _ in asked), is_exact=bool(exact))
+        for oid in dict.fromkeys(self.index_ids):
+            context.store.count_scan((oid, FETCHED_ROWS), 1, 0)
         measures = context.cache.get(INSTRUMENTATION)
         shown = list(self.children)
         while measures is not None and shown:
@@ -174,6 +185,7 @@ class SearchScanNode(StagedNode):
         self, rows: list[Row], found: Candidates, context: ExecutionContext
     ) -> list[Row]:
         """Return the rows that the conditions are true of."""
+        context.store.count_scan((self.index_ids[0], FETCHED_ROWS), 0, len(rows))
         for recheck in found.rechecks:
             rows = await called(recheck, rows, context)
         return rows

@@ -137,6 +137,7 @@ class DistanceScanNode(SearchScanNode):
     ) -> None:
         super().__init__(layout, table, alias, searched)
         self._order = order
+        self.index_ids.insert(0, order.key.definition.id)
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows, through the stage."""

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Table
     from sql.catalog.tokens import TokenQuery, TokenRange
+    from sql.executor.scan_counts import Scanned
     from sql.types.base import Datum, Row, SqlType
 
     KeysOf = Callable[[Sequence[Datum]], set[str] | None]
@@ -220,6 +221,9 @@ class Store(Protocol):
         columns: frozenset[int] | None = None,
     ) -> Cursor:
         """Scan a secondary index in its order; yields the table's rows, ``columns`` as ``scan``."""
+
+    def count_scan(self, scanned: Scanned, scans: int, rows: int) -> None:
+        """Count scans that have begun, and rows that they have read, for the statistics views."""
 
     def searcher(self, table: Table) -> Searcher:
         """Return what answers token queries from a table's inverted indexes."""

@@ -156,8 +156,13 @@ class SessionServices(Protocol):
     def nearest_search(self, source: Any, context: ExecutionContext) -> Any:
         """Return a ``sql.executor.nearest.NearestSearch``; None where no graph can serve."""
 
-    def relation_size(self, relation_id: int) -> int:
-        """Return bytes stored for a relation, approximately."""
+    async def stored_bytes(
+        self, relation_ids: SequenceOf[int], *, with_long_values: bool = True
+    ) -> int:
+        """Return the bytes of tables, indexes and sequences together; of large ones about."""
+
+    async def reset_statistics(self, what: int | str) -> None:
+        """Have all nodes count anew for an object, 0: for the database; or for a shared view."""
 
     def notice(self, severity: str, sqlstate: str, message: str) -> None:
         """Queue a NoticeResponse."""

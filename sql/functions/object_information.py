@@ -20,6 +20,7 @@ from sql.errors import (
     UndefinedObject,
 )
 from sql.functions.implementation import implements, register
+from sql.functions.sizes import size_of_tables
 from sql.functions.system_acl import PG_READ_ALL_STATS
 from sql.types.array import ArrayValue
 from sql.types.icu import order_version
@@ -122,7 +123,7 @@ def _tablespace(name: str) -> int:
 
 
 @implements("pg_tablespace_size(oid)", "pg_tablespace_size(name)", context=True)
-def _tablespace_size(context: ExecutionContext, tablespace: int | str) -> int | None:
+async def _tablespace_size(context: ExecutionContext, tablespace: int | str) -> int | None:
     oid = _tablespace(tablespace) if isinstance(tablespace, str) else tablespace
     if oid not in _TABLESPACES.values():
         return None
@@ -133,8 +134,7 @@ def _tablespace_size(context: ExecutionContext, tablespace: int | str) -> int | 
         if not is_superuser and PG_READ_ALL_STATS not in catalog.roles_of(catalog.user_id):
             raise InsufficientPrivilege("permission denied for tablespace pg_global")
         return 0
-    session = context.session
-    return sum(session.relation_size(t.id) for t in context.catalog.snapshot.all(Table))
+    return await size_of_tables(context, context.catalog.snapshot.all(Table))
 
 
 @implements("pg_tablespace_databases(oid)", context=True)

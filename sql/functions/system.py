@@ -12,13 +12,11 @@ from typing import Any, Final
 
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.keywords import BARE_LABELS, COL_NAME, KEYWORDS, RESERVED, TYPE_FUNC_NAME
-from sql.catalog.descriptor import Database, Schema, Sequence, Table
+from sql.catalog.descriptor import Schema, Sequence, Table
 from sql.errors import (
     AmbiguousFunction,
     DatatypeMismatch,
-    InsufficientPrivilege,
     InternalError,
-    InvalidCatalogName,
     InvalidParameterValue,
     InvalidSchemaName,
     NullValueNotAllowed,
@@ -30,12 +28,12 @@ from sql.errors import (
     UndefinedTable,
     WrongObjectType,
 )
+from sql.functions import monitoring  # noqa: F401  it registers its functions
 from sql.functions.collated import collatable
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements, register
 from sql.functions.object_names import type_text
 from sql.functions.reg import RegResolver, split_name
-from sql.functions.system_acl import PG_READ_ALL_STATS
 from sql.functions.trigger_functions import called_directly
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
@@ -270,55 +268,6 @@ def _size_bytes(text: str) -> int:
     return int((Decimal(match[1]) * factor).to_integral_value(rounding=ROUND_HALF_UP))
 
 
-@implements("pg_total_relation_size(regclass)", context=True)
-def _total_size(context: ExecutionContext, oid: int) -> int | None:
-    size = _relation_size(context, oid)
-    return None if size is None else size + (_indexes_size(context, oid) or 0)
-
-
-@implements("pg_relation_size(regclass)", "pg_table_size(regclass)", context=True)
-def _relation_size(context: ExecutionContext, oid: int) -> int | None:
-    if context.catalog.relation_by_id(oid) is None and not context.catalog.snapshot.index_by_id(
-        oid
-    ):
-        return None
-    return context.session.relation_size(oid)
-
-
-@implements("pg_relation_size(regclass,text)", context=True)
-def _fork_size(context: ExecutionContext, oid: int, fork: str) -> int | None:
-    if fork not in ("main", "fsm", "vm", "init"):
-        raise InvalidParameterValue(
-            "invalid fork name", hint='Valid fork names are "main", "fsm", "vm", and "init".'
-        )
-    return _relation_size(context, oid) if fork == "main" else 0
-
-
-@implements("pg_indexes_size(regclass)", context=True)
-def _indexes_size(context: ExecutionContext, oid: int) -> int | None:
-    table = context.catalog.snapshot.table(oid)
-    if table is None:
-        return None
-    return sum(context.session.relation_size(index.id) for index in table.indexes)
-
-
-@implements("pg_database_size(name)", "pg_database_size(oid)", context=True)
-def _database_size(context: ExecutionContext, database: str | int) -> int | None:
-    snapshot = context.catalog.snapshot
-    found = snapshot.database(database) if isinstance(database, str) else snapshot.get(database)
-    if not isinstance(found, Database):
-        if isinstance(database, int):
-            return None
-        raise InvalidCatalogName(f'database "{database}" does not exist')
-    catalog = context.catalog
-    may_see = "c" in catalog.privileges_of(catalog.user_id, found)
-    if not may_see and PG_READ_ALL_STATS not in catalog.roles_of(catalog.user_id):
-        raise InsufficientPrivilege(f"permission denied for database {found.name}")
-    schemas = {schema.id for schema in snapshot.all(Schema) if schema.database_id == found.id}
-    tables = [table for table in snapshot.all(Table) if table.schema_id in schemas]
-    return sum(context.session.relation_size(table.id) for table in tables)
-
-
 @implements("pg_my_temp_schema()", context=True)
 def _my_temp_schema(context: ExecutionContext) -> int:
     catalog = context.catalog
@@ -333,14 +282,11 @@ def _is_other_temp_schema(context: ExecutionContext, oid: int) -> bool:
     return is_temporary and oid != _my_temp_schema(context)
 
 
-register("pg_is_in_recovery()", lambda: False)
 register("pg_is_wal_replay_paused()", lambda: False)
 register("pg_jit_available()", lambda: False)
 register("pg_trigger_depth()", lambda context: context.session.programs.trigger_depth, context=True)
 register("suppress_redundant_updates_trigger()", called_directly)
 register("pg_tablespace_location(oid)", lambda _oid: "")
-register("pg_stat_clear_snapshot()", lambda: "")
-register("pg_stat_reset()", lambda: "")
 
 
 _NOT_FOUND: Final = (
@@ -589,25 +535,6 @@ for _fact in (
 @implements("pg_lock_status()", context=True)
 async def _lock_status(context: ExecutionContext) -> list[tuple[Datum, ...]]:
     return list(await context.cluster_rows("pg_locks"))
-
-
-def _database_fact(column: int) -> Callable[[ExecutionContext, int], Awaitable[Datum]]:
-    async def fact(context: ExecutionContext, database_id: int) -> Datum:
-        rows = await context.cluster_rows("pg_stat_database")
-        return next((row[column] for row in rows if row[0] == database_id), 0)
-
-    return fact
-
-
-for _column, _fact in (
-    (2, "numbackends"),
-    (3, "xact_commit"),
-    (4, "xact_rollback"),
-    (12, "conflict_all"),
-    (15, "deadlocks"),
-    (23, "sessions"),
-):
-    register(f"pg_stat_get_db_{_fact}(oid)", _database_fact(_column), context=True)
 
 
 @implements("pg_notify(text,text)", context=True)

@@ -169,6 +169,9 @@ class DictStore:
         self.scanned_rows += len(rows)
         return ListCursor(rows[::-1] if reverse else rows, limit)
 
+    def count_scan(self, scanned: tuple[int, int], scans: int, rows: int) -> None:
+        """Nothing: there are no statistics views."""
+
     def first_rows(
         self,
         table: Table,

@@ -24,9 +24,9 @@ class Known:
 _MISSING: Final = (
     "lo_export|lo_import|pg_config|pg_create_restore_point|pg_current_logfile|pg_export_snapshot"
     "|pg_get_backend_memory_contexts|pg_get_shmem_allocations|pg_hba_file_rules"
-    "|pg_log_backend_memory_contexts|pg_ls_dir|pg_ls_logdir|pg_ls_tmpdir|pg_ls_waldir|pg_promote"
+    "|pg_log_backend_memory_contexts|pg_ls_dir|pg_ls_logdir|pg_promote"
     "|pg_read_binary_file|pg_read_file|pg_rotate_logfile|pg_show_all_file_settings|pg_stat_file"
-    "|pg_stat_reset_\\w+|pg_switch_wal|pg_wal_replay_pause"
+    "|pg_switch_wal"
 )
 KNOWN: Final = (
     Known(

@@ -33,8 +33,10 @@ DIFFERING_SHARE_MAX: Final = 0.02
 OPEN_DEFECTS_MAX: Final = 0
 ERROR_SHARE_MIN: Final = 1 / 3
 FUNCTION_NAMED_MIN: Final = 3
-_ON_PLANS: Final = frozenset({"244_ties", "50_explain", "51_settings", "64_settings_that_act"})
-"""They show the plan, the settings that force one, or an order that is left to it."""
+_ON_PLANS: Final = frozenset(
+    {"218_table_statistics", "244_ties", "50_explain", "51_settings", "64_settings_that_act"}
+)
+"""They show the plan or its scans, the settings that force one, or an order that is left to it."""
 # Reached through operators, casts and psql rather than by name.
 _UNNAMED: Final = re.compile(
     r"pg_|has_|acl|inet_|to_regoper|txid_|row_security|like_escape|getpgusername"

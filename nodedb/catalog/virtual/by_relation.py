@@ -335,17 +335,6 @@ LOCATED: Final[dict[str, dict[str, Locate]]] = {
     },
     "pg_views": {"viewname": _by_name},
     **{
-        f"pg_{kind}_{whose}_tables": _STATISTICS
-        for kind in ("stat", "statio")
-        for whose in ("user", "all")
-    },
-    **{f"pg_stat_xact_{whose}_tables": _STATISTICS for whose in ("user", "all")},
-    **{
-        f"pg_{kind}_{whose}_indexes": _INDEX_STATISTICS
-        for kind in ("stat", "statio")
-        for whose in ("user", "all")
-    },
-    **{
         f"information_schema.{name}": _TABLE_NAME
         for name in (
             "column_privileges",

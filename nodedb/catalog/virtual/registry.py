@@ -58,7 +58,21 @@ _SESSION_VIEWS: Final = frozenset(
         "nodedb_ddl_audit",
     )
 )
-_CLUSTER_VIEWS: Final = frozenset(
+_STATISTICS_VIEWS: Final = frozenset(
+    (
+        *(
+            f"pg_{kind}_{whose}_{what}"
+            for kind in ("stat", "statio")
+            for whose in ("all", "user")
+            for what in ("tables", "indexes")
+        ),
+        *(f"pg_stat_xact_{name}" for name in ("all_tables", "user_tables", "user_functions")),
+        *(f"pg_stat_progress_{name}" for name in ("analyze", "copy", "vacuum")),
+        *(f"pg_stat_{name}" for name in ("archiver", "bgwriter", "recovery_prefetch", "wal")),
+        *("pg_stat_database_conflicts", "pg_stat_user_functions"),
+    )
+)
+_CLUSTER_VIEWS: Final = _STATISTICS_VIEWS | frozenset(
     ("pg_locks", "pg_stat_activity", "pg_stat_database", "pg_stat_progress_create_index")
 )
 """All nodes add to their rows."""

@@ -1,11 +1,11 @@
-"""pg_catalog's views over the catalogs: pg_tables, pg_indexes, pg_views, the statistics views.
+"""pg_catalog's views over the catalogs: pg_tables, pg_indexes, pg_views, pg_stats.
 
-Source: PostgreSQL docs, "System Views", "The Cumulative Statistics System".
+Source: PostgreSQL docs, "System Views".
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING
 
 from nodedb.catalog.virtual.registry import Record, listed_tables, live_table, system_table
 from sql.catalog.partitioned_indexes import all_indexes
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
-    from sql.catalog.descriptor import Table, TableStatistics
+    from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
 
 
@@ -123,117 +123,6 @@ def pg_sequences(context: ExecutionContext, view: CatalogView) -> Iterator[Recor
             "cache_size": sequence.cache,
             "last_value": context.session.last_value(sequence) if is_readable else None,
         }
-
-
-_NOTHING_WRITTEN: Final = (0,) * 10
-_UNCOUNTED: Final = dict.fromkeys(
-    (
-        "seq_scan",
-        "seq_tup_read",
-        "idx_scan",
-        "idx_tup_fetch",
-        "n_tup_hot_upd",
-        "n_dead_tup",
-        "vacuum_count",
-        "autovacuum_count",
-        "heap_blks_read",
-        "heap_blks_hit",
-        "idx_blks_read",
-        "idx_blks_hit",
-    ),
-    0,
-)
-
-
-def pg_stat_user_tables(context: ExecutionContext, view: CatalogView) -> Iterator[Record]:
-    """Rows written through this node since it started; scans are not counted."""
-    written = {found[0]: found[1:] for found in context.session.system_rows("written rows")}
-    for table in view.tables:
-        statistics = table.statistics
-        counts: Any = written.get(table.id, _NOTHING_WRITTEN)
-        inserted, updated, deleted, new, changed, gone, *analyses = counts
-        rows = statistics.rows if statistics is not None else 0
-        yield _UNCOUNTED | {
-            "relid": table.id,
-            "schemaname": view.schema_names[table.schema_id],
-            "relname": table.name,
-            "n_tup_ins": inserted,
-            "n_tup_upd": updated,
-            "n_tup_del": deleted,
-            "n_live_tup": max(0, rows + new - gone),
-            "n_mod_since_analyze": new + changed + gone,
-            "n_ins_since_vacuum": inserted,
-            **_analyses(statistics, *analyses),
-        }
-
-
-def _analyses(
-    statistics: TableStatistics | None,
-    by_hand: int,
-    by_hand_at: int,
-    automatic: int,
-    automatic_at: int,
-) -> Record:
-    """Return how often a table was analysed since the start, the last time of all included."""
-    if statistics is None:
-        pass
-    elif statistics.is_automatic:
-        automatic, automatic_at = max(automatic, 1), max(automatic_at, statistics.analyzed_at)
-    else:
-        by_hand, by_hand_at = max(by_hand, 1), max(by_hand_at, statistics.analyzed_at)
-    return {
-        "last_analyze": by_hand_at or None,
-        "analyze_count": by_hand,
-        "last_autoanalyze": automatic_at or None,
-        "autoanalyze_count": automatic,
-    }
-
-
-for _name in (
-    "pg_stat_user_tables",
-    "pg_stat_all_tables",
-    "pg_statio_user_tables",
-    "pg_statio_all_tables",
-):
-    live_table(_name)(pg_stat_user_tables)
-
-
-@system_table("pg_stat_xact_user_tables", "pg_stat_xact_all_tables")
-def pg_stat_xact_user_tables(view: CatalogView) -> Iterator[Record]:
-    """Tables; nodedb keeps no counters per transaction."""
-    for table in view.tables:
-        yield _UNCOUNTED | {
-            "relid": table.id,
-            "schemaname": view.schema_names[table.schema_id],
-            "relname": table.name,
-            "n_tup_ins": 0,
-            "n_tup_upd": 0,
-            "n_tup_del": 0,
-        }
-
-
-@system_table(
-    "pg_stat_user_indexes",
-    "pg_stat_all_indexes",
-    "pg_statio_user_indexes",
-    "pg_statio_all_indexes",
-)
-def pg_stat_user_indexes(view: CatalogView) -> Iterator[Record]:
-    """Indexes; nodedb keeps no counters per index."""
-    for table in view.tables:
-        for index in all_indexes(table) if table.partitioning is None else ():
-            yield {
-                "relid": table.id,
-                "indexrelid": index.id,
-                "schemaname": view.schema_names[table.schema_id],
-                "relname": table.name,
-                "indexrelname": index.name,
-                "idx_scan": 0,
-                "idx_tup_read": 0,
-                "idx_tup_fetch": 0,
-                "idx_blks_read": 0,
-                "idx_blks_hit": 0,
-            }
 
 
 @live_table("pg_stats")

@@ -391,7 +391,7 @@ class FakeSession:
     def interrupt(self, error: Exception) -> None:
         self.interrupts.interrupt(error)
 
-    async def close(self) -> None:
+    async def close(self, ending: str = "orderly") -> None:
         assert not self.is_closed
         self.is_closed = True
         self.log.append("close")

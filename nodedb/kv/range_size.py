@@ -1,0 +1,61 @@
+"""How many keys and bytes a range holds: exact for short ones, else by ``nodedb.kv.sampling``."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from nodedb.kv.keys import prefix_range
+from nodedb.kv.sampling import Reservoir, sample_range
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.storage.engine import Space
+
+STRATA: Final = 48
+"""Of the sample: about a thousand keys are read whole, and a long range takes milliseconds."""
+_MEASURED_KEYS: Final = 16
+_NODE_BYTES: Final = 10
+"""What LMDB adds to each key."""
+
+
+class RangeSize(NamedTuple):
+    """Keys that are not deleted, and what they take in the engine with their values."""
+
+    key_count: int
+    byte_count: int
+
+
+class _Scales(Reservoir):
+    """Weighs what is offered, and keeps nothing."""
+
+    def __init__(self, chance: Random) -> None:
+        super().__init__(1, 1, chance)
+        self.value_bytes = 0.0
+
+    def offer(self, values: list[bytes], weight: float) -> None:
+        """Add stored values of which each stands for ``weight`` rows."""
+        self.value_bytes += sum(map(len, values)) * weight
+
+
+async def range_size(
+    space: Space, prefix: bytes, let_others_run: Callable[[], Awaitable[None]]
+) -> RangeSize:
+    """Measure the keys that begin with a prefix. The same keys give the same answer."""
+    start, end = prefix_range(prefix)
+    first = [len(key) for key, _ in space.scan(start, end, _MEASURED_KEYS)]
+    if not first:
+        return RangeSize(0, 0)
+    chance = Random(0)
+    scales = _Scales(chance)
+    steps = sample_range(space, start, end, scales, chance, bool, STRATA)
+    while True:
+        try:
+            next(steps)
+        except StopIteration as ended:
+            count: float = ended.value
+            break
+        await let_others_run()
+    key_bytes = sum(first) / len(first) + _NODE_BYTES
+    return RangeSize(round(count), round(count * key_bytes + scales.value_bytes))

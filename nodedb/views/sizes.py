@@ -1,0 +1,110 @@
+"""The sizes of relations: the bytes of their committed keys and values in one replica.
+
+Each data group is measured here if it has a vote here, else by its leader.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.admin.gathering import Pacer, reports
+from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import index_prefix
+from nodedb.kv.range_size import range_size
+from nodedb.storage.long_values import chunks_prefix
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable, Iterator
+
+    from nodedb.context.context import NodeContext, SessionContext
+    from sql.catalog.snapshot import CatalogSnapshot
+
+BLOCK_BYTES: Final = 8192
+"""Sizes are whole blocks, which tools take for granted."""
+PREFIXES_MAX: Final = 16
+"""Of one question to the other processes, which have a second to answer."""
+_PREFIX_BYTES: Final = 6
+
+
+async def stored_bytes(
+    session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
+) -> int:
+    """Return the bytes of some tables, indexes and sequences together."""
+    catalog = session.catalog().snapshot
+    total = 0
+    prefixes: list[int] = []
+    for oid in relation_ids:
+        total += BLOCK_BYTES * isinstance(catalog.get(oid), Sequence)
+        found = _prefixes(catalog, oid, with_long_values=with_long_values)
+        prefixes += [int.from_bytes(prefix, "big") for prefix in found]
+    for at in range(0, len(prefixes), PREFIXES_MAX):
+        for size in await _sizes(session, tuple(prefixes[at : at + PREFIXES_MAX])):
+            total += -(-size // BLOCK_BYTES) * BLOCK_BYTES
+        await session.checkpoint()
+    return total
+
+
+def _prefixes(catalog: CatalogSnapshot, oid: int, *, with_long_values: bool) -> Iterator[bytes]:
+    """Yield where a relation's keys are. A primary key has none: it is the table."""
+    table = catalog.get(oid)
+    if isinstance(table, Table):
+        yield index_prefix(table.storage_id, PRIMARY_INDEX_ID)
+        if with_long_values:
+            yield chunks_prefix(table.storage_id)
+    elif (place := catalog.index_by_id(oid)) is not None and place.definition is not None:
+        yield index_prefix(place.table.storage_id, place.definition.index_id)
+
+
+async def _sizes(session: SessionContext, prefixes: tuple[int, ...]) -> list[int]:
+    """Return the bytes under each prefix, in all groups."""
+    node = session.node
+    here = groups_here(node)
+
+    async def measure_here(_node: NodeContext) -> dict[int, list[int]]:
+        return {g.group_id: await _measure(g, prefixes, session.checkpoint) for g in here}
+
+    owners = set(node.metadata.cluster.vshard_groups())
+    lacking = owners - {group.group_id for group in here}
+    if lacking:
+        found = await reports(session, "sizes", measure_here, (len(lacking), *lacking, *prefixes))
+    else:
+        found = [await measure_here(node)]
+    by_group = {group_id: sizes for report in found for group_id, sizes in report.items()}
+    return [sum(sizes) for sizes in zip(*by_group.values(), strict=True)]
+
+
+async def report_sizes(node: NodeContext, arguments: tuple[int, ...]) -> dict[int, list[int]]:
+    """Measure the groups led here. Arguments: how many groups are wanted, they, the prefixes."""
+    end = 1 + arguments[0]
+    pace = Pacer(node).checkpoint
+    return {
+        group.group_id: await _measure(group, arguments[end:], pace)
+        for group in groups_led(node)
+        if group.group_id in arguments[1:end]
+    }
+
+
+async def _measure(
+    group: DataGroup, prefixes: tuple[int, ...], pace: Callable[[], Awaitable[None]]
+) -> list[int]:
+    return [
+        (await range_size(group.rows, prefix.to_bytes(_PREFIX_BYTES, "big"), pace)).byte_count
+        for prefix in prefixes
+    ]
+
+
+def groups_here(node: NodeContext) -> list[DataGroup]:
+    """Return the data groups of which this process has a complete replica."""
+    return [
+        replica.machine
+        for replica in node.transactions.replicator.replicas.values()
+        if isinstance(replica.machine, DataGroup)
+        and node.node_id in replica.core.configuration.voters
+    ]
+
+
+def groups_led(node: NodeContext) -> list[DataGroup]:
+    """Return those of them that it leads."""
+    leader_of = node.cluster.leader_of_group
+    return [group for group in groups_here(node) if leader_of(group.group_id) == node.node_id]

@@ -1,0 +1,254 @@
+"""What monitors call: the functions below the statistics views, resets, the server's files.
+
+PostgreSQL makes its views of these functions; here the functions look into the views, whose rows
+are gathered once in a statement.
+
+Source: PostgreSQL docs, "Statistics Functions", "Control Data Functions", "Generic File Access
+Functions", "Recovery Information Functions".
+"""
+
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from sql.catalog.catalog import VirtualTable
+from sql.catalog.descriptor import PG_CATALOG_ID
+from sql.errors import InvalidParameterValue, ObjectNotInPrerequisiteState
+from sql.functions.context import ExecutionContext
+from sql.functions.implementation import implements, register
+from sql.types.base import Datum, Row
+
+_Fact = Callable[..., Awaitable[Datum]]
+_READS: Final = [
+    "oid",
+    "numscans",
+    "tuples_returned",
+    "tuples_fetched",
+    "blocks_fetched",
+    "blocks_hit",
+]
+"""The columns of the rows about tables and indexes alike, which no view shows."""
+_FIRST_XID: Final = 3
+_SHARED: Final = ("archiver", "bgwriter", "recovery_prefetch", "wal")
+
+
+def _names(context: ExecutionContext, view: str) -> list[str]:
+    if view.endswith("reads"):
+        return _READS
+    table = context.catalog.relation_in(PG_CATALOG_ID, view)
+    assert isinstance(table, VirtualTable), view
+    return [name for name, _ in table.columns]
+
+
+async def _record(context: ExecutionContext, view: str, oid: int) -> dict[str, Datum] | None:
+    """Return a view's row about an object, by column."""
+    found: tuple[list[str], dict[Datum, Row]] | None = context.cache.get((_record, view))
+    if found is None:
+        rows = await context.cluster_rows(view)
+        found = context.cache[_record, view] = _names(context, view), {row[0]: row for row in rows}
+    row = found[1].get(oid)
+    return None if row is None else dict(zip(found[0], row, strict=True))
+
+
+def _register(name: str, place: tuple[str, str], otherwise: Datum = 0) -> None:
+    """Register the function that gives an object's value in a place: a view and a column."""
+    view, column = place
+
+    async def fact(context: ExecutionContext, oid: int) -> Datum:
+        record = await _record(context, view, oid)
+        return otherwise if record is None else record[column]
+
+    register(f"pg_stat_get_{name}(oid)", fact, context=True)
+
+
+def _register_relation_facts() -> None:
+    for name in _READS[1:]:
+        _register(name, ("reads", name))
+        _register(f"xact_{name}", ("transaction's reads", name))
+    for own in ("", "xact_"):
+        tables = f"pg_stat_{own}all_tables"
+        for name in ("inserted", "updated", "deleted", "hot_updated"):
+            column = "n_tup_hot_upd" if name == "hot_updated" else f"n_tup_{name[:3]}"
+            _register(f"{own}tuples_{name}", (tables, column))
+        for name in ("calls", "total_time", "self_time"):
+            place = f"pg_stat_{own}user_functions", name
+            _register(f"{own}function_{name}", place, otherwise=None)
+    for name, column in (
+        ("live_tuples", "n_live_tup"),
+        ("dead_tuples", "n_dead_tup"),
+        ("mod_since_analyze", "n_mod_since_analyze"),
+        ("ins_since_vacuum", "n_ins_since_vacuum"),
+    ):
+        _register(name, ("pg_stat_all_tables", column))
+    for work in ("vacuum", "autovacuum", "analyze", "autoanalyze"):
+        _register(f"{work}_count", ("pg_stat_all_tables", f"{work}_count"))
+        _register(f"last_{work}_time", ("pg_stat_all_tables", f"last_{work}"), otherwise=None)
+
+
+def _register_database_facts() -> None:
+    view = "pg_stat_database"
+    for name in (
+        *("numbackends", "xact_commit", "xact_rollback", "deadlocks", "temp_files", "temp_bytes"),
+        *("sessions", "sessions_abandoned", "sessions_fatal", "sessions_killed"),
+    ):
+        _register(f"db_{name}", (view, name))
+    for name in ("session", "active", "idle_in_transaction", "blk_read", "blk_write"):
+        _register(f"db_{name}_time", (view, f"{name}_time"), otherwise=0.0)
+    for name in ("returned", "fetched", "inserted", "updated", "deleted"):
+        _register(f"db_tuples_{name}", (view, f"tup_{name}"))
+    for name in ("checksum_failures", "checksum_last_failure"):
+        _register(f"db_{name}", (view, name), otherwise=None)
+    for name in ("all", "tablespace", "lock", "snapshot", "bufferpin", "startup_deadlock"):
+        _register(f"db_conflict_{name}", (view, "conflicts"))
+    _register("db_blocks_hit", (view, "blks_hit"))
+    _register("db_stat_reset_time", (view, "stats_reset"), otherwise=None)
+
+
+@implements("pg_stat_get_db_blocks_fetched(oid)", context=True)
+async def _blocks_fetched(context: ExecutionContext, oid: int) -> Datum:
+    record = await _record(context, "pg_stat_database", oid)
+    return 0 if record is None else record["blks_hit"] + record["blks_read"]
+
+
+def _shared_fact(view: str, column: str = "") -> _Fact:
+    """Return what gives a view's only row, or a value of it."""
+
+    async def fact(context: ExecutionContext) -> Datum:
+        [row] = await context.cluster_rows(view)
+        return row[_names(context, view).index(column)] if column else row
+
+    return fact
+
+
+def _register_shared_facts() -> None:
+    for name in ("archiver", "wal"):
+        register(f"pg_stat_get_{name}()", _shared_fact(f"pg_stat_{name}"), context=True)
+    for name, column in (
+        ("bgwriter_timed_checkpoints", "checkpoints_timed"),
+        ("bgwriter_requested_checkpoints", "checkpoints_req"),
+        ("bgwriter_buf_written_checkpoints", "buffers_checkpoint"),
+        ("bgwriter_buf_written_clean", "buffers_clean"),
+        ("bgwriter_maxwritten_clean", "maxwritten_clean"),
+        ("bgwriter_stat_reset_time", "stats_reset"),
+        ("checkpoint_write_time", "checkpoint_write_time"),
+        ("checkpoint_sync_time", "checkpoint_sync_time"),
+        ("buf_written_backend", "buffers_backend"),
+        ("buf_fsync_backend", "buffers_backend_fsync"),
+        ("buf_alloc", "buffers_alloc"),
+    ):
+        register(f"pg_stat_get_{name}()", _shared_fact("pg_stat_bgwriter", column), context=True)
+
+
+_register_relation_facts()
+_register_database_facts()
+_register_shared_facts()
+
+# Each statement gathers the counts anew, and a transaction's are there as soon as it has ended.
+register("pg_stat_clear_snapshot()", lambda: "")
+register("pg_stat_force_next_flush()", lambda: "")
+register("pg_stat_get_snapshot_timestamp()", lambda: None)
+
+
+@implements("pg_stat_get_activity(int4)", context=True)
+async def _activity(context: ExecutionContext, process_id: int | None) -> list[Row]:
+    """Return the rows of pg_stat_activity and pg_stat_ssl, in this function's order."""
+    names = _names(context, "pg_stat_activity")
+    tls = {row[0]: row[1:] for row in context.session.system_rows("pg_stat_ssl")}
+    shown = (
+        *("datid", "pid", "usesysid", "application_name", "state", "query", "wait_event_type"),
+        *("wait_event", "xact_start", "query_start", "backend_start", "state_change"),
+        *("client_addr", "client_hostname", "client_port", "backend_xid", "backend_xmin"),
+        "backend_type",
+    )
+    rows: list[Row] = []
+    for row in await context.cluster_rows("pg_stat_activity"):
+        record = dict(zip(names, row, strict=True))
+        if process_id in (None, record["pid"]):
+            gss = (None, None, None) if record["backend_type"] is None else (False, None, False)
+            own_tls = tls.get(record["pid"], (None,) * 7)
+            last = record["leader_pid"], record["query_id"]
+            rows.append((*(record[name] for name in shown), *own_tls, *gss, *last))
+    return rows
+
+
+# Resets
+
+
+@implements(
+    "pg_stat_reset_single_table_counters(oid)",
+    "pg_stat_reset_single_function_counters(oid)",
+    context=True,
+)
+async def _reset_object(context: ExecutionContext, oid: int) -> str:
+    if oid:
+        await context.session.reset_statistics(oid)
+    return ""
+
+
+@implements("pg_stat_reset()", context=True)
+async def _reset_database(context: ExecutionContext) -> str:
+    await context.session.reset_statistics(0)
+    return ""
+
+
+@implements("pg_stat_reset_shared(text)", context=True)
+async def _reset_shared(context: ExecutionContext, target: str) -> str:
+    if target not in _SHARED:
+        raise InvalidParameterValue(
+            f'unrecognized reset target: "{target}"',
+            hint='Target must be "archiver", "bgwriter", "recovery_prefetch", or "wal".',
+        )
+    await context.session.reset_statistics(target)
+    return ""
+
+
+register("pg_stat_reset_slru(text)", lambda _name: "")  # pg_stat_slru has no rows.
+
+
+# Ages. Versions are ordered by 64-bit timestamps, so nothing wraps around or has to be frozen.
+
+
+@implements("age(xid)", context=True)
+def _age(context: ExecutionContext, xid: int) -> int:
+    """Return 0 for the ``relfrozenxid`` of everything, where PostgreSQL's would be 2**31 - 1."""
+    if xid < _FIRST_XID:
+        return 0
+    [(newest,)] = context.session.system_rows("transaction id")
+    distance: int = (newest - xid + (1 << 31)) % (1 << 32) - (1 << 31)
+    return distance
+
+
+register("mxid_age(xid)", lambda _xid: 0)
+
+
+# Recovery. Every node takes writes, so none is a standby.
+
+register("pg_is_in_recovery()", lambda: False)
+
+
+@implements("pg_get_wal_replay_pause_state()", "pg_wal_replay_pause()", "pg_wal_replay_resume()")
+def _not_in_recovery() -> str:
+    raise ObjectNotInPrerequisiteState(
+        "recovery is not in progress",
+        hint="Recovery control functions can only be executed during recovery.",
+    )
+
+
+# Files and control data, of the process that is asked.
+
+
+def _server_rows(name: str, *, is_one: bool) -> Callable[[ExecutionContext], Datum]:
+    def rows(context: ExecutionContext) -> Datum:
+        found = context.session.system_rows(name)
+        return found[0] if is_one else found
+
+    return rows
+
+
+register("pg_ls_waldir()", _server_rows("log files", is_one=False), context=True)
+for _name in ("checkpoint", "init", "system"):
+    register(f"pg_control_{_name}()", _server_rows(f"control {_name}", is_one=True), context=True)
+register("pg_control_recovery()", lambda: (0, 0, 0, 0, False))
+# Nothing is archived, and temporary files have no names.
+register("pg_ls_archive_statusdir()", list)
+register("pg_ls_tmpdir()", list)
+register("pg_ls_tmpdir(oid)", lambda _tablespace: [])
