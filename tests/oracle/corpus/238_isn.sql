@@ -24,7 +24,7 @@ select '1436-4522'::issn::isbn;
 select '0-393-04002-X'::isbn = '9780393040029'::ean13, '0-393-04002-X'::isbn13 < '0-393-04002-1!'::isbn;
 select isn_weak(), isn_weak(false);
 create table books (id isbn primary key, code ean13 unique);
-insert into books values ('3-16-148410-0', '3-16-148410-0'::isbn), ('0-393-04002-X', null);
+insert into books values ('3-16-148410-X', '3-16-148410-X'::isbn), ('0-393-04002-X', null);
 insert into books values ('9783161484100', null);
 select * from books order by id;
 select code from books where id = '978-3-16-148410-0';
