@@ -1138,3 +1138,33 @@ class StatementCompletionUnknown(TransactionRollback):
     """40003: the outcome is unknown."""
 
     sqlstate = "40003"
+
+
+class UnableToConnect(SqlError):
+    """08001: a foreign server cannot be connected to."""
+
+    sqlstate = "08001"
+
+
+class ConnectionFailure(SqlError):
+    """08006: the connection to a foreign server has failed."""
+
+    sqlstate = "08006"
+
+
+class ProhibitedSqlStatementAttempted(SqlError):
+    """2F003: prohibited SQL statement attempted."""
+
+    sqlstate = "2F003"
+
+
+class FdwInvalidOptionName(SqlError):
+    """HV00D: a wrapper has no such option."""
+
+    sqlstate = "HV00D"
+
+
+class FdwSchemaNotFound(SqlError):
+    """HV00Q: a foreign server has no such schema."""
+
+    sqlstate = "HV00Q"

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from nodedb.context.api import Notification
     from nodedb.context.client import ClientIdentity
     from nodedb.context.database_statistics import DatabaseStatistics
+    from nodedb.context.foreign_work import ForeignSide
     from nodedb.context.forwarding import Forwarding
     from nodedb.context.node_services import FrontEnd
     from nodedb.context.prepared import NestedUtility, OpenedPlan
@@ -66,6 +67,7 @@ class SessionContext:
         "end_without_client",
         "ends_batch",
         "executor",
+        "foreign_sides",
         "has_on_commit_tables",
         "in_multi_statement",
         "injected_count",
@@ -156,6 +158,7 @@ class SessionContext:
             node.transactions, client.database_id, client.process_id
         )
         self.sequence_values = SequenceValues()
+        self.foreign_sides: dict[str, ForeignSide] = {}
         self.random = random.Random(client.secret_key)
         self.timeouts = Timeouts(node.schedule, self.interrupts, self.end)
         self.time_slice = TimeSlice(node.clock, node.schedule, self.interrupts)

@@ -15,6 +15,7 @@ from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
+from nodedb.session.foreign_sides import foreign_side
 from nodedb.vectors.search import GraphSearch
 from nodedb.views import activity_rows, statement_rows, system_rows
 from nodedb.views.database_rows import reset_everywhere
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
     from nodedb.context.context import SessionContext
+    from nodedb.context.foreign_work import ForeignSide
     from nodedb.programs.call_stack import CallStack
     from sql.executor.nearest import VectorSource
     from sql.functions.context import ExecutionContext
@@ -263,6 +265,11 @@ class Services:
         """Return xmin, xmax and the running transactions for a statement that reads at a time."""
         current = self._session.block.ensure_transaction(self._session.query_start)
         return self._session.node.transactions.snapshot_numbers(current, timestamp)
+
+    def foreign_side(self, name: str) -> ForeignSide:
+        """Return the half of a foreign-data wrapper that does I/O."""
+        self._before_effect()
+        return foreign_side(self._session, name)
 
     def nearest_search(self, source: VectorSource, context: ExecutionContext) -> GraphSearch | None:
         """Return the way to a graph of vectors; None where none can serve."""

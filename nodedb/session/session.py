@@ -477,6 +477,8 @@ class Session:
         self._portals.clear()
         session.timeouts.stop()
         session.advisory_locks.end()
+        for side in session.foreign_sides.values():
+            side.close()
         for waiter in session.on_end:
             waiter.set_result(True)
         session.block.times.end_work()

@@ -80,6 +80,9 @@ EXTENSIONS: Final = {
     "plpython3u": AvailableExtension(
         "1.0", "PL/Python3U untrusted procedural language", trusted=False, has_module=False
     ),
+    "postgres_fdw": AvailableExtension(
+        "1.1", "foreign-data wrapper for remote PostgreSQL servers", "1.0", trusted=False
+    ),
     "tablefunc": AvailableExtension(
         "1.0", "functions that manipulate whole tables, including crosstab"
     ),

@@ -14,6 +14,7 @@ from sql.executor.cte import WithNode
 from sql.executor.deparse import Deparser
 from sql.executor.explain_formats import WRITERS, Properties, changed_texts, single_lines
 from sql.executor.explain_space import space_line, space_properties
+from sql.executor.foreign_scan import ForeignScanNode
 from sql.executor.hash_join import HashJoinNode
 from sql.executor.hierarchy import HierarchyNode
 from sql.executor.instead import RuleNode
@@ -55,6 +56,11 @@ _DETAIL_RANK = {
     "Recheck Cond": 2,
     "Order By": 3,
     "Filter": 9,
+    "Remote SQL": 10,
+    "Remote SQL for Few Keys": 11,
+    "Batch Size": 11,
+    "Foreign File": 10,
+    "Foreign File Size": 11,
 }
 
 
@@ -229,6 +235,10 @@ def _entry(
     if options.verbose and node.layout and not isinstance(node, ModifyNode):
         output = ", ".join(deparser.column_name(c) for c in node.layout)
         details.insert(0, ("Output", output))
+    if isinstance(node, ForeignScanNode):
+        details += node.shown(verbose=options.verbose)
+    elif options.verbose and isinstance(node, ModifyNode):
+        details += node.foreign_details()
     space_of = None if isinstance(node, HashJoinNode) else node
     return ExplainEntry(node, node.title(), details, definitions + children, space_of)
 
@@ -373,6 +383,9 @@ def _node_properties(
         out |= _virtual_properties(node, title)
     elif isinstance(node, SequenceScanNode) and title != "Hash":
         out |= dict.fromkeys(("Relation Name", "Alias"), node.sequence.name)
+    elif isinstance(node, ForeignScanNode) and title != "Hash":
+        out["Node Type"], out["Operation"] = node.name, node.verb.replace("Scan", "Select")
+        out |= {"Relation Name": node.query.table.name, "Alias": node.alias}
     elif isinstance(node, SearchScanNode | ShownNode | ProposedScanNode) and title != "Hash":
         out |= node.properties()
     if options.costs:

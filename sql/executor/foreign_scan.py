@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from sql.errors import FeatureNotSupported
 from sql.executor.modify import ModifyNode
-from sql.executor.node import RunningNode, close_generator
+from sql.executor.node import SLOTS, RunningNode, close_generator
 from sql.executor.scan import StagedNode
 from sql.executor.wrappers import MOVED_INTO, ForeignQuery, server_of, wrapper_of
 
@@ -41,6 +41,8 @@ class ForeignScanNode(StagedNode):
         self.verb = "Scan"
         self.reader = reader
         self.limit: Callable[[ExecutionContext], Any] | None = None
+        self.narrowed: tuple[int, ForeignReader, LoopCode] | None = None
+        """A slot, and what reads instead when a join has put keys there."""
         self._values = values
         self._is_target = query.lock is not None and query.lock.is_target
         self._added = len(layout) - len(query.columns)
@@ -52,7 +54,11 @@ class ForeignScanNode(StagedNode):
 
     def shown(self, *, verbose: bool) -> Details:
         """Return what the wrapper adds to EXPLAIN."""
-        return self.reader.details(verbose=verbose, is_limited=self.limit is not None)
+        details = self.reader.details(verbose=verbose, is_limited=self.limit is not None)
+        if self.narrowed is not None:
+            others = self.narrowed[1].details(verbose=verbose, is_limited=False)
+            details += [(f"{label} for Few Keys", text) for label, text in others]
+        return details
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows."""
@@ -62,11 +68,14 @@ class ForeignScanNode(StagedNode):
             raise FeatureNotSupported(
                 f'cannot route tuples into foreign table to be updated "{table.name}"'
             )
-        values = () if self._values is None else self._values.call(context)
-        if self._values is not None and self._values.is_async:
-            values = await values  # type: ignore[misc]
+        reader, compute = self.reader, self._values
+        if self.narrowed is not None and context.cache[SLOTS].get(self.narrowed[0]) is not None:
+            _, reader, compute = self.narrowed
+        values: Any = () if compute is None else compute.call(context)
+        if compute is not None and compute.is_async:
+            values = await values
         limit = None if self.limit is None else await self.limit(context)
-        batches, count = self.reader.rows(context, values, limit), 0
+        batches, count = reader.rows(context, values, limit), 0
         try:
             async for found in batches:
                 rows = await self.staged(self._completed(found, count), context)

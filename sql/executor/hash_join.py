@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.executor.external_sort import Renumbering
 from sql.executor.join import JoinNode, LoopCode, run_code
+from sql.executor.narrowing import Narrowing, open_narrowing
 from sql.executor.node import BATCH_ROWS, HASH_ENTRY_BYTES, Batches, PlanNode, RowMeter, chunks
 from sql.executor.partition import LEVELS_MAX, Partitions
 from sql.executor.spill import SpillFile
@@ -44,6 +45,7 @@ class HashJoinNode(JoinNode):
     """
 
     method = "Hash"
+    narrowing: Narrowing | None = None
 
     def __init__(
         self,
@@ -74,7 +76,11 @@ class HashJoinNode(JoinNode):
         file = SpillFile(context.memory)
         late = Renumbering(context) if self.keeps_order and self._unmatched is None else None
         left: Source | None = None
-        right = self.children[1].open(context)
+        right = None
+        if (narrowing := self.narrowing) is not None:
+            ahead = await open_narrowing(narrowing, self.children[narrowing.side], context)
+            left, right = (None, ahead) if narrowing.side else (ahead, None)
+        right = right or self.children[1].open(context)
         work: list[tuple[Source, Source | None, int]] = [(right, None, 0)]
         count = 0
         try:
@@ -89,7 +95,7 @@ class HashJoinNode(JoinNode):
                 if is_empty and self.kind in {"inner", "semi", "right"}:
                     continue
                 if lefts is None:
-                    lefts = left = self.children[0].open(context)
+                    lefts = left = left or self.children[0].open(context)
                 if parts is not None:
                     others = await self._divide(
                         lefts, level, file, context, is_numbered=late is not None

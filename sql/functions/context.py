@@ -164,6 +164,9 @@ class SessionServices(Protocol):
     async def reset_statistics(self, what: int | str) -> None:
         """Have all nodes count anew for an object, 0: for the database; or for a shared view."""
 
+    def foreign_side(self, name: str) -> Any:
+        """Return the half of a foreign-data wrapper that does I/O (``sql.executor.wrappers``)."""
+
     def notice(self, severity: str, sqlstate: str, message: str) -> None:
         """Queue a NoticeResponse."""
 

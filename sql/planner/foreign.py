@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.executor.foreign_scan import ForeignScanNode
+from sql.executor.narrowing import Narrowing
 from sql.executor.wrappers import ForeignLock, ForeignQuery, server_of, wrapper_of
 from sql.planner import estimate as est
 from sql.planner.codegen import value_function
 from sql.planner.plan import code
 from sql.planner.walk import conjuncts, used_columns
+from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -19,7 +21,11 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Column, Table
     from sql.executor.node import PlanNode
     from sql.executor.wrappers import ForeignReader, ForeignWriter, Wrapper
+    from sql.planner.loops import JoinKey
     from sql.planner.plan import Planner, Want
+
+_NEEDS_MATCH: Final = (("inner", "semi", "right"), ("inner", "semi", "anti", "left"))
+"""The joins to which a left row, and a right row, means nothing without a partner."""
 
 
 def table_wrapper(catalog: Catalog, table: Table) -> Wrapper:
@@ -105,6 +111,39 @@ def plan_direct_change(
     node.verb = event.capitalize()
     planner.names.update({number: f"{scan.alias}.{c.name}" for number, c in read.items()})
     return node
+
+
+def plan_narrowing(
+    planner: Planner,
+    kind: str,
+    inputs: tuple[PlanNode, PlanNode],
+    keys: Sequence[JoinKey],
+    conditions: Sequence[Any],
+) -> Narrowing | None:
+    """Have a foreign table that is hashed or probed ask only for the keys of the other input."""
+    for side, scan in enumerate(inputs):
+        if type(scan) is not ForeignScanNode or kind not in _NEEDS_MATCH[side] or scan.narrowed:
+            continue
+        other, query = inputs[1 - side], scan.query
+        if type(other) is ForeignScanNode and other.rows > scan.rows:
+            continue
+        wrapper = table_wrapper(planner.catalog, query.table)
+        for key, condition in zip(keys, conditions, strict=True):
+            own, given = (key.right, key.left) if side else (key.left, key.right)
+            column, array = est.unlabelled(given), given.type.array
+            if key.null_safe or type(column) is not b.ColumnVar or array is None:
+                continue
+            slot = b.ColumnVar(planner.new_column_id(), array)
+            test = b.ScalarArrayExpr(condition.operator, own, slot, use_any=True, type=BOOL)
+            used = used_columns(own)
+            is_plain = column.id in other.layout and used and used <= query.by_id.keys()
+            if is_plain and wrapper.takes(test, query.by_id):
+                fewer = query._replace(conditions=(*query.conditions, test))
+                reader = wrapper.reader(planner.catalog, fewer)
+                values = code(value_function(reader.values, planner.plan_subquery))
+                scan.narrowed = slot.id, reader, values
+                return Narrowing(1 - side, other.layout.index(column.id), slot.id)
+    return None
 
 
 def _by_id(scan: b.TableScan) -> dict[int, Column]:

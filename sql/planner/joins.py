@@ -24,6 +24,7 @@ from sql.executor.join import (
 )
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
+from sql.planner.foreign import plan_narrowing
 from sql.planner.hierarchy_joins import plan_looked_up
 from sql.planner.join_keys import (
     behind_guard,
@@ -520,6 +521,7 @@ def _hash_or_loop(
             key_count=len(keys),
             make_keys=cache(partial(_join_keys, keys, left.layout, right.layout)),
         )
+        node.narrowing = plan_narrowing(planner, kind, (left, right), keys, conditions)
         node.details.append(("Hash Cond", conditions))
         node.startup_cost = right.total_cost + right.rows * est.CPU_TUPLE
         node.total_cost = node.startup_cost + left.total_cost + left.rows * est.CPU_TUPLE
