@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
+from nodedb.txn.exported import SnapshotFacts
 from nodedb.txn.relocation import RelocationStatus
 from nodedb.txn.written_rows import Written
 
@@ -28,6 +29,7 @@ Subject = Literal[
     "statements",
     "statements' history",
     "statements' reset",
+    "snapshot",
     "objects",
     "log",
     "progress",
@@ -200,6 +202,7 @@ _TYPES: Final[dict[Subject, Any]] = {
     "statements": list[CountedStatement],
     "statements' history": StatementsHistory,
     "statements' reset": None,
+    "snapshot": SnapshotFacts | None,
     "objects": ObjectCounts,
     "log": dict[str, LogCounts],
     "progress": list[ProgressRow],

@@ -341,9 +341,10 @@ async def _copy_out(session: SessionContext, statement: u.Copy) -> Result:
         targets = tuple(
             q.Target(q.ColumnRef((column.name,))) for column in _columns(table, statement.columns)
         )
-        if table.partitioning is not None:
+        if table.partitioning is not None or table.foreign is not None:
+            kind = "partitioned" if table.foreign is None else "foreign"
             raise WrongObjectType(
-                f'cannot copy from partitioned table "{table.name}"',
+                f'cannot copy from {kind} table "{table.name}"',
                 hint="Try the COPY (SELECT ...) TO variant.",
             )
         source = q.TableRef(statement.table, only=True)

@@ -67,6 +67,8 @@ async def new_context(
             check_definitions(session, plan)
     if plan is not None and plan.materialized and will_run:
         check_materialized(session, plan, transaction)
+    if transaction.is_snapshot and transaction.catalog is None:
+        transaction.catalog = session.node.metadata.catalog
     store = session.node.transactions.statement_store(transaction)
     if session.trace is not None:
         session.trace_transaction()

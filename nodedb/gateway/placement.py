@@ -192,7 +192,7 @@ _RECORDABLE: Final = (
     ddl.Truncate,
     ObjectDdl,
 )
-_AT_LEADER: Final = (u.Listen, u.Unlisten, u.SetConstraints, u.LockStatement)
+_AT_LEADER: Final = (u.Listen, u.Unlisten, u.SetConstraints, u.ImportSnapshot, u.LockStatement)
 _SAVEPOINTS: Final = (u.Savepoint, u.ReleaseSavepoint, u.RollbackToSavepoint)
 
 

@@ -132,6 +132,11 @@ async def _report_written(node: SessionManager, _arguments: tuple[int, ...]) -> 
     return node.transactions.written.own()
 
 
+async def _report_snapshot(node: SessionManager, key: tuple[int, ...]) -> object:
+    found = node.transactions.exported.find(key, node.transactions.life)
+    return None if found is None else found.facts
+
+
 async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) -> object:
     """Leave the last fields out for a node of an earlier release, which sends no argument."""
     found = await database_rows.report_databases(node)
@@ -149,6 +154,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "databases": _report_databases,
     "load": lambda node, _: report_load(node),
     "written": _report_written,
+    "snapshot": _report_snapshot,
     "statements": lambda node, _: report_statements(node),
     "statements' history": lambda node, _: report_history(node),
     "statements' reset": reset_here,

@@ -31,6 +31,7 @@ _NEEDS_NO_SNAPSHOT: Final = (
     u.RollbackToSavepoint,
     u.PrepareTransaction,
     u.SetTransaction,
+    u.ImportSnapshot,
     u.SetConstraints,
     u.SetVariable,
     u.ShowVariable,

@@ -16,6 +16,7 @@ from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
 from nodedb.session.foreign_sides import foreign_side
+from nodedb.transaction_control import snapshots
 from nodedb.vectors.search import GraphSearch
 from nodedb.views import activity_rows, statement_rows, system_rows
 from nodedb.views.database_rows import reset_everywhere
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.context.foreign_work import ForeignSide
     from nodedb.programs.call_stack import CallStack
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.nearest import VectorSource
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
@@ -270,6 +272,14 @@ class Services:
         """Return the half of a foreign-data wrapper that does I/O."""
         self._before_effect()
         return foreign_side(self._session, name)
+
+    def export_snapshot(self, timestamp: int) -> str:
+        """Let other transactions read at a statement's timestamp; return its name."""
+        return snapshots.export_snapshot(self._session, timestamp)
+
+    def listed_catalog(self) -> CatalogSnapshot | None:
+        """Return the definitions that system tables list, unless they are the newest."""
+        return snapshots.listed_catalog(self._session)
 
     def nearest_search(self, source: VectorSource, context: ExecutionContext) -> GraphSearch | None:
         """Return the way to a graph of vectors; None where none can serve."""

@@ -25,7 +25,7 @@ from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, SHARE
 from nodedb.statements import maintenance
 from nodedb.statements.arguments import evaluate_arguments, explain_columns, filled_in
 from nodedb.statements.explaining import explain
-from nodedb.transaction_control import transactions
+from nodedb.transaction_control import snapshots, transactions
 from nodedb.txn.table_locks import Taken
 from nodedb.variables.settings import BY_NAME
 from nodedb.variables.variable_values import join_values
@@ -92,6 +92,8 @@ async def execute_utility(  # one case per statement
             if as_of.text_of(session, statement):
                 return await transactions.set_transaction_as_of(session, statement)
             return transactions.set_transaction(session, statement)
+        case u.ImportSnapshot():
+            return await snapshots.import_snapshot(session, statement)
         case u.SetConstraints():
             return await constraints.set_constraints(session, statement)
         case u.SetVariable():

@@ -33,6 +33,7 @@ from nodedb.kv.recent_writes import RecentWrites
 from nodedb.kv.served_group import wake
 from nodedb.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
 from nodedb.txn.checks import ALL_CHECKS, Checks
+from nodedb.txn.exported import ExportedSnapshots
 from nodedb.txn.moves import Moves
 from nodedb.txn.table_locks import TableLocks
 from nodedb.txn.timestamps import LocalTimestamps, leader_has_changed
@@ -89,10 +90,10 @@ class RunningTransactions:
     __slots__ = (
         "_active", "_bytes_max", "_clock", "_finished", "_id_step", "_next_id", "_requests",
         "_snapshot_age_seconds_max", "allocate_timestamp", "change_count", "checks", "commit_count",
-        "disposal", "finishing_count", "group", "has_lives", "is_replicated", "leader_term", "life",
-        "lock_waits", "locks", "may_write_chunks", "memory", "moves", "needed_snapshots",
-        "outcome_of", "recent_writes", "replicator", "rollback_count", "schedule", "table_locks",
-        "timestamps", "written",
+        "disposal", "exported", "finishing_count", "group", "has_lives", "is_replicated",
+        "leader_term", "life", "lock_waits", "locks", "may_write_chunks", "memory", "moves",
+        "needed_snapshots", "outcome_of", "recent_writes", "replicator", "rollback_count",
+        "schedule", "table_locks", "timestamps", "written",
     )  # fmt: skip
 
     def __init__(
@@ -142,6 +143,7 @@ class RunningTransactions:
         """Returns what a transaction may read at, of what was taken since a monotonic time."""
         self.may_write_chunks: Callable[[], bool] = lambda: True
         """Tells whether all who may read this node's rows know of long values outside them."""
+        self.exported = ExportedSnapshots()
         self.moves = Moves()
         self.written = WrittenRows()
         self.commit_count = 0
@@ -388,6 +390,7 @@ class RunningTransactions:
         """Return the oldest timestamp that a running transaction may read at and still protects."""
         earliest = self._clock.monotonic() - self._snapshot_age_seconds_max
         snapshots = [s for t in self._active.values() for s in self.needed_snapshots(t, earliest)]
+        snapshots += self.exported.timestamps(earliest)
         return min(snapshots, default=TIMESTAMP_MAX)
 
 

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.txn.part import Part
     from nodedb.txn.presumed_keys import PresumedKeys
     from sql.catalog.descriptor import Index
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.errors import UniqueViolation
 
 PREFIX_BYTES: Final = 6
@@ -119,6 +120,7 @@ class Transaction:
         "began",
         "byte_count",
         "bytes_max",
+        "catalog",
         "cleared",
         "command",
         "completion",
@@ -216,6 +218,8 @@ class Transaction:
         """It has written long values outside their rows."""
         self.stamped = _NO_PREFIXES
         """Of the tables whose rows it commits with its xid (``nodedb.txn.row_versions``)."""
+        self.catalog: CatalogSnapshot | None = None
+        """The definitions when a transaction with one snapshot took it."""
         self.reads: ReadSet | None = None
         self.snapshot = 0
         self.began = began

@@ -109,6 +109,14 @@ class SetTransaction(Node, frozen=True):
     span: Span = NO_SPAN
 
 
+class ImportSnapshot(Node, frozen=True):
+    """``SET [LOCAL] TRANSACTION SNAPSHOT 'name'``."""
+
+    name: str
+    is_local: bool = False
+    span: Span = NO_SPAN
+
+
 class SetConstraints(Node, frozen=True):
     """``SET CONSTRAINTS ALL | names DEFERRED | IMMEDIATE``; names () means ALL."""
 
@@ -431,6 +439,7 @@ UtilityStatement = Union[
     RollbackToSavepoint,
     PrepareTransaction,
     SetTransaction,
+    ImportSnapshot,
     SetConstraints,
     SetVariable,
     ShowVariable,

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Sequence
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.programs import Programs
     from sql.types.base import Datum, Row
     from sql.types.io import FormatContext
@@ -152,6 +153,12 @@ class SessionServices(Protocol):
 
     def snapshot_numbers(self, timestamp: int) -> tuple[int, int, list[int]]:
         """Return xmin, xmax and the running transactions for a statement that reads at a time."""
+
+    def export_snapshot(self, timestamp: int) -> str:
+        """Let other transactions read at a statement's timestamp; return its name."""
+
+    def listed_catalog(self) -> CatalogSnapshot | None:
+        """Return the definitions that system tables list, unless they are the newest."""
 
     def nearest_search(self, source: Any, context: ExecutionContext) -> Any:
         """Return a ``sql.executor.nearest.NearestSearch``; None where no graph can serve."""

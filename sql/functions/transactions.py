@@ -35,6 +35,12 @@ async def _current_snapshot(context: ExecutionContext) -> str:
     return found
 
 
+@implements("pg_export_snapshot()", context=True)
+async def _export_snapshot(context: ExecutionContext) -> str:
+    """Be a coroutine for the same reason."""
+    return context.session.export_snapshot(context.store.timestamp)
+
+
 @implements("txid_snapshot_xmin(txid_snapshot)", "pg_snapshot_xmin(pg_snapshot)")
 def _xmin(snapshot: str) -> int:
     return snapshot_parts(snapshot).xmin

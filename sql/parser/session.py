@@ -32,6 +32,7 @@ from sql.ast.utility import (
     Discard,
     ExecutePrepared,
     Explain,
+    ImportSnapshot,
     IsolationLevel,
     Listen,
     Load,
@@ -240,8 +241,8 @@ class SessionParser(CursorStatementParser):
             local = self.accept_any(("session", "local")) == "local"
         if kinds[self.pos] == "transaction" and kinds[self.pos + 1] not in ("to", "=", "."):
             self.pos += 1
-            if kinds[self.pos] == "snapshot":
-                raise self.not_supported("SET TRANSACTION SNAPSHOT", self.pos)
+            if self.accept("snapshot"):
+                return ImportSnapshot(self.parse_string(), local, self.span(start))
             modes = self._transaction_modes(optional=False)
             return SetTransaction(modes, span=self.span(start))
         name, values = self.parse_setting()

@@ -36,6 +36,7 @@ _TAGS: Final[dict[type, str]] = {
     u.RollbackToSavepoint: "ROLLBACK",
     u.SetConstraints: "SET CONSTRAINTS",
     u.SetTransaction: "SET",
+    u.ImportSnapshot: "SET",
     u.SetVariable: "SET",
     u.ShowCluster: "SHOW",
     u.ShowVariable: "SHOW",

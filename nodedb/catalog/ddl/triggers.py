@@ -59,9 +59,7 @@ def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> 
         raise undefined(env, name)
     if isinstance(found, VirtualTable):
         raise system_catalog(found)
-    if isinstance(found, View) or (
-        is_plain_table(found) and (parts == "triggers" or not found.foreign)
-    ):
+    if isinstance(found, View) or is_plain_table(found):
         return found
     raise WrongObjectType(
         f'relation "{name.name}" cannot have {parts}',

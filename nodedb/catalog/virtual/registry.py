@@ -175,7 +175,7 @@ class _Source:
 
     def rows(self, context: ExecutionContext) -> SequenceOf[Row]:
         """Return all rows."""
-        view = _view_of(context)
+        view = self._view(context)
         if self._name in _LIVE:
             return self._make(context, view)
         if self._name in _BUILT_IN:
@@ -187,7 +187,7 @@ class _Source:
 
     def find(self, context: ExecutionContext, position: int) -> Callable[[Datum], SequenceOf[Row]]:
         """Return what gives the rows with a value in a column."""
-        view = _view_of(context)
+        view = self._view(context)
         key = ("by", position, *self._whose(context))
         locate = self._located.get(position)
         if self._name in _LIVE:
@@ -242,9 +242,10 @@ class _Source:
             records = _PRODUCERS[self._name](view)
         return _arrange(records, self._columns)
 
-
-def _view_of(context: ExecutionContext) -> CatalogView:
-    return catalog_view(context.catalog.snapshot, context.catalog.database_id)
+    def _view(self, context: ExecutionContext) -> CatalogView:
+        """Return the catalog to list: what asks the session beside it needs the newest."""
+        older = context.session.listed_catalog() if self._name in _PRODUCERS else None
+        return catalog_view(older or context.catalog.snapshot, context.catalog.database_id)
 
 
 def _rows_of(

@@ -1,0 +1,62 @@
+"""Snapshots that transactions of this process have exported, for others to read at."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.snapshot import CatalogSnapshot
+
+
+class SnapshotFacts(NamedTuple):
+    """What an importer has to know, at whichever process it is."""
+
+    timestamp: int
+    database_id: int
+    is_serializable: bool
+    is_read_only: bool
+
+
+class ExportedSnapshot(NamedTuple):
+    """It lasts while ``holder`` runs; ``catalog`` has the definitions of its time."""
+
+    facts: SnapshotFacts
+    holder: Transaction
+    catalog: CatalogSnapshot
+
+
+SnapshotKey = tuple[int, ...]
+"""The exporter's process id, its transaction's id, and which of that one's snapshots it is."""
+
+
+class ExportedSnapshots:
+    """All of one process."""
+
+    def __init__(self) -> None:
+        self._by_key: dict[SnapshotKey, ExportedSnapshot] = {}
+
+    def add(self, snapshot: ExportedSnapshot) -> SnapshotKey:
+        """Keep a snapshot, and return what finds it."""
+        self._forget_ended()
+        holder = snapshot.holder
+        count = sum(each.holder is holder for each in self._by_key.values())
+        key = holder.process_id, holder.id, count + 1
+        self._by_key[key] = snapshot
+        return key
+
+    def find(self, key: SnapshotKey, life: int) -> ExportedSnapshot | None:
+        """Return a snapshot whose transaction still runs, in the life that the process has."""
+        found = self._by_key.get(key)
+        is_held = found is not None and found.holder.is_active and found.holder.life == life
+        return found if is_held else None
+
+    def timestamps(self, earliest: float) -> list[int]:
+        """Return what may be read at, of transactions that began since a monotonic time."""
+        self._forget_ended()
+        held = self._by_key.values()
+        return [each.facts.timestamp for each in held if each.holder.began >= earliest]
+
+    def _forget_ended(self) -> None:
+        if self._by_key:
+            self._by_key = {k: each for k, each in self._by_key.items() if each.holder.is_active}
