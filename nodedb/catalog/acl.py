@@ -19,6 +19,7 @@ from sql.catalog.descriptor import (
     Column,
     Database,
     Descriptor,
+    LargeObject,
     Role,
     Schema,
     Sequence,
@@ -67,6 +68,7 @@ ALL_PRIVILEGES: Final = {
     "procedure": "X",
     "routine": "X",
     "language": "U",
+    "large object": "rw",
     "type": "U",
     "domain": "U",
     "foreign data wrapper": "U",
@@ -94,6 +96,8 @@ def kind_of(descriptor: Descriptor) -> str:
             return "database"
         case ProceduralLanguage():
             return "language"
+        case LargeObject():
+            return "large object"
         case Routine():
             return "function"
         case ForeignDataWrapper():

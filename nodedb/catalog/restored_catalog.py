@@ -84,6 +84,8 @@ class RestoredCatalog:
         self._target = target
         self._allocate = allocate
         self._is_whole = databases is None
+        self.roles_in_rows: set[int] = set()
+        """Those that large objects name, which the backup's catalog does not tell."""
         self._ids: dict[int, int] = {}
         self._storages: dict[int, int] = {}
         """By the tables' ids in the backup: a storage's number may be its table's."""
@@ -308,7 +310,7 @@ class RestoredCatalog:
 
     def _needed_roles(self) -> set[int]:
         """Return the roles that the chosen databases mention, and those that these belong to."""
-        found: set[int] = set()
+        found = set(self.roles_in_rows)
 
         def note(owner: int, *lists: tuple[AclItem, ...] | None) -> None:
             found.add(owner)

@@ -298,6 +298,14 @@ class FrontEndSession(Protocol):
         ``ends_batch``: Sync follows, so the statement stands alone if it is the first.
         """
 
+    def prepare_call(self, oid: int, argument_count: int) -> Any:
+        """Begin a FunctionCall; returns a statement, which has ``parameter_types``."""
+
+    async def execute_call(
+        self, statement: Any, arguments: Sequence[bytes | None], formats: Sequence[int]
+    ) -> Result:
+        """Run it to its end: the result has one row of one value. ``sync`` follows."""
+
     async def close_statement(self, name: str) -> None:
         """Forget a prepared statement; unknown names are fine."""
 

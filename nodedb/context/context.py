@@ -69,6 +69,7 @@ class SessionContext:
         "executor",
         "foreign_sides",
         "has_on_commit_tables",
+        "held_snapshots",
         "in_multi_statement",
         "injected_count",
         "interrupts",
@@ -159,6 +160,8 @@ class SessionContext:
         )
         self.sequence_values = SequenceValues()
         self.foreign_sides: dict[str, ForeignSide] = {}
+        self.held_snapshots: dict[object, tuple[int, float]] = {}
+        """By open large object: the timestamp that it reads at, and since when (monotonic)."""
         self.random = random.Random(client.secret_key)
         self.timeouts = Timeouts(node.schedule, self.interrupts, self.end)
         self.time_slice = TimeSlice(node.clock, node.schedule, self.interrupts)

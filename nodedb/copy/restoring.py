@@ -26,6 +26,7 @@ from nodedb.copy.backup_message import (
     decode_request,
     split_rows,
 )
+from nodedb.copy.restored_objects import renumber_roles
 from nodedb.copy.restored_rows import with_other_ids
 from nodedb.ddl.ddl import change_catalog
 from nodedb.execution import admission
@@ -163,6 +164,7 @@ async def _finish(
     saved = decode_saved(request.catalog)
     plan = RestoredCatalog(saved.snapshot, target, request.databases, overlay.allocate_id)
     plan.adopt()
+    plan.roles_in_rows = await renumber_roles(session, saved.snapshot, staged, plan.id_of)
     for gone in (*restored_catalog.staging_ids(target), *plan.surplus()):
         overlay.delete(gone)
     values = {plan.id_of(value.id): value for value in saved.sequences}

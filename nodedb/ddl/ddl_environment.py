@@ -18,14 +18,16 @@ from nodedb.ddl import database_sessions, materialized, referenced_rows, schema_
 from nodedb.ddl.lock_modes import LOCK_MODES
 from nodedb.ddl.truncate_triggers import fire_truncate
 from nodedb.execution import admission, constraints, planned, preparing
+from nodedb.execution.large_objects import newest_rows
 from nodedb.kv.keys import index_prefix, storage_prefix
-from nodedb.kv.locks import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.locks import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.txn import run_records
 from nodedb.txn.sequences import sequence_key
 from nodedb.txn.table_locks import Taken
 from nodedb.variables.settings import BY_NAME
 from nodedb.variables.variable_values import join_values
-from sql.catalog.descriptor import Sequence
+from sql.catalog.descriptor import FIRST_USER_ID, Sequence
+from sql.catalog.large_objects import find_store
 from sql.errors import ObjectInUse
 
 if TYPE_CHECKING:
@@ -34,6 +36,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.changes import CatalogOverlay
     from nodedb.catalog.ddl.address import DroppedObject
     from nodedb.catalog.ddl.environment import PendingBuild
+    from nodedb.catalog.large_objects import ObjectRows
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
@@ -218,6 +221,19 @@ class SessionDdlEnvironment:
         """Lock a descriptor until the transaction ends; ``LookAgain`` as below."""
         mode = ACCESS_EXCLUSIVE if to_drop else SHARE_UPDATE_EXCLUSIVE
         await self.lock(Claim(object_resource(descriptor_id), mode))
+
+    async def keep_role(self, role_id: int) -> None:
+        """Keep a role that rows are going to name from being dropped; ``LookAgain`` as below."""
+        if role_id >= FIRST_USER_ID:
+            await self.lock(Claim(object_resource(role_id), ACCESS_SHARE))
+
+    async def large_objects(self, database_id: int) -> ObjectRows | None:
+        """Return a database's large objects as they are now; None if it never had any."""
+        tables = find_store(self.overlay.snapshot, database_id)
+        if tables is None:
+            return None
+        self._session.end_command()
+        return await newest_rows(self._session, tables)
 
     async def lock(self, claim: Claim) -> None:
         """Take a lock until the transaction ends.

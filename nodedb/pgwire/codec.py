@@ -189,8 +189,32 @@ def _decode_copy_fail(data: bytes, start: int, end: int) -> m.CopyFail:
     return m.CopyFail(_only_string(data, start, end))
 
 
-def _decode_function_call(_data: bytes, _start: int, _end: int) -> m.FunctionCallMessage:
-    return m.FunctionCallMessage()
+def _decode_function_call(data: bytes, start: int, end: int) -> m.FunctionCallMessage:
+    offset = start
+
+    def take(count: int) -> bytes:
+        nonlocal offset
+        offset += count
+        if offset > end:
+            raise ProtocolViolation("insufficient data left in message")
+        return data[offset - count : offset]
+
+    oid = int.from_bytes(take(4), "big")
+    formats, offset = _formats(data, offset, end)
+    count = _uint16(take(2), 0)[0]
+    if len(formats) > 1 and len(formats) != count:
+        raise ProtocolViolation(
+            f"function call message contains {len(formats)} argument formats but {count} arguments"
+        )
+    arguments: list[bytes | None] = []
+    for _ in range(count):
+        length = _int32(take(_LENGTH_BYTES), 0)[0]
+        if length < -1:
+            raise ProtocolViolation(f"invalid argument size {length} in function call message")
+        arguments.append(None if length < 0 else take(length))
+    result_format = int.from_bytes(take(2), "big", signed=True)
+    _expect_end(offset, end)
+    return m.FunctionCallMessage(oid, formats, arguments, result_format)
 
 
 def _decode_password(data: bytes, start: int, end: int) -> m.PasswordMessage:

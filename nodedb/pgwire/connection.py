@@ -47,6 +47,7 @@ from nodedb.pgwire.errors import (
     log_unless_expected,
 )
 from nodedb.pgwire.forwarding import Forwarder
+from nodedb.pgwire.function_calls import answer_call
 from nodedb.pgwire.gate import Gate
 from nodedb.pgwire.io import ConnectionIo
 from nodedb.pgwire.long_input import LongInput
@@ -77,7 +78,7 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
 _TICKS_MAX: Final = 1
 """For so long messages are worked off without a break; the first tick may come at any time."""
-_WORK: Final = (m.Parse, m.Bind, m.EncodedBind, m.Execute, m.Query)
+_WORK: Final = (m.Parse, m.Bind, m.EncodedBind, m.Execute, m.Query, m.FunctionCallMessage)
 
 
 class Connection(DirectAnswers):
@@ -530,6 +531,9 @@ class Connection(DirectAnswers):
                 self._ready(session)
             elif type(message) is m.Query:
                 await self._on_query(session, message)
+            elif type(message) is m.FunctionCallMessage:
+                out += await answer_call(session, message, self._shapes, self.encoding)
+                await self._sync_simple(session)
             elif type(message) is m.Flush:
                 await self._on_flush(session)
             else:

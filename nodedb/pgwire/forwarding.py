@@ -57,7 +57,7 @@ COLLECT_BYTES_MAX: Final = 64 * 1024
 """A batch that has not ended by then is sent on without knowing what it is."""
 GRACE_SECONDS: Final = 0.05
 """If this node itself stood still, an answer may be waiting to be heard."""
-_FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.FunctionCallMessage, m.PasswordMessage)
+_FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.PasswordMessage)
 _VAIN: Final = (m.Flush, m.CopyData, m.CopyDone, m.CopyFail)
 _STAND_ALONE: Final = (*_FOR_THE_CONNECTION, *_VAIN)
 """What is no part of a batch where it comes first."""

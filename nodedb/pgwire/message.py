@@ -97,7 +97,12 @@ class Flush(msgspec.Struct, gc=False):
 
 
 class FunctionCallMessage(msgspec.Struct, gc=False):
-    """The fast-path call, which is refused; its body is not looked at."""
+    """Call a function by its OID. An argument None is NULL."""
+
+    oid: int
+    formats: tuple[int, ...]
+    arguments: list[bytes | None]
+    result_format: int
 
 
 class PasswordMessage(msgspec.Struct, gc=False):

@@ -8,7 +8,6 @@ from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, framing_lost
 from nodedb.pgwire.parameters import check_text_parameters
-from sql.errors import FeatureNotSupported
 from sql.functions.long_calls import suspendable
 
 if TYPE_CHECKING:
@@ -66,12 +65,6 @@ async def _leave(_session: FrontEndSession, _message: m.Terminate, _out: bytearr
     raise ConnectionLost("terminated")
 
 
-async def _refuse_call(
-    _session: FrontEndSession, _message: m.FunctionCallMessage, _out: bytearray
-) -> None:
-    raise FeatureNotSupported("the function call protocol is not supported")
-
-
 async def _refuse_password(
     _session: FrontEndSession, _message: m.PasswordMessage, _out: bytearray
 ) -> None:
@@ -89,7 +82,6 @@ HANDLERS: Final[dict[type, Callable[[FrontEndSession, Any, bytearray], Awaitable
     m.CloseStatement: _close_statement,
     m.ClosePortal: _close_portal,
     m.Terminate: _leave,
-    m.FunctionCallMessage: _refuse_call,
     m.PasswordMessage: _refuse_password,
     m.CopyData: _ignore,
     m.CopyDone: _ignore,

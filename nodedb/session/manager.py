@@ -324,6 +324,7 @@ class SessionManager(NodeServices[SessionContext]):
             for portal in session.portals.values()
             if portal.execution is not None and portal.opened_at >= earliest
         ]
+        needed += (at for at, since in session.held_snapshots.values() if since >= earliest)
         if not session.is_running:
             transaction.snapshot = 0  # The next statement takes another one.
         elif transaction.snapshot:

@@ -16,6 +16,7 @@ from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
 from nodedb.session.foreign_sides import foreign_side
+from nodedb.session.large_objects import SessionLargeObjects
 from nodedb.transaction_control import snapshots
 from nodedb.vectors.search import GraphSearch
 from nodedb.views import activity_rows, statement_rows, system_rows
@@ -80,6 +81,11 @@ class Services:
         """Tell a program whose expression calls a function that does more than compute."""
         if self._host is not None:
             self._host.before_effect()
+
+    @cached_property
+    def large_objects(self) -> SessionLargeObjects:
+        """The large objects of its database."""
+        return SessionLargeObjects(self._session, Services)
 
     # Variables
 

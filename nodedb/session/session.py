@@ -28,6 +28,7 @@ from nodedb.execution import admission, constraints, cursors, preparing, restart
 from nodedb.gateway.plan_cache import is_dml
 from nodedb.session import fast_path_async, placing, reading, running
 from nodedb.session.fast_path import FastStatement, fast_path_of
+from nodedb.session.function_calls import prepare_call
 from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
 from nodedb.statements.utility import columns_of
@@ -425,6 +426,35 @@ class Session:
         if self._portals and self._block.state == "idle":
             self._portals.close_unheld()
         self.request.end()
+
+    # FunctionCall
+
+    def prepare_call(self, oid: int, argument_count: int) -> PreparedStatement:
+        """Begin a FunctionCall; returns the statement that makes the call."""
+        self.request.begin("")
+        self._block.check_usable()
+        return prepare_call(self.context, oid, argument_count)
+
+    async def execute_call(
+        self,
+        statement: PreparedStatement,
+        arguments: Sequence[bytes | None],
+        formats: Sequence[int],
+    ) -> Result:
+        """Run it to its end."""
+        session = self.context
+        self.request.next_statement(statement.text)
+        session.query_text = statement.text
+        session.in_multi_statement, session.is_pipelined, session.ends_batch = True, False, True
+        values = self_contained(statement.decode, arguments, formats, self._settings.format, "")
+        portal = Portal("", statement, values, ())
+        is_alone = self._block.state == "idle"
+        result = await (self._run_alone(portal, 0) if is_alone else running.run(session, portal, 0))
+        while result.more is not None and (rows := await result.more()):
+            result.rows = [*result.rows, *rows]
+        if result.finish is not None:
+            await result.finish()
+        return result
 
     # Where statements may run
 

@@ -4722,12 +4722,12 @@ WITHOUT_EFFECT: Final = (
         """,
     ),
     (
-        "What they are about does not exist: large objects, tablespaces, loadable libraries, compressed values.",
+        "What they are about does not exist: tablespaces, loadable libraries, compressed values.",
         """
         allow_in_place_tablespaces default_tablespace
         default_with_oids
         default_toast_compression dynamic_library_path extension_destdir
-        lo_compat_privileges local_preload_libraries session_preload_libraries
+        local_preload_libraries session_preload_libraries
         shared_preload_libraries temp_tablespaces
         """,
     ),

@@ -25,6 +25,7 @@ ObjectKind = Literal[
     "extension",
     "tablespace",
     "language",
+    "large object",
     "statistics",
     "policy",
     "aggregate",

@@ -43,6 +43,7 @@ from sql.binder.coerce import coerce_to_boolean, coerce_to_common, common_type_o
 from sql.binder.cte import forbid_recursion
 from sql.binder.dispatch import bind
 from sql.binder.from_functions import bind_functions
+from sql.binder.large_objects import STORED_CATALOGS, scan_stored
 from sql.binder.locking import handed_on
 from sql.binder.operators import EQUALS, make_operator
 from sql.binder.policies import guarded_read
@@ -188,7 +189,8 @@ def bind_table(state: BindState, node: TableRef, scope: Scope) -> tuple[LogicalP
             state.new_column(n, t, typmod, relation.oid, i)
             for i, ((n, t), typmod) in enumerate(zip(relation.columns, typmods, strict=True), 1)
         )
-        plan: LogicalPlan = VirtualScan(relation, columns, alias)
+        scan = VirtualScan(relation, columns, alias)
+        plan: LogicalPlan = scan_stored(state, scan) if relation.name in STORED_CATALOGS else scan
         state.relations[relation.oid] = None
         if relation.name in RELATION_READERS:
             state.require(relation.oid, "r")

@@ -148,6 +148,15 @@ class Schema(DatabaseObject, frozen=True, kw_only=True):
     NAMES: ClassVar[str] = "schema"
 
 
+class LargeObject(DatabaseObject, frozen=True, kw_only=True):
+    """A large object as DDL sees it; ``name`` is its OID. The catalog has only those with comments.
+
+    There it stands for the comment alone: owner and privileges are in the object's row.
+    """
+
+    NAMES: ClassVar[str] = "large object"
+
+
 class Role(Descriptor, frozen=True, kw_only=True):
     """A role. ``scram_secret`` is PostgreSQL's rolpassword text or "".
 
@@ -765,6 +774,7 @@ AnyDescriptor = Union[
     PublishedTable,
     ProceduralLanguage,
     CronSchedule,
+    LargeObject,
     Extension,
     BaseType,
     TextSearchConfiguration,

@@ -63,6 +63,7 @@ EXTENSIONS: Final = {
     "isn": AvailableExtension(
         "1.2", "data types for international product numbering standards", "1.1"
     ),
+    "lo": AvailableExtension("1.1", "Large Object maintenance"),
     "ltree": AvailableExtension("1.2", "data type for hierarchical tree-like structures", "1.1"),
     "pg_cron": AvailableExtension(
         "1.6", "Job scheduler for PostgreSQL", trusted=False, has_module=False

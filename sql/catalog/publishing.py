@@ -11,6 +11,7 @@ from sql.ast.query import ColumnRef
 from sql.ast.walk import transform
 from sql.catalog.descriptor import Table, is_foreign, is_plain_table
 from sql.catalog.hierarchy import ancestor_ids, members
+from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.publications import Publication, PublishedSchema, PublishedTable
 from sql.errors import InvalidColumnReference, ObjectNotInPrerequisiteState, UndefinedObject
@@ -52,6 +53,8 @@ def is_publishable(relation: object) -> TypeGuard[Table]:
 def coverage(snapshot: CatalogSnapshot, publication: Publication, table: Table) -> Coverage | None:
     """Return how a publication has a table's changes go out, None if it does not."""
     if not is_publishable(table) or snapshot.database_of(table) != publication.database_id:
+        return None
+    if (schema := snapshot.get(table.schema_id)) is not None and schema.name == STORE_SCHEMA:
         return None
     above = ancestor_ids(snapshot, table) if table.is_partition else []
     line = [table, *filter(None, map(snapshot.table, above))]

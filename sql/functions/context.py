@@ -41,6 +41,46 @@ def check_buffer(size: int) -> None:
         )
 
 
+class LargeObjects(Protocol):
+    """A session's large objects. ``number`` is a descriptor, ``command`` what errors call a write.
+
+    Errors: 42704 for an object or a descriptor that is not there, 42501, 25006, 22023.
+    """
+
+    async def create(self, oid: int, data: bytes, command: str) -> int:
+        """Make an object, with a new OID for 0; returns its OID."""
+
+    async def unlink(self, oid: int) -> None:
+        """Remove an object."""
+
+    async def get(self, context: ExecutionContext, oid: int, offset: int, count: int) -> bytes:
+        """Return bytes as the statement sees them; ``count`` -1: all from the offset on."""
+
+    async def put(self, oid: int, offset: int, data: bytes) -> None:
+        """Write bytes at an offset."""
+
+    async def open(self, context: ExecutionContext, oid: int, *, may_write: bool) -> int:
+        """Return a descriptor, which lasts to the end of the transaction."""
+
+    def close(self, number: int) -> None:
+        """Close a descriptor."""
+
+    def tell(self, number: int) -> int:
+        """Return a descriptor's offset."""
+
+    async def seek(self, number: int, offset: int, whence: int) -> int:
+        """Set it, from the beginning (0), from itself (1) or from the end (2)."""
+
+    async def read(self, context: ExecutionContext, number: int, count: int) -> bytes:
+        """Return the next bytes, fewer at the end."""
+
+    async def write(self, number: int, data: bytes) -> None:
+        """Write at a descriptor's offset, and move that."""
+
+    async def truncate(self, number: int, size: int, command: str) -> None:
+        """Give an object this size."""
+
+
 class SessionServices(Protocol):
     """Session state and side effects that SQL functions reach."""
 
@@ -63,6 +103,10 @@ class SessionServices(Protocol):
     @property
     def programs(self) -> Programs:
         """What runs users' routines and triggers."""
+
+    @property
+    def large_objects(self) -> LargeObjects:
+        """The large objects of its database."""
 
     def get_setting(self, name: str) -> str | None:
         """Return a variable's SHOW text, None when unknown."""

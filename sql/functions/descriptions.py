@@ -11,6 +11,7 @@ from sql.catalog.descriptor import (
     PG_CATALOG_ID,
     Database,
     Descriptor,
+    LargeObject,
     Role,
 )
 from sql.catalog.extensions import EXTENSIONS, AvailableExtension
@@ -66,6 +67,10 @@ def comments_of(owner: Descriptor) -> dict[tuple[int, int], str]:
 @implements("obj_description(oid,name)", "obj_description(oid)", context=True)
 def _object_description(context: ExecutionContext, oid: int, class_name: str = "") -> str | None:
     snapshot = context.catalog.snapshot
+    if class_name in ("", "pg_largeobject") and (
+        large := snapshot.find(LargeObject, context.catalog.database_id, str(oid))
+    ):
+        return large.comment
     index = snapshot.index_by_id(oid)
     owner = index.table if index else snapshot.get(oid) or snapshot.owner_of_part(oid)
     if isinstance(owner, Database | Role):

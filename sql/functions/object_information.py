@@ -26,6 +26,7 @@ from sql.types.array import ArrayValue
 from sql.types.icu import order_version
 
 if TYPE_CHECKING:
+    from sql.catalog.base import AclItem
     from sql.functions.context import ExecutionContext
 
 _DEFAULT_TABLESPACE: Final = 1663
@@ -71,6 +72,17 @@ def _shown_role(context: ExecutionContext, role_id: int) -> str:
     if name and all(char.isalnum() or char == "_" for char in name):
         return name
     return '"' + name.replace('"', '""') + '"'
+
+
+def acl_array(context: ExecutionContext, items: tuple[AclItem, ...]) -> ArrayValue:
+    """Return privileges as an aclitem[]."""
+
+    def text(item: AclItem) -> str:
+        grantee = _shown_role(context, item.grantee) if item.grantee else ""
+        letters = "".join(letter + "*" * (letter in item.grantable) for letter in item.privileges)
+        return f"{grantee}={letters}/{_shown_role(context, item.grantor)}"
+
+    return ArrayValue(tuple(map(text, items)))
 
 
 @implements("acldefault(char,oid)", context=True)

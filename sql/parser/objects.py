@@ -38,7 +38,6 @@ _UNSUPPORTED_OBJECTS: Final = (
     ("conversion",),
     ("default", "conversion"),
     ("group",),
-    ("large", "object"),
     ("operator", "class"),
     ("operator", "family"),
     ("subscription",),
@@ -439,6 +438,8 @@ class ObjectParser(DropParser):
             kind, name = "foreign table", self.parse_dotted_name()
         elif self.accept_words("foreign", "data", "wrapper"):
             kind, name = "foreign data wrapper", self.parse_single_name()
+        elif self.accept_words("large", "object"):
+            kind, name = "large object", self.parse_oid()
         elif self.accept_words("event", "trigger"):
             kind, name = "event trigger", self.parse_single_name()
         elif self.accept_words("text", "search"):

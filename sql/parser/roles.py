@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from sql.ast.ddl import (
     AlterDefaultPrivileges,
+    AlterOwner,
     AlterRole,
     AlterSettings,
     CreateRole,
@@ -26,7 +27,7 @@ from sql.ast.ddl import (
 from sql.ast.drops import DropDetail, ObjectKind
 from sql.ast.indexes import OptionValue
 from sql.ast.query import QualifiedName
-from sql.errors import ReservedName, SqlError
+from sql.errors import InvalidTextRepresentation, NumericValueOutOfRange, ReservedName, SqlError
 from sql.parser.signatures import SignatureParser
 
 _FLAGS: Final = {
@@ -64,7 +65,7 @@ _SINGULAR_KINDS: Final[dict[str, ObjectKind]] = {
     "procedure": "procedure",
     "routine": "routine",
 }
-_UNSUPPORTED_GRANTS: Final = frozenset(("large", "parameter", "tablespace"))
+_UNSUPPORTED_GRANTS: Final = frozenset(("parameter", "tablespace"))
 
 
 class RoleParser(SignatureParser):
@@ -312,6 +313,8 @@ class RoleParser(SignatureParser):
             if kind != "server":
                 self.expect_all("data", "wrapper")
             return kind, self.parse_list(self.parse_single_name), ()
+        if self.accept_all("large", "object"):
+            return "large object", self.parse_list(self.parse_oid), ()
         is_kind = word in _SINGULAR_KINDS and self.kinds[self.pos + 1] not in (
             ",",
             ".",
@@ -327,6 +330,22 @@ class RoleParser(SignatureParser):
             return kind, names, details
         item = self.parse_single_name if kind in ("schema", "database", "language") else None
         return kind, self.parse_list(item or self.parse_qualified_name), ()
+
+    def parse_oid(self) -> QualifiedName:
+        """Parse a large object's OID, as a name."""
+        at = self.pos
+        number = self.parse_number()
+        if isinstance(number, float):
+            raise InvalidTextRepresentation(f'invalid input syntax for type oid: "{number}"')
+        if not -(1 << 31) <= number < 1 << 32:
+            raise NumericValueOutOfRange(f'value "{number}" is out of range for type oid')
+        return QualifiedName(str(number % (1 << 32)), span=self.span(at))
+
+    def parse_alter_large_object(self, start: int) -> AlterOwner:
+        """Parse what follows ALTER LARGE OBJECT."""
+        name = self.parse_oid()
+        self.expect_all("owner", "to")
+        return AlterOwner("large object", name, self.parse_role_spec(), self.span(start))
 
     def parse_single_name(self) -> QualifiedName:
         """Parse a name without schema, as a QualifiedName."""

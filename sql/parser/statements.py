@@ -202,6 +202,7 @@ def parse_type_name(text: str) -> TypeName:
 _PRODUCTIONS: Final[Productions] = {
     **routines.PRODUCTIONS,
     **schedules.PRODUCTIONS,
+    "alter large object": Parser.parse_alter_large_object,
     **collections.PRODUCTIONS,
     **enums.PRODUCTIONS,
     **extensions.PRODUCTIONS,

@@ -98,7 +98,7 @@ def test_what_loses_the_framing_ends_the_connection(
         pytest.param(frame("Q", b"select 1\0\0"), "08P01", id="two terminators"),
         pytest.param(frame("Q", b"select '\xff'\0"), "22021", id="invalid UTF-8 in Query"),
         pytest.param(frame("Q", b"select '\xed\xa0\x80'\0"), "22021", id="surrogate in UTF-8"),
-        pytest.param(frame("F", bytes(10)), "0A000", id="FunctionCall"),
+        pytest.param(frame("F", bytes(10)), "42883", id="FunctionCall"),
     ],
 )
 def test_a_bad_simple_message_fails_alone(target: Target, message: bytes, sqlstate: str) -> None:

@@ -64,6 +64,12 @@ EFFECTS: Final = {
         "0",
         "42501",
     ),
+    "lo_compat_privileges": Effect(
+        "on",
+        "BEGIN; SELECT lo_create(1); SET LOCAL ROLE other; SELECT lo_unlink(1) + 6",
+        "42501",
+        "7",
+    ),
     "xmlbinary": Effect("hex", "SELECT xmlelement(NAME a, 'A'::bytea)", "<a>QQ==</a>", "<a>41</a>"),
     "xmloption": Effect("document", "SELECT 'a'::xml", "a", "2200M"),
     "session_replication_role": Effect(

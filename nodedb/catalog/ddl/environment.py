@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from nodedb.catalog.changes import CatalogOverlay
     from nodedb.catalog.ddl.address import DroppedObject
+    from nodedb.catalog.large_objects import ObjectRows
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.ast.indexes import OptionValue
     from sql.ast.node import ObjectDdl
@@ -152,6 +153,12 @@ class DdlEnvironment(Protocol):
 
         Waits as ``lock_table``.
         """
+
+    async def keep_role(self, role_id: int) -> None:
+        """Keep a role that rows are going to name from being dropped meanwhile."""
+
+    async def large_objects(self, database_id: int) -> ObjectRows | None:
+        """Return a database's large objects as they are now; None if it never had any."""
 
     def require_unused(self, table: Table, command: str) -> None:
         """Refuse a command on a table while deferred checks of its rows wait.

@@ -41,6 +41,7 @@ from nodedb.catalog.ddl.drop import drop, truncate
 from nodedb.catalog.ddl.enums import add_enum_value, create_enum, rename_enum_value
 from nodedb.catalog.ddl.grants import alter_default_privileges, grant
 from nodedb.catalog.ddl.index import create_index, reindex
+from nodedb.catalog.ddl.large_objects import alter_large_object
 from nodedb.catalog.ddl.materialized import create_materialized_view, refresh_view
 from nodedb.catalog.ddl.owner import alter_owner
 from nodedb.catalog.ddl.rename import rename
@@ -143,6 +144,9 @@ async def _dispatch(statement: DdlStatement, env: DdlEnvironment) -> str:
         case ObjectDdl():
             await _HANDLERS[type(statement)](env, statement)
             return statement.command
+        case Grant(kind=kind) | AlterOwner(kind) | Comment(kind) if kind == "large object":
+            await alter_large_object(env, statement)
+            return command_name(statement)
         case Drop(kind="extension"):
             return await extensions.drop_extension(env, statement)
         case Comment(kind="extension"):

@@ -62,18 +62,30 @@ Items = tuple[AclItem, ...]
 async def grant(env: DdlEnvironment, statement: Grant) -> str:
     """GRANT and REVOKE on objects."""
     tag = "GRANT" if statement.is_grant else "REVOKE"
-    if (
-        statement.granted_by is not None
-        and role_id(env, statement.granted_by) != env.catalog.user_id
-    ):
-        raise FeatureNotSupported("grantor must be current user")
     targets = _targets(env, statement)
-    grantees = [_grantee(env, spec) for spec in statement.grantees]
-    if statement.grant_option and statement.is_grant and acl.PUBLIC in grantees:
-        raise InvalidGrantOperation("grant options can only be granted to roles")
+    grantees = checked_grantees(env, statement)
     for target in targets:
         _apply(env, statement, target, grantees)
     return tag
+
+
+def checked_grantees(env: DdlEnvironment, statement: Grant) -> list[int]:
+    """Return the roles that a statement grants to, or revokes from."""
+    grantor = statement.granted_by
+    if grantor is not None and role_id(env, grantor) != env.catalog.user_id:
+        raise FeatureNotSupported("grantor must be current user")
+    grantees = [_grantee(env, spec) for spec in statement.grantees]
+    if statement.grant_option and statement.is_grant and acl.PUBLIC in grantees:
+        raise InvalidGrantOperation("grant options can only be granted to roles")
+    return grantees
+
+
+def changed_acl(
+    env: DdlEnvironment, statement: Grant, target: AnyDescriptor, grantees: list[int], shown: str
+) -> Items | None:
+    """Return the list of an object without columns after a statement; None if it stays."""
+    letters = _letters(statement.privileges, statement.kind, columns=False)
+    return _change(env, statement, acl.effective_acl(target), target, letters, grantees, shown)
 
 
 def _grantee(env: DdlEnvironment, spec: RoleSpec) -> int:
@@ -305,7 +317,7 @@ def _change(
     grantor, allowed = _grantor(env, items, target, letters)
     if not allowed:
         is_column = shown.startswith("column ")
-        held = set(env.catalog.privileges_on(target))
+        held = env.catalog.privileges_of(env.catalog.user_id, target)
         if is_column:
             roles = env.catalog.roles_of(env.catalog.user_id)
             held = held & {*acl.ALL_PRIVILEGES["column"]} | acl.held_on_column(items, roles)

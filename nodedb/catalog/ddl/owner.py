@@ -144,6 +144,21 @@ def _require_fit_publisher(env: DdlEnvironment, publication: Publication, new_ow
         )
 
 
+def handed_over(
+    items: tuple[AclItem, ...] | None, old_owner: int, new_owner: int
+) -> tuple[AclItem, ...] | None:
+    """Return privileges with the new owner in the place of the old one, each pair of roles once."""
+    if items is None:
+        return None
+    merged: tuple[AclItem, ...] = ()
+    for item in items:
+        grantee = new_owner if item.grantee == old_owner else item.grantee
+        grantor = new_owner if item.grantor == old_owner else item.grantor
+        merged = acl.grant(merged, grantee, grantor, item.privileges)
+        merged = acl.grant(merged, grantee, grantor, item.grantable, grant_option=True)
+    return merged
+
+
 def give(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:
     """Replace the owner in an object, its privileges and its owned sequences, whoever asks."""
     if isinstance(descriptor, UserMapping):
@@ -156,18 +171,9 @@ def give(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None
             f'permission denied to change owner of {descriptor.NAMES} "{descriptor.name}"',
             hint=f"The owner of {article} {descriptor.NAMES} must be a superuser.",
         )
-    old_owner = descriptor.owner
 
     def handed(items: tuple[AclItem, ...] | None) -> tuple[AclItem, ...] | None:
-        return items and tuple(
-            AclItem(
-                new_owner if item.grantee == old_owner else item.grantee,
-                new_owner if item.grantor == old_owner else item.grantor,
-                item.privileges,
-                item.grantable,
-            )
-            for item in items
-        )
+        return handed_over(items, descriptor.owner, new_owner)
 
     changed = msgspec.structs.replace(descriptor, owner=new_owner, acl=handed(descriptor.acl))
     if isinstance(changed, (Table, View)) and (lists := acl.column_acls(changed)):

@@ -13,6 +13,11 @@ import msgspec
 from nodedb.catalog import acl
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.dependency import drop_objects
+from nodedb.catalog.ddl.large_objects import (
+    drop_large_objects,
+    objects_of_role,
+    reassign_large_objects,
+)
 from nodedb.catalog.ddl.objects import describe, named_role, role_id, skip_missing
 from nodedb.catalog.ddl.owner import give, require_create_schema
 from nodedb.catalog.ddl.policies import leave_policies
@@ -152,6 +157,9 @@ def _require_create_role(env: DdlEnvironment, text: str) -> Role:
     return user
 
 
+_LARGE_OBJECTS_LISTED: Final = 100
+
+
 async def create_role(env: DdlEnvironment, statement: CreateRole) -> str:
     """CREATE ROLE, USER, GROUP: the tag is CREATE ROLE for all of them."""
     options = _take_options(statement.options)
@@ -248,7 +256,8 @@ async def drop_role(env: DdlEnvironment, statement: DropRole) -> str:
             raise DependentObjectsStillExist(
                 f"cannot drop role {role.name} because it is required by the database system"
             )
-        lines = _mentions(env, role.id)
+        await env.lock_object(role.id, to_drop=True)  # Rows that name it are committed by then.
+        lines = await _mentions(env, role.id)
         if lines:
             raise DependentObjectsStillExist(
                 f'role "{role.name}" cannot be dropped because some objects depend on it',
@@ -272,7 +281,7 @@ def _acl_mentions(descriptor: AnyDescriptor, number: int) -> bool:
     return any(number in (item.grantee, item.grantor) for items in lists for item in items)
 
 
-def _mentions(env: DdlEnvironment, number: int) -> list[str]:
+async def _mentions(env: DdlEnvironment, number: int) -> list[str]:
     """Return the lines of DROP ROLE's detail.
 
     What the role owns, and what its privileges are on.
@@ -293,7 +302,16 @@ def _mentions(env: DdlEnvironment, number: int) -> list[str]:
         if owned or has_privileges:
             here.append(f"{'owner of' if owned else 'privileges for'} {describe(env, item)}")
         here += (f"target of policy {name} on {describe(env, item)}" for name in targeting)
-    lines = here
+    unlisted = 0
+    async for database, large in objects_of_role(env, number):
+        if database != env.catalog.database_id:
+            elsewhere[database] = elsewhere.get(database, 0) + 1
+        elif len(here) < _LARGE_OBJECTS_LISTED:
+            verb = "owner of" if large.owner == number else "privileges for"
+            here.append(f"{verb} large object {large.oid}")
+        else:
+            unlisted += 1
+    lines = here + [f"and {unlisted} other objects"] * bool(unlisted)
     role = env.overlay.snapshot.role_by_id(number)
     for other in env.overlay.snapshot.all(Role):
         for entry in other.default_acls:
@@ -501,6 +519,7 @@ async def reassign_owned(env: DdlEnvironment, statement: ReassignOwned) -> str:
                 require_create_schema(env)
             if current.owner in old_ids:
                 give(env, current, new_id)
+    await reassign_large_objects(env, old_ids, new_id)
     return "REASSIGN OWNED"
 
 
@@ -534,6 +553,7 @@ async def drop_owned(env: DdlEnvironment, statement: DropOwned) -> str:
         )
         if entries != role.default_acls:
             env.overlay.put(msgspec.structs.replace(role, default_acls=entries))
+    await drop_large_objects(env, ids)
     return "DROP OWNED"
 
 

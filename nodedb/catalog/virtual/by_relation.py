@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.catalog.acl import column_acls
 from sql.catalog.base import Descriptor
-from sql.catalog.descriptor import Relation, Sequence, Table, View
+from sql.catalog.descriptor import LargeObject, Relation, Sequence, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.partitioned_indexes import family_of
 from sql.catalog.routines import ProceduralLanguage, Routine
@@ -125,7 +125,8 @@ class RowsByRelation:
     def _others(self, view: CatalogView, subject: Descriptor | None) -> tuple[object, ...]:
         """Return what rows follow from besides the subject and its targets."""
         if subject is None and self._is_about_schemas:
-            return *view.schemas, *view.snapshot.all(ProceduralLanguage)
+            every = view.snapshot.all
+            return *view.schemas, *every(ProceduralLanguage), *every(LargeObject)
         if subject is None:
             return view.roles
         return view.roles if subject.acl or column_acls(subject) else ()

@@ -21,6 +21,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.system_oids import catalog_of
 from sql.types.array import ArrayValue
 
@@ -58,8 +59,9 @@ class CatalogView:
 
     @cached_property
     def schemas(self) -> list[Schema]:
-        """The database's stored schemas."""
-        return [s for s in self.snapshot.all(Schema) if s.database_id == self.database_id]
+        """The database's stored schemas, but for that of its large objects."""
+        schemas = self.snapshot.all(Schema)
+        return [s for s in schemas if s.database_id == self.database_id and s.name != STORE_SCHEMA]
 
     @cached_property
     def schema_names(self) -> dict[int, str]:

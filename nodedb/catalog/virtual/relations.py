@@ -26,6 +26,7 @@ from sql.catalog.descriptor import (
     ForeignKey,
     Index,
     IndexKey,
+    LargeObject,
     Sequence,
     Table,
 )
@@ -37,7 +38,7 @@ from sql.catalog.partitioned_indexes import (
     is_valid,
     partitions_of,
 )
-from sql.catalog.system_oids import PG_CLASS, PG_NAMESPACE, default_oid
+from sql.catalog.system_oids import PG_CLASS, PG_LARGEOBJECT, PG_NAMESPACE, default_oid
 from sql.catalog.user_types import Composite, Domain
 from sql.functions.descriptions import built_in_comments, comments_of
 from sql.functions.partition_texts import bound_reference
@@ -629,6 +630,9 @@ def pg_description(view: CatalogView) -> Iterator[Record]:
     if not view.is_part:
         for (class_id, oid), text in built_in_comments(view.snapshot, view.database_id).items():
             yield row(oid, class_id, text)
+        for large in view.snapshot.all(LargeObject):
+            if large.database_id == view.database_id:
+                yield row(int(large.name), PG_LARGEOBJECT, large.comment)
     for owner in (*(() if view.is_part else view.schemas), *view.subjects):
         for (class_id, oid), text in comments_of(owner).items():
             yield row(oid, class_id, text)

@@ -58,7 +58,7 @@ def encode(words: list[str]) -> bytes:
         case ["hex", *digits]:
             return bytes.fromhex("".join(digits))
         case ["FunctionCall"]:
-            return frame("F", bytes(12))
+            return frame("F", bytes(10))
         case ["Password"]:
             return frame("p", b"x\0")
     return {"Sync": SYNC, "Flush": FLUSH, "Terminate": TERMINATE, "CopyDone": COPY_DONE}[words[0]]

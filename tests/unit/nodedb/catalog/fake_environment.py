@@ -111,6 +111,9 @@ class FakeEnvironment:
     async def lock_table(self, table_id, mode):
         pass
 
+    async def large_objects(self, database_id: int) -> None:
+        return None
+
     async def lock_object(self, descriptor_id, *, to_drop=False):
         pass
 

@@ -43,6 +43,7 @@ from sql.errors import (
     QueryCanceled,
     SerializationFailure,
     SqlSyntaxError,
+    UndefinedFunction,
 )
 from sql.types import catalog
 
@@ -373,6 +374,9 @@ class FakeSession:
     async def execute(self, portal: str, row_limit: int, *, ends_batch: bool) -> Result:
         found = self._portal(portal)
         return await self.run(found["text"], found, row_limit)
+
+    def prepare_call(self, oid: int, argument_count: int) -> Any:
+        raise UndefinedFunction(f"function with OID {oid} does not exist")
 
     async def close_statement(self, name: str) -> None:
         self.statements.pop(name, None)
