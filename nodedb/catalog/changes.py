@@ -43,6 +43,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
+    from nodedb.catalog.replacements import StorageReplacement
     from sql.catalog.snapshot import CatalogSnapshot
 
 FORMAT_VERSION: Final = 1
@@ -165,6 +166,7 @@ class OverlayMark(NamedTuple):
     deletes: dict[int, int]
     next_id: int
     statements: int
+    replacements: int
 
 
 class CatalogOverlay:
@@ -180,12 +182,17 @@ class CatalogOverlay:
         "_snapshot",
         "base",
         "fetch_ids",
+        "is_outdated",
+        "replacements",
         "statements",
     )
 
     def __init__(self, base: CatalogSnapshot, allocate: Callable[[], int] | None = None) -> None:
         self.base = base
         self.statements: list[str] = []
+        self.replacements: list[StorageReplacement] = []
+        self.is_outdated: Callable[[], bool] = lambda: False
+        """Tells whether the commit relies on something besides the catalog that has changed."""
         self._allocate = allocate
         self.fetch_ids: Callable[[], None] = lambda: None
         """Called when there is no id left, before that counts."""
@@ -262,9 +269,8 @@ class CatalogOverlay:
 
     def mark(self) -> OverlayMark:
         """Remember the current state for ``rollback``."""
-        return OverlayMark(
-            dict(self._puts), dict(self._deletes), self._next_id, len(self.statements)
-        )
+        counts = len(self.statements), len(self.replacements)
+        return OverlayMark(dict(self._puts), dict(self._deletes), self._next_id, *counts)
 
     def rollback(self, mark: OverlayMark) -> None:
         """Return to the state at ``mark``, which stays usable."""
@@ -272,6 +278,7 @@ class CatalogOverlay:
         self._deletes = dict(mark.deletes)
         self._next_id = mark.next_id
         del self.statements[mark.statements :]
+        del self.replacements[mark.replacements :]
         self._snapshot = None
         self._is_stale = False
 
@@ -316,7 +323,8 @@ class CatalogOverlay:
         (40001) when an object we changed, or one we rely on, was changed or dropped. Running the
         statement, or the transaction, again cures the latter.
         """
-        if self._is_stale or any(self._is_replaced(newer, put) for put in self._puts.values()):
+        is_stale = self._is_stale or self.is_outdated()
+        if is_stale or any(self._is_replaced(newer, put) for put in self._puts.values()):
             return SerializationFailure("could not serialize access due to concurrent update")
         for descriptor_id, version in self._deletes.items():
             now = newer.get(descriptor_id)

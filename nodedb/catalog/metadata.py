@@ -197,11 +197,11 @@ class MetadataState:
             self._needed_at.update(dict.fromkeys(needed_relations(descriptor), index))
             if isinstance(descriptor, CronSchedule):
                 self.schedules[descriptor.id] = descriptor
-        self.change_count += 1
         self.audit.note(change, index)
         self.changed.note(self.catalog, change)
         if needed_above(self.cluster) is not None:
             self.past.note(self.change_count, min(change.timestamp, rows_at), self.catalog, change)
+        self.change_count += 1
         self.catalog = apply_change(self.catalog, change, index)
         for callback in self.on_catalog_change:
             callback(self.catalog)

@@ -3,7 +3,7 @@
 A feed undoes them to get the definitions of its position, and does them again as it goes on.
 Written and removed only while an entry of the metadata group is applied.
 
-Key: ``past/ | number of the change:8``, beside the group's small state.
+Key: ``past/ | count of the changes before:8``, beside the group's small state.
 """
 
 from __future__ import annotations

@@ -22,6 +22,7 @@ from nodedb.context.block_marks import CallbackMark, SavepointMark
 from nodedb.context.database_statistics import DatabaseStatistics, SessionTimes
 from nodedb.context.portals import Portals
 from nodedb.errors import LeaderChanged
+from nodedb.feed.replaced import write_replacements
 from nodedb.lives.calls import in_background, started
 from nodedb.txn.counts import undo_writes
 from nodedb.txn.prepared_rows import LONG_BYTES
@@ -383,6 +384,8 @@ class TransactionBlock:
             try:
                 for callback in self.before_commit:
                     callback()
+                if overlay is not None and overlay.replacements:
+                    await write_replacements(self._manager, self._metadata, overlay, transaction)
                 if self.on_each_commit is not None:
                     self.on_each_commit(transaction)
                 if transaction.cleared and overlay is not None and not overlay.is_changed:

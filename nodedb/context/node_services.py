@@ -21,6 +21,8 @@ from nodedb.context.forwarding import Forwarding
 from nodedb.context.notifications import ChannelUser, NotificationHub
 from nodedb.context.statement_statistics import StatementStatistics
 from nodedb.context.vshard_load import VshardCounters
+from nodedb.feed.slots import Slots
+from nodedb.feed.source import JournalSource
 from nodedb.gateway.leadership import AlwaysLeader
 from nodedb.gateway.plan_cache import PlanCache
 from nodedb.gateway.process_ids import ProcessIds, node_of
@@ -144,6 +146,7 @@ class NodeServices(Generic[SessionT]):
         "sequences",
         "sessions",
         "signals",
+        "slots",
         "stale_reads",
         "started_us",
         "statement_statistics",
@@ -220,6 +223,8 @@ class NodeServices(Generic[SessionT]):
         """What SHOW tells of the cluster; a member's node puts its own view here."""
         self.propose_metadata: Callable[[Command], Awaitable[int]] = self._propose_here
         """Have a command applied by the metadata group; gives its index, once applied here."""
+        source = JournalSource(transactions, metadata, self.stale_reads)
+        self.slots = Slots(source, lambda command: self.propose_metadata(command))  # noqa: PLW0108
         self.is_draining = False
         self.latency = Latency()
         self.load = VshardCounters(self.latency, clock, schedule)
@@ -339,4 +344,5 @@ class NodeServices(Generic[SessionT]):
         known = self.sessions if session.executor is None else self.executors
         if known.get(session.process_id) is session:
             del known[session.process_id]
+            self.slots.end_session(session.process_id)
         self.notifications.forget(session)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from nodedb.catalog.replacements import Rewritten
 from nodedb.ddl.referenced_rows import validate_by_lookups
 from nodedb.execution import admission, planned, preparing
 from nodedb.schema_change.backfill import is_duplicated
@@ -150,6 +151,10 @@ async def rewrite_table(
         await session.checkpoint()
     _check_keys(session, new)
     session.end_command()
+    if not old.temporary_session:
+        transaction = session.block.ensure_transaction(session.query_start)
+        how = Rewritten(old, new.storage_id, len(transaction.undo), transaction.command)
+        session.block.ensure_overlay().replacements.append(how)
     await _check_exclusions(session, new, new.indexes)
 
 

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.msgpack import Ext
 
+from nodedb.catalog.replacements import Rewritten, Truncated
 from nodedb.feed.events import ChangedRow, FeedTruncate
-from nodedb.feed.replaced import Rewritten, Truncated, decode_replacement
+from nodedb.feed.replaced import decode_replacement
 from nodedb.feed.unique_order import KeyedUpdate, KeyFilter, UniqueKeys, in_order
 from nodedb.kv.journal import (
     AFTER_REWRITE,

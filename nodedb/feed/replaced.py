@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from cluster.metadata.slots import needed_above
+from nodedb.catalog.replacements import Rewritten, StorageReplacement, Truncated
 from nodedb.kv.journal import (
     AFTER_REWRITE_INDEX_ID,
     BURIED_INDEX_ID,
@@ -22,64 +24,61 @@ from nodedb.kv.keys import PREFIX, index_prefix, storage_prefix, vshard_of
 from nodedb.storage.long_values import chunk_keys
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.long_writes import references_in
-from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.catalog.changes import CatalogOverlay
+    from nodedb.catalog.metadata import MetadataState
+    from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
 STEP_WRITES: Final = 1024
+decode_replacement: Final = msgspec.msgpack.Decoder(StorageReplacement).decode
 
 
-class Truncated(msgspec.Struct, frozen=True, array_like=True, tag=1):
-    """The table began anew, without rows."""
+async def write_replacements(
+    manager: RunningTransactions,
+    metadata: MetadataState,
+    overlay: CatalogOverlay,
+    transaction: Transaction,
+) -> None:
+    """Add them to a transaction that is about to commit.
 
-    table_id: int
-    storage_id: int
-    is_cascade: bool
-    restarts_identity: bool
-
-
-class Rewritten(msgspec.Struct, frozen=True, array_like=True, tag=2):
-    """The rows of the table ``old`` were copied to a storage."""
-
-    old: Table
-    storage_id: int
-
-
-decode_replacement: Final = msgspec.msgpack.Decoder(Truncated | Rewritten).decode
-
-
-def write_truncated(transaction: Transaction, storage_id: int, how: Truncated) -> Iterator[None]:
-    """Say what has become of a storage, in one step."""
-    _put(transaction, index_prefix(storage_id, REPLACED_INDEX_ID), msgspec.msgpack.encode(how))
-    yield
+    Without slots nothing is written, and the commit fails (40001) if there is one by then.
+    """
+    if needed_above(metadata.cluster) is None:
+        overlay.is_outdated = lambda: needed_above(metadata.cluster) is not None
+        return
+    for how in overlay.replacements:
+        if isinstance(how, Truncated):
+            key = index_prefix(how.old_storage_id, REPLACED_INDEX_ID)
+            _put(transaction, key, msgspec.msgpack.encode(how))
+            continue
+        for _ in _write_rewritten(transaction, how):
+            await manager.give_way()
+            transaction.check_cancel()
 
 
-def write_rewritten(
-    transaction: Transaction, how: Rewritten, write_count: int, command: int
-) -> Iterator[None]:
-    """Do the same for a rewrite that was over after so many writes, and before a command."""
+def _write_rewritten(transaction: Transaction, how: Rewritten) -> Iterator[None]:
     old_id = how.old.storage_id
     _put(transaction, index_prefix(old_id, REPLACED_INDEX_ID), msgspec.msgpack.encode(how))
     rows = index_prefix(how.storage_id, PRIMARY_INDEX_ID)
     start = index_prefix(old_id, AFTER_REWRITE_INDEX_ID) + storage_prefix(how.storage_id)
-    for position in range(write_count, len(transaction.undo)):
+    for position in range(how.write_count, len(transaction.undo)):
         key = transaction.undo[position]
         if key.startswith(rows):
-            old, new = _payload(transaction, key, command), transaction.writes[key][PAYLOAD]
+            old, new = _payload(transaction, key, how.command), transaction.writes[key][PAYLOAD]
             entry = start + section_of(old, new) + key
             if (old or new) and entry not in transaction.writes:
                 _put(transaction, entry, joined_rows(old, new))
-                yield from _keep_chunks(transaction, how, old, command)
+                yield from _keep_chunks(transaction, how, old)
         if not position % STEP_WRITES:
             yield
 
 
-def _keep_chunks(
-    transaction: Transaction, how: Rewritten, row: bytes, command: int
-) -> Iterator[None]:
+def _keep_chunks(transaction: Transaction, how: Rewritten, row: bytes) -> Iterator[None]:
     """Hand over the chunks of a rewritten row that were deleted before any group has had them."""
     start = index_prefix(how.old.storage_id, BURIED_INDEX_ID)
     for reference in references_in(row).values():
@@ -87,7 +86,7 @@ def _keep_chunks(
             chunk_keys(how.storage_id, reference.name, 0, reference.chunk_count)
         ):
             if not transaction.writes[key][PAYLOAD]:
-                _put(transaction, start + key, _payload(transaction, key, command))
+                _put(transaction, start + key, _payload(transaction, key, how.command))
             if not number % STEP_WRITES:
                 yield
 

@@ -6,7 +6,7 @@ Who may do so, and which plugins there are, is the caller's to check.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
@@ -44,22 +44,19 @@ WAIT_SECONDS: Final = 0.1
 _NAME: Final = re.compile("[a-z0-9_]+")
 
 
-class SlotLimits(NamedTuple):
-    """How many slots there may be, and what one data group keeps for them (-1: anything)."""
-
-    count_max: int = 10
-    bytes_max: int = 1 << 30
-
-
 class Slots:
     """One process's. ``propose`` is as for ``SlotHolds``."""
 
     def __init__(self, source: JournalSource, propose: Callable[[Command], Awaitable[int]]) -> None:
-        self.limits = SlotLimits()
+        self.setting: Callable[[str], int]
+        """Returns a variable of the node; given by who has them."""
         self._source = source
         self._metadata = source.metadata
         self._holds = SlotHolds(source, propose)
-        SlotKeeper(source, self._holds, lambda: self.limits.bytes_max)
+        SlotKeeper(source, self._holds, self._bytes_max)
+
+    def _bytes_max(self) -> int:
+        return max(self.setting("max_slot_wal_keep_size") << 20, -1)
 
     def all(self) -> list[ReplicationSlot]:
         """Return the slots by name, as far as this process has heard."""
@@ -80,7 +77,7 @@ class Slots:
     async def kept_bytes(self, interrupts: Interrupts) -> tuple[int, int]:
         """Return what the fullest group keeps, and its limit."""
         states = await self._source.states(interrupts)
-        return max(state.byte_count for state in states), self.limits.bytes_max
+        return max(state.byte_count for state in states), self._bytes_max()
 
     async def create(
         self,
@@ -158,7 +155,7 @@ class Slots:
                 if holds.is_of(hold, old):
                     return old
                 raise _duplicate(name)
-            if len(self.all()) >= self.limits.count_max:
+            if len(self.all()) >= self.setting("max_replication_slots"):
                 raise ConfigurationLimitExceeded(
                     "all replication slots are in use",
                     hint="Free one or increase max_replication_slots.",

@@ -105,6 +105,7 @@ class SessionManager(NodeServices[SessionContext]):
         transactions.needed_snapshots = self._needed_snapshots
         self.read_only = ReadOnlySetting(self)
         self.defaults = SystemDefaults(self, defaults)
+        self.slots.setting = lambda name: int(node_setting_text(self.defaults.values, name))
         self.census = SessionCensus()
         self._connections_max = connections_max
         # Somebody else has to get in too, however few may.

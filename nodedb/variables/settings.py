@@ -83,7 +83,7 @@ def node_setting(values: dict[str, str], name: str) -> int:
 def node_setting_text(values: dict[str, str], name: str) -> str:
     """Return any setting that is the node's alone, in its own unit; 22023 for a bad value."""
     variable = BY_NAME[name]
-    assert variable.context == "sighup", "sessions may not set it"
+    assert variable.context in ("sighup", "postmaster"), "sessions may not set it"
     given = {key.lower(): value for key, value in values.items()}
     return canonical(variable, given.get(name, variable.default), name)
 

@@ -2698,7 +2698,7 @@ VARIABLES: Final = (
     (
         "max_slot_wal_keep_size",
         "integer",
-        "-1",
+        "1024",
         "MB",
         "-1",
         "2147483647",
@@ -4680,8 +4680,8 @@ WITHOUT_EFFECT: Final = (
         """
         archive_cleanup_command archive_command archive_library archive_mode archive_timeout
         hot_standby hot_standby_feedback log_recovery_conflict_waits log_replication_commands
-        log_startup_progress_interval max_logical_replication_workers max_replication_slots
-        max_slot_wal_keep_size max_standby_archive_delay max_standby_streaming_delay
+        log_startup_progress_interval max_logical_replication_workers
+        max_standby_archive_delay max_standby_streaming_delay
         max_sync_workers_per_subscription max_wal_senders primary_conninfo primary_slot_name
         promote_trigger_file recovery_end_command recovery_init_sync_method
         recovery_min_apply_delay recovery_prefetch recovery_target recovery_target_action

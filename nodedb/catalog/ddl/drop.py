@@ -29,6 +29,7 @@ from nodedb.catalog.ddl.objects import (
 )
 from nodedb.catalog.ddl.sequence import restart_sequence
 from nodedb.catalog.ddl.statistics import drop_statistics
+from nodedb.catalog.replacements import Truncated
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table, View, is_plain_table
@@ -239,6 +240,9 @@ async def truncate(env: DdlEnvironment, statement: Truncate) -> str:
         new = msgspec.structs.replace(table, storage_id=env.overlay.allocate_id(), statistics=None)
         env.overlay.put(new)
         await env.clear_storage(table.storage_id)
+        if not table.temporary_session:
+            how = statement.behavior == "cascade", statement.restart_identity
+            env.overlay.replacements.append(Truncated(table.storage_id, table.id, *how))
         if statement.restart_identity:
             for sequence in env.overlay.snapshot.users(table.id, Sequence):
                 await env.lock_table(sequence.id, "access exclusive")
