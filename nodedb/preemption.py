@@ -67,6 +67,7 @@ _OUTSIDE, _SQL, _VALUES, _CATALOG, _PREPARING, _PROGRAMS, _SESSION, _NODE = rang
 _SESSION_FOLDERS: Final = (
     "session",
     "statements",
+    "replication",
     "copy",
     "views",
     "transaction_control",

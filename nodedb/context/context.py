@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from nodedb.context.forwarding import Forwarding
     from nodedb.context.node_services import FrontEnd
     from nodedb.context.prepared import NestedUtility, OpenedPlan
+    from nodedb.context.reports import SenderProgress
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.tracing import TraceSpan
@@ -99,6 +100,7 @@ class SessionContext:
         "restriction",
         "row_count",
         "seen_timestamp",
+        "sender",
         "sequence_values",
         "services",
         "session_user_id",
@@ -184,6 +186,8 @@ class SessionContext:
         self.channels_version = 0
         self.seen_timestamp = 0
         """What it has read or written elsewhere: no stale read shows less."""
+        self.sender: SenderProgress | None = None
+        """Of a replication connection."""
         self.is_closed = False
         self.end_without_client: Callable[[SqlError], None] | None = None
         """Ends a session that no front end knows: a schedule's."""

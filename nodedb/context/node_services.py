@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from nodedb.columns.pool import ColumnWorkers
     from nodedb.context.client import ClientIdentity
     from nodedb.context.cluster_view import ClusterView
-    from nodedb.context.reports import Colleagues, LogCounts
+    from nodedb.context.reports import Colleagues, DecodedCounts, LogCounts
     from nodedb.fibers import BackgroundRoutines
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.signals import Signals
@@ -121,6 +121,7 @@ class NodeServices(Generic[SessionT]):
         "colleagues",
         "collect_garbage",
         "column_workers",
+        "decoded",
         "error_count",
         "executor_leadership",
         "executors",
@@ -228,6 +229,8 @@ class NodeServices(Generic[SessionT]):
         self.is_draining = False
         self.latency = Latency()
         self.load = VshardCounters(self.latency, clock, schedule)
+        self.decoded: dict[tuple[str, int], DecodedCounts] = {}
+        """What was read here of slots, by their ``name`` and ``created``."""
         self.error_count = 0
         self.restart_count = 0
         self.front_end: FrontEnd | None = None

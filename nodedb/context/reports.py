@@ -25,6 +25,8 @@ Subject = Literal[
     "locks",
     "databases",
     "load",
+    "replication",
+    "replication's reset",
     "written",
     "statements",
     "statements' history",
@@ -170,6 +172,33 @@ class StatementsHistory(NamedTuple):
     since_us: int
 
 
+class SenderProgress(msgspec.Struct, array_like=True):
+    """How far a replication connection is; 0 and None stand for what is not known."""
+
+    state: str = "startup"
+    sent_lsn: int = 0
+    reached: tuple[int, ...] = (0, 0, 0)
+    """What the subscriber has written, flushed and applied."""
+    lags: tuple[int | None, ...] = (None, None, None)
+    """The microseconds from a commit until each of these."""
+    replied_at: int = 0
+
+
+class DecodedCounts(msgspec.Struct, array_like=True):
+    """What a node has read of a slot, and the bytes that the plugin has made of it."""
+
+    transactions: int = 0
+    byte_count: int = 0
+    reset_at: int = 0
+
+
+class ReplicationReport(msgspec.Struct, frozen=True, array_like=True):
+    """A node's senders by session, and its counts by the slot's ``name`` and ``created``."""
+
+    senders: dict[int, SenderProgress]
+    decoded: list[tuple[str, int, DecodedCounts]]
+
+
 class PeerAnswer(NamedTuple):
     """What another node has answered; ``payload`` None: nothing, for the reason given."""
 
@@ -198,6 +227,8 @@ _TYPES: Final[dict[Subject, Any]] = {
     "locks": list[tuple[Any, ...]],
     "databases": list[DatabaseCounts],
     "load": LoadReport,
+    "replication": ReplicationReport,
+    "replication's reset": None,
     "written": dict[int, Written],
     "statements": list[CountedStatement],
     "statements' history": StatementsHistory,

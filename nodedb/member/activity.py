@@ -24,6 +24,7 @@ from nodedb.gateway.signals import Signals
 from nodedb.views import database_rows
 from nodedb.views.activity_rows import report_sessions
 from nodedb.views.lock_rows import report_locks
+from nodedb.views.replication_rows import report_replication, reset_decoded_here
 from nodedb.views.sizes import report_sizes
 from nodedb.views.statement_rows import report_history, report_statements, reset_here
 from nodedb.views.table_rows import report_objects
@@ -163,4 +164,6 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "progress": lambda node, _: database_rows.report_progress(node),
     "reset": database_rows.reset_here,
     "sizes": report_sizes,
+    "replication": lambda node, _: report_replication(node),
+    "replication's reset": reset_decoded_here,
 }

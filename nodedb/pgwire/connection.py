@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Final, cast
 from nodedb.context.api import (
     AnswerAtOnce,
     FrontEndSession,
+    Result,
 )
 from nodedb.pgwire import asides, backend
 from nodedb.pgwire import message as m
@@ -90,7 +91,7 @@ class Connection(DirectAnswers):
     __slots__ = (
         "_batch_start", "_feed", "_handshake", "_held_output", "_is_amid_batch", "_is_flush_wanted",
         "_is_input_paused", "_long_input", "_on_end", "_room", "_runner", "encoding", "is_lost",
-        "may_answer_directly", "startup_decoder",
+        "may_answer_directly", "run_command", "startup_decoder",
     )  # fmt: skip
 
     def __init__(
@@ -105,6 +106,8 @@ class Connection(DirectAnswers):
         self.startup_decoder = StartupDecoder()
         self.encoding: Encoding | None = None
         """The client's, None for UTF-8."""
+        self.run_command: Callable[[str], Awaitable[Result | None]] | None = None
+        """Of a replication connection; it returns None for a text that is SQL."""
         self.session = None
         self.steps = 0
         self._handshake = handshake
@@ -266,6 +269,7 @@ class Connection(DirectAnswers):
             self.io.close()
         # No cycle may keep a dead connection, for the collector comes late.
         self._farewell = None
+        self.run_command = None
         self._shapes.clear()
         self._templates.clear()
         if self.session is not None:
@@ -305,6 +309,12 @@ class Connection(DirectAnswers):
             self._is_input_paused = False
             self.io.resume_input()
         await waiter
+
+    def stop_waiting(self) -> None:
+        """Have ``wait_input`` return though nothing has come."""
+        waiter, self._input = self._input, None
+        if waiter is not None:
+            waiter.set_result(None)
 
     # What a gate does on the connection's behalf.
 
@@ -656,19 +666,17 @@ class Connection(DirectAnswers):
                 else:
                     self._ready(session)
                 return
+        if self.run_command is not None and (done := await self.run_command(message.text)):
+            await self._answer_simple(session, done)
+            await self._sync_simple(session)
+            return
         statements = statements_of(session, message)
         if not statements:
             self.out += backend.EMPTY_QUERY_RESPONSE
         last = len(statements) - 1
         for index, statement in enumerate(statements):
             result = await session.execute_simple(statement, is_last=index == last)
-            formats: tuple[int, ...] = ()
-            if result.columns is not None:
-                formats = (int(result.is_binary),) * len(result.columns)
-                self.out += self._shapes.find(
-                    session.format, result.columns, formats
-                ).row_description
-            await self._answer(session, result, formats)
+            await self._answer_simple(session, result)
         await self._sync_simple(session)
 
     async def _sync_simple(self, session: FrontEndSession) -> None:

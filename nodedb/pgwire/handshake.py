@@ -80,6 +80,10 @@ class Door:
                 raise
             raise fatal from error
         self.on_authenticated()
+        if "replication" in startup.parameters:
+            from nodedb.pgwire import replication  # noqa: PLC0415  few nodes ever need it
+
+            connection.run_command = replication.ReplicationCommands(connection, session).run
         connection.decoder.message_bytes_max = connection.settings.message_bytes_max
         for name, value in session.reported_parameters():
             backend.parameter_status(connection.out, name, value)

@@ -7,7 +7,7 @@ Source: PostgreSQL docs, "Message Flow" (COPY Operations).
 """
 
 from abc import abstractmethod
-from collections.abc import Sequence
+from collections.abc import Awaitable, Sequence
 from typing import Final
 
 from nodedb.context.api import CopyIn, CopyOut, FrontEndSession, Result
@@ -67,6 +67,14 @@ class ResultWriter:
     @abstractmethod
     def _append_notices(self, session: FrontEndSession) -> None:
         """Write the pending notices."""
+
+    def _answer_simple(self, session: FrontEndSession, result: Result) -> Awaitable[None]:
+        """Write what a statement of a simple query answers."""
+        formats: tuple[int, ...] = ()
+        if result.columns is not None:
+            formats = (int(result.is_binary),) * len(result.columns)
+            self.out += self._shapes.find(session.format, result.columns, formats).row_description
+        return self._answer(session, result, formats)
 
     async def _answer(
         self, session: FrontEndSession, result: Result, formats: Sequence[int]

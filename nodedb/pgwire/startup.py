@@ -155,9 +155,11 @@ def _startup_message(pairs: dict[str, str], minor: int) -> StartupMessage:
             InvalidAuthorizationSpecification("no PostgreSQL user name specified in startup packet")
         )
     database = _truncate(pairs.pop("database", "")) or user
-    _refuse_replication(pairs.pop("replication", "false"))
+    is_replication = _is_replication(pairs.pop("replication", "false"))
     parameters = parse_options(pairs.pop("options", ""))
     parameters |= {name: value for name, value in pairs.items() if name not in unrecognized}
+    if is_replication:
+        parameters["replication"] = "database"
     return StartupMessage(user, database, parameters, minor > 0 or bool(unrecognized), unrecognized)
 
 
@@ -165,15 +167,21 @@ def _truncate(name: str) -> str:
     return name.encode()[:NAME_BYTES_MAX].decode(errors="ignore")
 
 
-def _refuse_replication(value: str) -> None:
-    wanted = True if value.lower() == "database" else _BOOLEANS.get(value.lower())
+def _is_replication(value: str) -> bool:
+    """Tell whether the client asks for logical replication; 0A000 for physical."""
+    if value.lower() == "database":
+        return True
+    wanted = _BOOLEANS.get(value.lower())
     if wanted is None:
         raise InvalidParameterValue(
             f'invalid value for parameter "replication": "{value}"',
             hint='Valid values are: "false", 0, "true", 1, "database".',
         )
     if wanted:
-        raise FeatureNotSupported("replication connections are not supported")
+        raise FeatureNotSupported(
+            "physical replication is not supported", hint="Connect with replication=database."
+        )
+    return False
 
 
 def parse_options(text: str) -> dict[str, str]:

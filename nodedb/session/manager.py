@@ -155,6 +155,8 @@ class SessionManager(NodeServices[SessionContext]):
         role = snapshot.role(user)
         if role is None:
             raise InvalidAuthorizationSpecification(f'role "{user}" does not exist')
+        if "replication" in parameters and not (role.superuser or role.replication):
+            raise InsufficientPrivilege("must be superuser or replication role to start walsender")
         self._check_role_limits(role)
         found = snapshot.database(database or user)
         if found is None:

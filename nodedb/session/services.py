@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.nearest import VectorSource
     from sql.functions.context import ExecutionContext
+    from sql.functions.slot_services import SlotServices
     from sql.types.base import Datum, Row
 
 
@@ -86,6 +87,13 @@ class Services:
     def large_objects(self) -> SessionLargeObjects:
         """The large objects of its database."""
         return SessionLargeObjects(self._session, Services)
+
+    @cached_property
+    def slots(self) -> SlotServices:
+        """What works with replication slots."""
+        from nodedb.replication.slot_functions import SessionSlots  # noqa: PLC0415  seldom needed
+
+        return SessionSlots(self._session, self._before_effect)
 
     # Variables
 

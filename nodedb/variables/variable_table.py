@@ -4415,7 +4415,7 @@ VARIABLES: Final = (
     (
         "wal_level",
         "enum",
-        "replica",
+        "logical",
         "",
         "",
         "",
@@ -4687,9 +4687,8 @@ WITHOUT_EFFECT: Final = (
         recovery_min_apply_delay recovery_prefetch recovery_target recovery_target_action
         recovery_target_inclusive recovery_target_lsn recovery_target_name recovery_target_time
         recovery_target_timeline recovery_target_xid restore_command synchronous_standby_names
-        track_commit_timestamp wal_keep_size wal_level wal_receiver_create_temp_slot
+        track_commit_timestamp wal_keep_size wal_receiver_create_temp_slot
         wal_receiver_status_interval wal_receiver_timeout wal_retrieve_retry_interval
-        wal_sender_timeout
         """,
     ),
     (

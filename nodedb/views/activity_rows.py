@@ -139,7 +139,7 @@ def _activity(
         backend_xmin=_oldest_visible(other),
         query_id=None,
         query=_clipped(other, text_bytes_max),
-        backend_type="client backend",
+        backend_type="client backend" if other.sender is None else "walsender",
     )
     if other.settings.get("track_activities") == "on":
         return activity

@@ -21,6 +21,7 @@ from nodedb.views.cluster_rows import SYSTEM_ROWS, view_rows
 from nodedb.views.control_rows import CONTROL_VIEWS
 from nodedb.views.database_rows import DATABASE_VIEWS
 from nodedb.views.lock_rows import blocker_rows, lock_rows
+from nodedb.views.replication_rows import decoded_rows, sender_rows, slot_rows
 from nodedb.views.statement_rows import history_rows, statement_rows
 from nodedb.views.table_rows import OBJECT_VIEWS
 from nodedb.views.tls_rows import tls_rows
@@ -166,6 +167,9 @@ _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
 }
 _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "pg_locks": lock_rows,
+    "pg_replication_slots": slot_rows,
+    "pg_stat_replication": sender_rows,
+    "pg_stat_replication_slots": decoded_rows,
     "pg_stat_progress_create_index": _index_builds,
     "blockers": blocker_rows,
     "pg_stat_activity": activity_rows,

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeGuard, cast
 
 from sql.ast.query import ColumnRef
 from sql.ast.walk import transform
-from sql.catalog.descriptor import Table, is_foreign, is_plain_table
+from sql.catalog.descriptor import Table, is_plain_table
 from sql.catalog.hierarchy import ancestor_ids, members
 from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.partitioned_indexes import all_indexes
@@ -41,20 +41,20 @@ def publication_named(snapshot: CatalogSnapshot, database_id: int, name: str) ->
     return found
 
 
-def is_publishable(relation: object) -> TypeGuard[Table]:
-    """Tell whether a relation is a permanent, logged table."""
-    return (
-        is_plain_table(relation)
-        and not is_foreign(relation)
-        and not (relation.temporary_session or relation.unlogged)
-    )
+def is_publishable(snapshot: CatalogSnapshot, relation: object) -> TypeGuard[Table]:
+    """Tell whether a relation is a permanent, logged table of a user's."""
+    if not is_plain_table(relation) or relation.temporary_session or relation.unlogged:
+        return False
+    schema = snapshot.get(relation.schema_id)
+    return relation.foreign is None and schema is not None and schema.name != STORE_SCHEMA
 
 
 def coverage(snapshot: CatalogSnapshot, publication: Publication, table: Table) -> Coverage | None:
     """Return how a publication has a table's changes go out, None if it does not."""
-    if not is_publishable(table) or snapshot.database_of(table) != publication.database_id:
-        return None
-    if (schema := snapshot.get(table.schema_id)) is not None and schema.name == STORE_SCHEMA:
+    if (
+        not is_publishable(snapshot, table)
+        or snapshot.database_of(table) != publication.database_id
+    ):
         return None
     above = ancestor_ids(snapshot, table) if table.is_partition else []
     line = [table, *filter(None, map(snapshot.table, above))]

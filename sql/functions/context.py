@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Sequence
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.programs import Programs
+    from sql.functions.slot_services import SlotServices
     from sql.types.base import Datum, Row
     from sql.types.io import FormatContext
 
@@ -107,6 +108,10 @@ class SessionServices(Protocol):
     @property
     def large_objects(self) -> LargeObjects:
         """The large objects of its database."""
+
+    @property
+    def slots(self) -> SlotServices:
+        """What works with replication slots."""
 
     def get_setting(self, name: str) -> str | None:
         """Return a variable's SHOW text, None when unknown."""

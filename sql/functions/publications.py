@@ -53,7 +53,7 @@ def _tables(context: ExecutionContext, name: str) -> list[Row]:
 def _is_publishable(context: ExecutionContext, oid: int) -> bool | None:
     catalog = context.catalog
     found = catalog.relation_by_id(oid) or catalog.snapshot.index_by_id(oid)
-    return None if found is None else is_publishable(found)
+    return None if found is None else is_publishable(catalog.snapshot, found)
 
 
 @implements("pg_get_replica_identity_index(regclass)", context=True)

@@ -183,6 +183,7 @@ EFFECTS: Final = {
 
 ELSEWHERE: Final = {
     "nodedb.columns": "test_columns.py",
+    "wal_sender_timeout": "test_replication_protocol.py",
     **dict.fromkeys(
         (
             "check_function_bodies",

@@ -53,6 +53,7 @@ def postgresql(*options: str) -> Iterator[Server]:
     process = subprocess.Popen(
         [*prefix, BINARIES / "postgres", "-D", data, "-h", "127.0.0.1", "-p", str(port),
          "-k", folder, "-c", "fsync=off", "-c", "timezone=UTC", "-c", "log_timezone=UTC",
+         "-c", "wal_level=logical",
          *options],
         stderr=(folder / "log").open("wb"), stdout=subprocess.DEVNULL, env=environment, cwd=folder,
     )  # fmt: skip

@@ -93,7 +93,7 @@ def test_no_replication_is_fine(value: str) -> None:
         (bytes.fromhex("0000000b00030000610000"), "08P01", "invalid startup packet layout"),
         (startup(database="d"), "28000", "no PostgreSQL user name specified in startup packet"),
         (startup(user=""), "28000", "no PostgreSQL user name specified in startup packet"),
-        (startup(user="a", replication="on"), "0A000", "replication connections"),
+        (startup(user="a", replication="on"), "0A000", "physical replication"),
         (startup(user="a", replication="x"), "22023", 'invalid value for parameter "replication"'),
         (startup(user="a", options="x"), "42601", "invalid command-line argument"),
         (

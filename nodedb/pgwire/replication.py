@@ -1,0 +1,208 @@
+"""A replication connection: its commands, and the stream of changes that START_REPLICATION begins.
+
+The stream is a COPY in both directions. Down go XLogData, each with one message of the output
+plugin, and keepalives, which tell how far the slot has been read; up come status updates, which
+tell what the subscriber has made durable and need not get again. Nothing is read from the slot
+while the socket is full.
+
+Source: PostgreSQL docs, "Streaming Replication Protocol".
+"""
+
+from __future__ import annotations
+
+import logging
+import struct
+from collections import deque
+from typing import TYPE_CHECKING, Final, cast
+
+from nodedb.context.api import FrontEndSession, Result
+from nodedb.context.reports import SenderProgress
+from nodedb.pgwire import backend
+from nodedb.pgwire import message as m
+from nodedb.pgwire.errors import ConnectionLost, FatalError
+from nodedb.replication.answers import answer
+from nodedb.replication.commands import StartReplication, is_command, parse_command
+from nodedb.replication.decoding import open_slot
+from sql.errors import ActiveSqlTransaction, ProtocolViolation
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+    from nodedb.pgwire.connection import Connection
+    from nodedb.replication.decoding import Decoded, SlotReader
+    from nodedb.schedule import Timer
+    from nodedb.session.session import Session
+
+_LOGGER: Final = logging.getLogger("nodedb.pgwire")
+_COPY_BOTH: Final = b"W\0\0\0\x07\0\0\0"
+_POSITION_SECONDS: Final = 1.0
+"""How often a subscriber that gets no changes is told how far it has come nonetheless."""
+_LOOKS_PER_TIMEOUT: Final = 8
+_SAMPLES_MAX: Final = 1024
+_xlog_data = struct.Struct("!cQQq").pack
+_keepalive = struct.Struct("!cQq?").pack
+_STATUS: Final = struct.Struct("!cQQQq?")
+
+
+class ReplicationCommands:
+    """Those of one connection."""
+
+    def __init__(self, connection: Connection, session: FrontEndSession) -> None:
+        self._connection = connection
+        self._session = cast("Session", session)
+        self._session.context.sender = SenderProgress()
+
+    async def run(self, text: str) -> Result | None:
+        """Carry out a simple query if it is a command; None if it is SQL."""
+        session = self._session.context
+        if not is_command(text):
+            return None
+        self._session.request.begin(text)
+        session.timeouts.stop_statement()
+        command = parse_command(text)
+        session.block.check_usable()
+        if not isinstance(command, StartReplication):
+            return await answer(session, command)
+        if session.block.state != "idle":
+            raise ActiveSqlTransaction("START_REPLICATION cannot run inside a transaction block")
+        reader = await open_slot(session, command.name, command.options, start_lsn=command.lsn)
+        try:
+            await _Sender(self._connection, session, reader).run()
+        finally:
+            session.sender = SenderProgress()
+            await reader.feed.close()
+        self._connection.out += backend.COPY_DONE + backend.command_complete("COPY 0")
+        return Result("START_REPLICATION")
+
+
+class _Sender:
+    """One stream, until the subscriber ends it."""
+
+    def __init__(self, connection: Connection, session: SessionContext, reader: SlotReader) -> None:
+        self._connection = connection
+        self._session = session
+        self._reader = reader
+        self._now = session.node.clock.monotonic
+        self._progress = session.sender = SenderProgress("catchup", reader.feed.position)
+        self._timeout_seconds = int(session.settings.get("wal_sender_timeout")) / 1000
+        self._watch: Timer | None = None
+        self._heard_at = self._now()
+        self._unread_bytes = 0
+        self._is_asked = False
+        self._told_lsn = 0
+        self._told_at = float("-inf")
+        self._change_count = 0
+        self._samples: list[deque[tuple[int, int]]] = [deque(maxlen=_SAMPLES_MAX) for _ in range(3)]
+        """(LSN, time) of commits that are not yet written, flushed, applied."""
+
+    async def run(self) -> None:
+        connection, feed = self._connection, self._reader.feed
+        connection.out += _COPY_BOTH
+        connection.flush()
+        if self._timeout_seconds:
+            self._look_for_life()
+        try:
+            while self._take_replies():
+                self._session.interrupts.check()
+                batch = await self._reader.read(_POSITION_SECONDS)
+                await self._send(batch)
+                self._progress.sent_lsn = feed.position
+                if not batch and feed.idle_seconds:
+                    self._progress.state = "streaming"
+                is_due = self._now() >= self._told_at + _POSITION_SECONDS
+                if is_due and feed.position > self._told_lsn:
+                    self._send_keepalive()
+                await self._wait(0.0 if batch else feed.idle_seconds)
+        finally:
+            if self._watch is not None:
+                self._watch.cancel()
+
+    async def _wait(self, seconds: float) -> None:
+        """Wait for the subscriber to say something, at most so long; or for room in the socket."""
+        timer = self._session.node.schedule.later(seconds, self._connection.stop_waiting)
+        try:
+            await self._connection.wait_input()
+        finally:
+            timer.cancel()
+
+    async def _send(self, batch: list[Decoded]) -> None:
+        connection, now = self._connection, self._session.now()
+        for begin, is_commit, messages in batch:
+            if not messages:
+                continue
+            # A transaction has too few LSNs to give each change its own. Neighbours never share
+            # one: who resumes amid it, behind the LSN that it has seen last, must miss nothing.
+            lsn = begin.end_lsn if is_commit else begin.first_lsn + self._change_count % 2
+            self._change_count = 0 if is_commit else self._change_count + 1
+            for message in messages:
+                backend.copy_data(connection.out, _xlog_data(b"w", lsn, lsn, now) + message)
+            if is_commit:
+                self._progress.sent_lsn = self._told_lsn = lsn
+                for samples in self._samples:
+                    samples.append((lsn, begin.commit_time))
+            if len(connection.out) >= connection.settings.output_bytes_flush:
+                await connection.give_way()
+
+    def _send_keepalive(self, *, asks: bool = False) -> None:
+        self._told_lsn, self._told_at = self._progress.sent_lsn, self._now()
+        data = _keepalive(b"k", self._told_lsn, self._session.now(), asks)
+        backend.copy_data(self._connection.out, data)
+
+    def _take_replies(self) -> bool:
+        """Take what the subscriber has sent; False when it wants no more."""
+        decoder = self._connection.decoder
+        while (message := decoder.next_message()) is not None:
+            self._heard_at, self._is_asked = self._now(), False
+            if type(message) is m.CopyDone:
+                return False
+            if type(message) is m.Terminate:
+                raise ConnectionLost("terminated")
+            if type(message) is not m.CopyData:
+                fault = f'invalid standby message type "{decoder.last_tag:c}"'
+                raise FatalError(ProtocolViolation(fault))
+            data = bytes(message.data)
+            if data[:1] == b"r" and len(data) >= _STATUS.size:
+                self._take_status(*_STATUS.unpack_from(data)[1:])
+            elif data[:1] != b"h":  # What a physical standby says of its snapshots.
+                raise FatalError(ProtocolViolation("invalid standby status message"))
+        return True
+
+    def _take_status(self, written: int, flushed: int, applied: int, at: int, asks: int) -> None:
+        progress, now = self._progress, self._session.now()
+        if flushed:
+            self._reader.feed.confirm(flushed)
+        progress.replied_at = at
+        progress.reached = written, flushed, applied
+        progress.lags = tuple(
+            _lag(samples, lsn, now)
+            for samples, lsn in zip(self._samples, progress.reached, strict=True)
+        )
+        if asks:
+            self._send_keepalive()
+
+    def _look_for_life(self) -> None:
+        """Ask a silent subscriber for a word, and give it up after wal_sender_timeout.
+
+        By a timer, for the coroutine may be waiting for a leader, or for room in the socket.
+        """
+        connection, now = self._connection, self._now()
+        if connection.decoder.buffered_bytes != self._unread_bytes:
+            self._unread_bytes = connection.decoder.buffered_bytes
+            self._heard_at, self._is_asked = now, False
+        if now - self._heard_at >= self._timeout_seconds:
+            _LOGGER.warning("terminating walsender process due to replication timeout")
+            connection.terminate(ConnectionLost("replication timeout"))
+            return
+        if now - self._heard_at >= self._timeout_seconds / 2 and not self._is_asked:
+            self._is_asked = True
+            self._send_keepalive(asks=True)
+            connection.flush()
+        seconds = self._timeout_seconds / _LOOKS_PER_TIMEOUT
+        self._watch = self._session.node.schedule.later(seconds, self._look_for_life)
+
+
+def _lag(samples: deque[tuple[int, int]], lsn: int, now: int) -> int | None:
+    """Return the microseconds since the newest commit that is reached; None if none is awaited."""
+    committed_at = samples[0][1] if samples and lsn else None
+    while samples and samples[0][0] <= lsn:
+        committed_at = samples.popleft()[1]
+    return None if committed_at is None else max(now - committed_at, 0)

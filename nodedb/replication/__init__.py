@@ -1,0 +1,1 @@
+"""Changes out, as subscribers know them: replication commands, output plugins, slot functions."""

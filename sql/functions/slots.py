@@ -1,0 +1,143 @@
+"""SQL functions of replication slots, and of positions in the stream of changes.
+
+Source: PostgreSQL docs, "Replication Management Functions", "Backup Control Functions".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from sql.errors import FeatureNotSupported, InvalidParameterValue, NullValueNotAllowed
+from sql.functions.implementation import implements, register
+from sql.functions.slot_services import ChangesWanted
+from sql.types.array import ArrayValue
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+_SEGMENT_BYTES: Final = 16 * 1024 * 1024
+_NO_OPTIONS: Final = ArrayValue(())
+
+
+@implements(
+    "pg_current_wal_lsn()",
+    "pg_current_wal_insert_lsn()",
+    "pg_current_wal_flush_lsn()",
+    context=True,
+)
+async def _current_lsn(context: ExecutionContext) -> int:
+    return await context.session.slots.current_lsn()
+
+
+@implements("pg_walfile_name(pg_lsn)")
+def _file_name(lsn: int) -> str:
+    """Return what PostgreSQL would call the file with a position; there is no such file."""
+    high, low = divmod((lsn - 1) % 2**64 // _SEGMENT_BYTES, 2**32 // _SEGMENT_BYTES)
+    return f"{1:08X}{high:08X}{low:08X}"
+
+
+@implements("pg_walfile_name_offset(pg_lsn)")
+def _file_place(lsn: int) -> Row:
+    return _file_name(lsn), lsn % _SEGMENT_BYTES
+
+
+@implements("pg_create_logical_replication_slot(name,name,bool,bool)", context=True)
+async def _create(context: ExecutionContext, name: str, plugin: str, *flags: bool) -> Row:
+    is_temporary, two_phase, *_ = *flags, False, False
+    slots = context.session.slots
+    return name, await slots.create(name, plugin, is_temporary=is_temporary, two_phase=two_phase)
+
+
+@implements(
+    "pg_copy_logical_replication_slot(name,name)",
+    "pg_copy_logical_replication_slot(name,name,bool)",
+    "pg_copy_logical_replication_slot(name,name,bool,name)",
+    context=True,
+)
+async def _copy(context: ExecutionContext, source: str, name: str, *rest: Any) -> Row:
+    is_temporary, plugin, *_ = *rest, None, None
+    return name, await context.session.slots.copy(source, name, plugin, is_temporary=is_temporary)
+
+
+@implements(
+    "pg_create_physical_replication_slot(name,bool,bool)",
+    "pg_copy_physical_replication_slot(name,name)",
+    "pg_copy_physical_replication_slot(name,name,bool)",
+)
+def _physical(*_arguments: object) -> None:
+    raise FeatureNotSupported("physical replication is not supported")
+
+
+@implements("pg_logical_emit_message(bool,text,text)", "pg_logical_emit_message(bool,text,bytea)")
+def _emit(*_arguments: object) -> None:
+    raise FeatureNotSupported(
+        "logical decoding messages are not supported", hint="Insert into a published table."
+    )
+
+
+@implements("pg_drop_replication_slot(name)", context=True)
+async def _drop(context: ExecutionContext, name: str) -> str:
+    await context.session.slots.drop(name)
+    return ""
+
+
+@implements("pg_replication_slot_advance(name,pg_lsn)", context=True)
+async def _advance(context: ExecutionContext, name: str, lsn: int) -> Row:
+    if not lsn:
+        raise InvalidParameterValue("invalid target WAL LSN")
+    return name, await context.session.slots.advance(name, lsn)
+
+
+@implements("pg_stat_reset_replication_slot(text)", context=True)
+async def _reset_statistics(context: ExecutionContext, name: str | None) -> str:
+    await context.session.slots.reset_statistics(name)
+    return ""
+
+
+@implements("pg_get_replication_slots()", context=True)
+async def _slots(context: ExecutionContext) -> Sequence[Row]:
+    """Return the rows of pg_replication_slots without the name of the database."""
+    return [(*row[:4], *row[5:]) for row in await context.cluster_rows("pg_replication_slots")]
+
+
+def _options(array: ArrayValue | None) -> tuple[tuple[str, str | None], ...]:
+    if array is None:
+        raise NullValueNotAllowed("options array must not be null")
+    if len(array.dims) > 1:
+        raise FeatureNotSupported("array must be one-dimensional")
+    if None in array.elements:
+        raise FeatureNotSupported("array must not contain nulls")
+    if len(array.elements) % 2:
+        raise FeatureNotSupported("array must have even number of elements")
+    return tuple(zip(array.elements[::2], array.elements[1::2], strict=True))
+
+
+def _changes(*, is_text: bool, consumes: bool) -> Callable[..., Any]:
+    async def changes(
+        context: ExecutionContext,
+        name: str | None,
+        last_lsn: int | None,
+        count: int | None,
+        options: ArrayValue | None = _NO_OPTIONS,
+    ) -> Sequence[Row]:
+        if name is None:
+            raise NullValueNotAllowed("slot name must not be null")
+        wanted = ChangesWanted(
+            name, last_lsn or 0, count or 0, _options(options), is_text, consumes
+        )
+        rows = await context.session.slots.changes(wanted, context.memory)
+        return [(lsn, xid, data.decode()) for lsn, xid, data in rows] if is_text else rows
+
+    return changes
+
+
+for _verb in ("get", "peek"):
+    for _form in ("", "binary_"):
+        register(
+            f"pg_logical_slot_{_verb}_{_form}changes(name,pg_lsn,int4,_text)",
+            _changes(is_text=not _form, consumes=_verb == "get"),
+            context=True,
+        )
