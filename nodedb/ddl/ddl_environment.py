@@ -15,6 +15,7 @@ from nodedb.catalog.ddl.relabel import UTC_ZONES
 from nodedb.context.assignment import check_stored
 from nodedb.context.roles import acting_as
 from nodedb.ddl import database_sessions, materialized, referenced_rows, schema_rows, templates
+from nodedb.ddl.foreign_tables import foreign_schema, truncate_foreign
 from nodedb.ddl.lock_modes import LOCK_MODES
 from nodedb.ddl.truncate_triggers import fire_truncate
 from nodedb.execution import admission, constraints, planned, preparing
@@ -40,11 +41,14 @@ if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
     from nodedb.gateway.plan_cache import PreparedPlan
+    from sql.ast.ddl import Truncate
+    from sql.ast.foreign import ImportForeignSchema
     from sql.ast.indexes import OptionValue
     from sql.ast.node import ObjectDdl
     from sql.ast.query import Expression, Query
     from sql.binder.bound import BoundExpr, OutputColumn
     from sql.catalog.descriptor import Check, Column, Database, ForeignKey, Index, Table
+    from sql.catalog.foreign import ForeignServer
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
     from sql.types.io import FormatContext
@@ -377,6 +381,16 @@ class SessionDdlEnvironment:
     async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:
         """Fire the "BEFORE" or "AFTER" TRUNCATE triggers of tables."""
         await fire_truncate(self._session, tables, timing)
+
+    async def truncate_foreign(self, tables: Collection[Table], statement: Truncate) -> None:
+        """Have their wrappers empty foreign tables."""
+        await truncate_foreign(self._session, tables, statement)
+
+    async def foreign_schema(
+        self, server: ForeignServer, statement: ImportForeignSchema
+    ) -> list[str] | None:
+        """Return what a server's wrapper would create its tables by; None if it cannot tell."""
+        return await foreign_schema(self._session, server, statement)
 
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created."""

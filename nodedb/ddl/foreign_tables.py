@@ -12,7 +12,18 @@ if TYPE_CHECKING:
 
     from nodedb.context.context import SessionContext
     from sql.ast.ddl import Truncate
+    from sql.ast.foreign import ImportForeignSchema
     from sql.catalog.descriptor import Table
+    from sql.catalog.foreign import ForeignServer
+
+
+async def foreign_schema(
+    session: SessionContext, server: ForeignServer, statement: ImportForeignSchema
+) -> list[str] | None:
+    """Return the statements for IMPORT FOREIGN SCHEMA; None if the wrapper has none."""
+    wrapper = wrapper_of(session.catalog(), server)
+    context = await admission.new_context(session, (), None)
+    return await wrapper.import_schema(context, server, statement)
 
 
 async def truncate_foreign(

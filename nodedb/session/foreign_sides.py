@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.errors import FeatureNotSupported
+
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.context.foreign_work import ForeignSide
 
 
 def foreign_side(session: SessionContext, name: str) -> ForeignSide:
-    """Return that of the wrapper in an extension."""
+    """Return that of the wrapper in an extension; 0A000 in a transaction that reads the past."""
+    if session.is_stale_read:
+        raise FeatureNotSupported("foreign tables cannot be read as of an earlier time")
     side = session.foreign_sides.get(name)
     if side is None:
         side = session.foreign_sides[name] = _made(session, name)

@@ -235,6 +235,8 @@ async def truncate(env: DdlEnvironment, statement: Truncate) -> str:
     for table in tables.values():
         env.require_unused(table, "TRUNCATE")
     await env.fire_truncate(tables.values(), "BEFORE")
+    if foreign := [each for each in tables.values() if each.foreign is not None]:
+        await env.truncate_foreign(foreign, statement)
     # As the triggers have left them.
     for table in filter(None, map(env.overlay.snapshot.table, tables)):
         new = msgspec.structs.replace(table, storage_id=env.overlay.allocate_id(), statistics=None)

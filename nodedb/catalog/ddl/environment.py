@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.address import DroppedObject
     from nodedb.catalog.large_objects import ObjectRows
     from nodedb.catalog.session_catalog import SessionCatalog
+    from sql.ast.ddl import Truncate
+    from sql.ast.foreign import ImportForeignSchema
     from sql.ast.indexes import OptionValue
     from sql.ast.node import ObjectDdl
     from sql.ast.query import Expression, Query
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
         Sequence,
         Table,
     )
+    from sql.catalog.foreign import ForeignServer
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
     from sql.types.io import FormatContext
@@ -220,6 +223,14 @@ class DdlEnvironment(Protocol):
 
     async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:
         """Fire the "BEFORE" or "AFTER" TRUNCATE triggers of tables."""
+
+    async def truncate_foreign(self, tables: Collection[Table], statement: Truncate) -> None:
+        """Have their wrappers empty foreign tables."""
+
+    async def foreign_schema(
+        self, server: ForeignServer, statement: ImportForeignSchema
+    ) -> list[str] | None:
+        """Return what a server's wrapper would create its tables by; None if it cannot tell."""
 
     async def run_query_into(self, query: Query, table: Table) -> int:
         """Insert a query's rows into a table just created; returns their number."""

@@ -37,6 +37,7 @@ from sql.ast.foreign import (
     CreateWrapper,
     ImportForeignSchema,
 )
+from sql.ast.query import QualifiedName
 from sql.catalog.base import SUPERUSER_ID
 from sql.catalog.foreign import (
     FOREIGN_TABLE_CATALOG_OID,
@@ -52,10 +53,13 @@ from sql.errors import (
     DuplicateObject,
     FeatureNotSupported,
     InsufficientPrivilege,
+    InternalError,
+    SqlError,
     SqlSyntaxError,
     UndefinedObject,
     WrongObjectType,
 )
+from sql.parser import parse_statements
 from sql.types.catalog import OID, TEXT
 
 if TYPE_CHECKING:
@@ -239,10 +243,31 @@ async def import_foreign_schema(env: DdlEnvironment, statement: ImportForeignSch
     """IMPORT FOREIGN SCHEMA."""
     server = find_server(env, statement.server)
     require_usage(env, server)
-    wrapper = wrapper_of(env, server.id)
-    raise FeatureNotSupported(
-        f'foreign-data wrapper "{wrapper.name}" does not support IMPORT FOREIGN SCHEMA'
-    )
+    creation_schema(env, QualifiedName("", statement.local_schema))
+    texts = await env.foreign_schema(server, statement)
+    if texts is None:
+        name = wrapper_of(env, server.id).name
+        raise FeatureNotSupported(
+            f'foreign-data wrapper "{name}" does not support IMPORT FOREIGN SCHEMA'
+        )
+    for text in texts:
+        await _import_table(env, text, statement.local_schema)
+
+
+async def _import_table(env: DdlEnvironment, text: str, schema: str) -> None:
+    """Create a table by a text of which parts come from its server: nothing else may be in it."""
+    found = [each.statement for each in parse_statements(text)]
+    statement = found[0]
+    if len(found) > 1 or not isinstance(statement, CreateForeignTable):
+        raise InternalError("foreign-data wrapper returned an incorrect statement")
+    name = QualifiedName(statement.table.name.name, schema)
+    try:
+        await create_foreign_table(
+            env, replace(statement, table=replace(statement.table, name=name))
+        )
+    except SqlError as error:
+        error.within(text).add_context(f'importing foreign table "{name.name}"')
+        raise
 
 
 HANDLERS: Final[Handlers] = {

@@ -137,13 +137,19 @@ class RemoteText:
         raise NotShippable
 
     def assigned(self, expression: Any) -> str:
-        """Return the text of a column's new value; a constant takes the remote column's type."""
-        if type(expression) is b.Const and expression.type is TEXT and expression.value is not None:
-            return literal(str(expression.value))
-        return self.write(expression)
+        """Write what is assigned to a column or compared with it; a text gets the column's type.
+
+        That may be an enum type which is not known here.
+        """
+        text = self.write(expression)
+        is_value = type(expression) in {b.Const, b.ParameterRef} and expression.type is TEXT
+        return text.removesuffix("::text") if is_value else text
 
     def _list(self, expressions: Sequence[Any], between: str = ", ") -> str:
         return between.join([self.write(each) for each in expressions])
+
+    def _is_text_column(self, operand: Any) -> bool:
+        return type(operand) is b.ColumnVar and operand.type is TEXT and operand.id in self._by_id
 
     def _any_column(self, expression: Any) -> str:
         column = self._by_id.get(expression.id) if type(expression) is b.ColumnVar else None
@@ -167,9 +173,10 @@ class RemoteText:
         name, first, last = call.operator.name, call.args[0], call.args[-1]
         if len(call.args) == 1:
             return f"({name} {self.write(first)})"
-        if name in {"=", "<>"} and type(first) is b.ColumnVar and first.type is TEXT:
-            # The remote column may be of an enum type that is not known here.
+        if name in {"=", "<>"} and self._is_text_column(first):
             return f"({self.write(first)} {name} {self.assigned(last)})"
+        if name in {"=", "<>"} and self._is_text_column(last):
+            return f"({self.assigned(first)} {name} {self.write(last)})"
         return f"({self.write(first)} {name} {self.write(last)})"
 
     def _cast(self, cast: b.CastExpr) -> str:
