@@ -10,7 +10,6 @@ import logging
 import os
 from typing import TYPE_CHECKING, Final
 
-from nodedb.certificates.client_tls import ClientTls, load_client_tls
 from nodedb.config.hba import parse_rules
 from nodedb.pgwire.auth import mock_secret
 from nodedb.pgwire.config import PgWireSettings
@@ -21,6 +20,7 @@ from nodedb.variables.settings import node_setting
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from nodedb.certificates.client_tls import ClientTls
     from nodedb.clock import Clock
     from nodedb.config import NodeConfig
     from nodedb.descriptors import DescriptorBudget
@@ -56,6 +56,8 @@ def read_client_tls(
     directory: Path, config: NodeConfig, clock: Clock, *, is_running: bool
 ) -> ClientTls:
     """Read what clients are shown, and are asked for where a rule wants a certificate."""
+    from nodedb.certificates.client_tls import load_client_tls  # noqa: PLC0415  slow to import
+
     rules = parse_rules(config.hba)
     return load_client_tls(
         directory,

@@ -88,3 +88,7 @@ class ProcessEnded(Exception):
 
 class MessageTooLong(Exception):
     """A child process has announced more bytes than it may send."""
+
+
+class CertificateError(Exception):
+    """A file cannot be made or used; an operator acts. The message says which and why."""

@@ -7,7 +7,11 @@ again in reverse order. A fatal storage error later stops the node at once, with
 anything more.
 
 The end is a drain (``nodedb.drain``), begun by SIGTERM, over HTTP, or by ``nodedb node drain``.
+
+What only a member of a cluster, TLS or HTTP needs is imported where it is first used: a node by
+itself starts sooner.
 """
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
@@ -29,8 +33,6 @@ from cluster.transport.methods import EXECUTE
 from nodedb import preemption, stack
 from nodedb.admin.leaving import go_or_stay
 from nodedb.catalog.virtual import virtual_tables
-from nodedb.certificates import CertificateError
-from nodedb.certificates.client_tls import describe_tls
 from nodedb.client_port import listen_to_clients, port_settings, read_client_tls
 from nodedb.clock import (
     Clock,
@@ -40,30 +42,21 @@ from nodedb.clock import (
     processor_seconds,
 )
 from nodedb.config.node_config import RELOADED_SETTINGS, Address, changed_settings
-from nodedb.console.console import Console
 from nodedb.cron.scheduler import Scheduler
 from nodedb.descriptors import take_budget
 from nodedb.disk_room import RoomKeeper
 from nodedb.drain import Drain, DrainSettings, drain_settings
-from nodedb.errors import StorageError, StorageFull
+from nodedb.errors import CertificateError, StorageError, StorageFull
 from nodedb.faults import NodeFaults
 from nodedb.founding import first_command, needs_founding, standalone_identity
 from nodedb.http.phases import StartPhases
-from nodedb.http.port import HttpPort
 from nodedb.http.services import HttpServices, MoveRefused
-from nodedb.http.starting import StartingResponder, listen
 from nodedb.http.tokens import TokenIssuer
 from nodedb.kv.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.fault_points import PassPlace, fault_points, pass_no_step, pass_none
 from nodedb.log import set_node
-from nodedb.member.activity import TRY_PERIOD_SECONDS, Activity
-from nodedb.member.data_groups import DataGroups
-from nodedb.member.joining import Entrance
-from nodedb.member.key_change import change_key, is_new_key
 from nodedb.member.links import RaftLinks
-from nodedb.member.member import ClusterMember
 from nodedb.member.processor import ProcessorWatch
-from nodedb.member.session_wiring import join_sessions
 from nodedb.member.timekeeping import Timekeeping
 from nodedb.memory import (
     MemoryReturn,
@@ -72,20 +65,8 @@ from nodedb.memory import (
     private_bytes,
 )
 from nodedb.metrics import MetricsRegistry
-from nodedb.metrics.certificates import CertificateFiles, collect_certificates
-from nodedb.metrics.cluster import (
-    collect_membership,
-    collect_raft,
-    collect_swim,
-    collect_transport,
-)
-from nodedb.metrics.logins import collect_logins
-from nodedb.metrics.memory import collect_memory
-from nodedb.metrics.processor import collect_processor
-from nodedb.metrics.schedules import collect_schedules
-from nodedb.metrics.sql import collect_sql
-from nodedb.metrics.storage import collect_storage, collect_wal
 from nodedb.node_data import NodeData
+from nodedb.node_http import NodeHttp
 from nodedb.node_workers import attach_workers
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
@@ -112,8 +93,7 @@ from sql.errors import SqlError
 from sql.functions.text_search.files import read_files_with
 
 if TYPE_CHECKING:
-    import socket
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
     from pathlib import Path
 
     from cluster.membership.catalog import Identity
@@ -121,6 +101,9 @@ if TYPE_CHECKING:
     from cluster.metadata.command import JoinTokenTransition
     from cluster.metadata.outcome import Outcome
     from nodedb.config import NodeConfig
+    from nodedb.member.activity import Activity
+    from nodedb.member.joining import Entrance
+    from nodedb.member.member import ClusterMember
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.storage.log_file import LogDirectory
 
@@ -164,11 +147,7 @@ class NodeServer:
         self._exit_reason = ""
         self.node_id = config.node_id or 1
         self._descriptors = take_budget(config.max_connections)
-        services = self._make_services()
-        self._console = Console(services, self._clock)
-        self._http = HttpPort(
-            services, self._console.install, connections_max=self._descriptors.http
-        )
+        self._http = NodeHttp(config, self._make_services(), self._clock, self._descriptors.http)
 
     async def run(self, announce: Callable[[str], None]) -> int:
         """Start, announce readiness, serve until told to stop, drain.
@@ -223,7 +202,7 @@ class NodeServer:
     async def _start(self, schedule: LoopSchedule) -> None:
         self._outbox = ClientOutbox(schedule.first, self._clock.monotonic)
         config = self._config
-        with self._answering_http() as listener:
+        with self._answering_http():
             self._phases.enter("wal_recovery")
             pass_place = fault_points(os.environ) if config.fault_injection else None
             self._open_storage(pass_place)
@@ -235,7 +214,7 @@ class NodeServer:
             )
             if is_alone:
                 self._open_groups(schedule, pass_place)
-        await self._http.start(listener)
+        await self._http.start()
         if not is_alone:
             await self._enter_cluster()
             self._open_groups(schedule, pass_place)
@@ -246,7 +225,6 @@ class NodeServer:
         timekeeping.run()
         self._processor = ProcessorWatch(self._clock, schedule, processor_seconds)
         self._processor.run()
-        self.metrics.add("processor", lambda: collect_processor(self._processor))
         if self._entrance is not None:
             await self._take_part(schedule, timekeeping)
         else:
@@ -267,19 +245,28 @@ class NodeServer:
         if release is not None:
             MemoryReturn(schedule, private_bytes, self.data.group.kept.idle_first(release)).run()
         self._register_reloads()
+        if config.has_http:
+            self._add_collectors()
         self._phases.finish()
 
-    @contextlib.contextmanager
-    def _answering_http(self) -> Iterator[socket.socket | None]:
-        """Listen, and answer from a thread while the log is read."""
-        listener = listen(*self._config.http_addr)
-        self._closers.append(listener.close)
-        responder = StartingResponder(listener, self._phases)
-        responder.start()
-        try:
-            yield listener
-        finally:
-            responder.stop()
+    def _add_collectors(self) -> None:
+        from nodedb.node_metrics import add_collectors
+
+        add_collectors(
+            self.metrics,
+            sessions=self.sessions,
+            workers=self._workers,
+            scheduler=self._scheduler,
+            wal=self.wal,
+            room=self.room,
+            processor=self._processor,
+            sql=self.sql,
+            member=self._member,
+            certs_dir=self._config.certs_dir,
+        )
+
+    def _answering_http(self) -> contextlib.AbstractContextManager[None]:
+        return self._http.answering_early()
 
     def _is_member(self) -> bool:
         """Tell whether the store belongs to a node of a cluster, whatever the settings say."""
@@ -288,6 +275,8 @@ class NodeServer:
 
     async def _enter_cluster(self) -> None:
         """Find this node's membership, listening for peers from now on."""
+        from nodedb.member.joining import Entrance
+
         self._phases.enter("cluster_catalog_open")
         entrance = self._entrance = Entrance(
             self._config,
@@ -365,18 +354,19 @@ class NodeServer:
             temporary_files=TemporaryFiles(config.store, config.disk_reserve_bytes, self.node_id),
             room=self.room,
         )
-        self._closers += attach_workers(self.sessions, self.metrics, config, schedule, memory)
+        self._workers = attach_workers(self.sessions, config, schedule, memory)
+        self._closers += [each.close for each in self._workers]
         self._scheduler = Scheduler(self.sessions)
-        self.metrics.add("schedules", lambda: collect_schedules(self._scheduler))
-        self.metrics.add("sql", lambda: collect_sql(self.sessions))
-        self.metrics.add("storage", lambda: collect_storage(self.transactions))
-        self.metrics.add("wal", lambda: collect_wal(self.wal, self.room))
-        self.metrics.add("memory", lambda: collect_memory(self.transactions))
         self._services.cluster = self.sessions.cluster
         self._services.room = self.room.report
 
     async def _take_part(self, schedule: LoopSchedule, timekeeping: Timekeeping) -> None:
         """Become an active member: replicate, elect, and wait for the catalog."""
+        from nodedb.member.activity import TRY_PERIOD_SECONDS, Activity
+        from nodedb.member.data_groups import DataGroups
+        from nodedb.member.member import ClusterMember
+        from nodedb.member.session_wiring import join_sessions
+
         self._phases.enter("warm_peers")
         assert self._entrance is not None
         assert self._started is not None
@@ -437,11 +427,6 @@ class NodeServer:
         member.supervisor.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
         self.executors = ExecutorHost(sessions, self._sql_settings())
         member.transport.on_stream(EXECUTE, self.executors.serve)
-        self.metrics.add("raft", lambda: collect_raft(member.view))
-        self.metrics.add("transport", lambda: collect_transport(member.view))
-        self.metrics.add("membership", lambda: collect_membership(member.view))
-        swim = member.swim
-        self.metrics.add("swim", lambda: collect_swim(swim.counters, lambda: swim.awareness_score))
         await member.start()
         self._phases.enter("health_loop_start")
         await member.catalog_is_there()
@@ -530,8 +515,7 @@ class NodeServer:
         self._renew_defaults()
         self.sessions.front_end, self.sql.offers_tls = self.sql, self.sessions.offers_tls
         self.sessions.tls_facts = self.sql.tls_facts
-        self.metrics.add("logins", lambda: collect_logins(self.sql.login_failures.counts))
-        self._console.open(self.sessions, self.sql)
+        self._http.open_console(self.sessions, self.sql)
 
     def _renew_defaults(self) -> None:
         memory = self.transactions.memory
@@ -545,11 +529,12 @@ class NodeServer:
         directory = self._config.certs_dir
         if directory is not None:
             self._reloads.register("certificates", lambda: self._reload_certificates(directory))
-            files = CertificateFiles(directory)
-            self.metrics.add("certificates", lambda: collect_certificates(files.expiries))
 
     def _reload_certificates(self, directory: Path) -> str:
         """Take over new certificates for clients and between nodes: all of them, or none."""
+        from nodedb.certificates.client_tls import describe_tls
+        from nodedb.member.key_change import change_key, is_new_key
+
         tls = read_client_tls(directory, self._config, self._clock, is_running=True)
         offer, member, between = TlsOffer.of(*tls), self._member, ""
         if member is not None:

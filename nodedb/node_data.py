@@ -20,7 +20,7 @@ from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.removal import floor_of
 from nodedb.kv.replicator import Replicator
-from nodedb.member.member import founding_configuration
+from nodedb.member.first_groups import founding_configuration
 from nodedb.member.tuning import agreed_config, raft_config
 from nodedb.memory import (
     node_memory,

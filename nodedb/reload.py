@@ -11,7 +11,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from cluster.transport.credentials.driver import CredentialsError
-from nodedb.certificates import CertificateError
+from nodedb.errors import CertificateError
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,10 +9,12 @@ Python 3.14 watches the stack itself, and has to be told that it has grown.
 from __future__ import annotations
 
 import ctypes
+import importlib
 import resource
 import sys
 import threading
 from pathlib import Path
+from types import FunctionType
 from typing import Final
 
 RECURSION_MAX: Final = 20_000
@@ -21,6 +23,21 @@ FRAME_BYTES_MAX: Final = 5 * 1024
 """C stack per frame in the worst case, a sort whose key function sorts; the usual is a tenth."""
 _STACK_BYTES: Final = RECURSION_MAX * FRAME_BYTES_MAX
 """Linux keeps at least 128 MiB free below the main thread's stack, so it can grow this far."""
+_FRAME_SLOTS: Final = 1 << 15
+
+
+def import_in_one_block(module: str) -> None:
+    """Import a module whose imports nest deeply.
+
+    CPython keeps frames in blocks of 16 KiB, and a loop that happens to call across the end of one
+    maps and unmaps the next for each call: that took a tenth of a node's start. A frame that is
+    just too large for a power of two gets a block with as much room again behind it.
+    """
+
+    def load(name: str) -> None:
+        importlib.import_module(name)
+
+    FunctionType(load.__code__.replace(co_stacksize=_FRAME_SLOTS), globals())(module)
 
 
 def widen() -> None:

@@ -15,10 +15,10 @@ Context for what nodes tell each other.
 from __future__ import annotations
 
 import threading
-from importlib.metadata import version
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.statement_text import without_literals, without_values
+from nodedb.version import release_number
 
 if TYPE_CHECKING:
     from nodedb.clock import Clock
@@ -83,7 +83,7 @@ class Tracer:
             raise TracingUnavailable(
                 "--otlp-endpoint needs packages that are not installed: pip install 'nodedb[otel]'"
             ) from error
-        release = version("nodedb")
+        release = release_number()
         resource = Resource.create(
             {
                 "service.name": "nodedb",

@@ -10,10 +10,6 @@ from __future__ import annotations
 import hashlib
 from typing import NamedTuple
 
-from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-from cryptography.x509.oid import ExtendedKeyUsageOID
-
 
 class CertificateInfo(NamedTuple):
     """One certificate in use; times are Unix seconds."""
@@ -27,6 +23,9 @@ class CertificateInfo(NamedTuple):
 
 def spki_pin(der: bytes) -> str:
     """Return the pin of a certificate: SHA-256 of its SubjectPublicKeyInfo, in hex (RFC 7469)."""
+    from cryptography import x509  # noqa: PLC0415  slow to import
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat  # noqa: PLC0415
+
     key = x509.load_der_x509_certificate(der).public_key()
     spki = key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     return hashlib.sha256(spki).hexdigest()
@@ -34,18 +33,22 @@ def spki_pin(der: bytes) -> str:
 
 def is_node_certificate(der: bytes) -> bool:
     """Tell whether a certificate may be a node's."""
+    from cryptography import x509  # noqa: PLC0415  slow to import
+
     try:
         usage = x509.load_der_x509_certificate(der).extensions.get_extension_for_class(
             x509.ExtendedKeyUsage
         )
     except (x509.ExtensionNotFound, ValueError):
         return False
-    needed = {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
+    needed = {x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH}
     return needed <= set(usage.value)
 
 
 def describe(name: str, der: bytes) -> CertificateInfo:
     """Return what an operator wants to know."""
+    from cryptography import x509  # noqa: PLC0415  slow to import
+
     certificate = x509.load_der_x509_certificate(der)
     return CertificateInfo(
         name,

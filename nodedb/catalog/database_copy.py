@@ -2,7 +2,7 @@
 
 One space of ids serves all databases, so every object of the copy gets a new one, also where a
 stored expression names it. Roles keep theirs. No kind of object is named here: what is in the
-template is copied (``nodedb.catalog.renumber``), except for what a backup leaves out too.
+template is copied (``nodedb.catalog.renumber``).
 """
 
 from __future__ import annotations
@@ -11,9 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from nodedb.catalog.derived import contents
 from nodedb.catalog.renumber import renumbered
-from nodedb.catalog.saved import kept
 from sql.catalog.descriptor import FIRST_USER_ID, Role, Schema, Sequence, Table, View
 from sql.catalog.row_types import row_type
 from sql.types.catalog import ROW_ARRAY_OFFSET
@@ -21,12 +19,6 @@ from sql.types.catalog import ROW_ARRAY_OFFSET
 if TYPE_CHECKING:
     from nodedb.catalog.changes import CatalogOverlay
     from sql.catalog.descriptor import AnyDescriptor, Database
-    from sql.catalog.snapshot import CatalogSnapshot
-
-
-def template_contents(snapshot: CatalogSnapshot, template_id: int) -> list[AnyDescriptor]:
-    """Return what a copy gets of a database, in id order."""
-    return contents(kept(snapshot), template_id)
 
 
 class DatabaseCopy:
@@ -42,7 +34,7 @@ class DatabaseCopy:
         """The copy's, by the template's."""
 
     def put(self, originals: list[AnyDescriptor]) -> list[AnyDescriptor]:
-        """Make the database with these ``template_contents``; returns their copies."""
+        """Make the database with its template's objects, given in id order; returns the copies."""
         for old in originals:
             # In this order: a type has a higher id than those it is over.
             if isinstance(old, Schema):

@@ -4,7 +4,6 @@ from nodedb.certificates.files import (
     CA_DAYS,
     LEAF_DAYS,
     SECRET_BYTES_MIN,
-    CertificateError,
     ListedCertificate,
     create_ca,
     create_client,
@@ -15,6 +14,7 @@ from nodedb.certificates.files import (
     read_secret,
     secret_hash,
 )
+from nodedb.errors import CertificateError
 
 __all__ = [
     "CA_DAYS",

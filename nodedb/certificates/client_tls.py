@@ -19,7 +19,8 @@ from cluster.transport.credentials.driver import (
     load_authorities,
     load_key_pair,
 )
-from nodedb.certificates.files import CertificateError, key_file_problem
+from nodedb.certificates.files import key_file_problem
+from nodedb.errors import CertificateError
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -40,6 +40,8 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from nodedb.errors import CertificateError
+
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
@@ -53,10 +55,6 @@ CERTIFICATE_MODE: Final = 0o644
 # A node whose clock is a little behind must not take a new certificate for one of the future.
 BACKDATED: Final = datetime.timedelta(hours=1)
 _USER_BYTES_MAX: Final = 63
-
-
-class CertificateError(Exception):
-    """A file cannot be made or used; an operator acts. The message says which and why."""
 
 
 class ListedCertificate(NamedTuple):

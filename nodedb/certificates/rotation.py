@@ -24,7 +24,6 @@ from nodedb.certificates.files import (
     BACKDATED,
     CERTIFICATE_MODE,
     KEY_MODE,
-    CertificateError,
     authority_key_id,
     certificate_kind,
     key_bytes,
@@ -34,6 +33,7 @@ from nodedb.certificates.files import (
     read_key,
     write_file,
 )
+from nodedb.errors import CertificateError
 
 if TYPE_CHECKING:
     import datetime

@@ -15,9 +15,10 @@ import logging
 import os
 import sys
 from collections.abc import Callable, Coroutine, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
-from nodedb import log
+from nodedb import log, stack
 from nodedb.cli.address import BadUrl
 from nodedb.cli.failure import CommandFailed
 from nodedb.config import ConfigFaults, NodeConfig, load_config
@@ -28,7 +29,7 @@ from nodedb.errors import StorageError
 from nodedb.machine import layout
 from nodedb.machine.seat import Seat, take_seat
 from nodedb.memory import process_limits
-from nodedb.version import describe_build
+from nodedb.version import describe_build, release_number
 
 _MODULES: Final = (
     "node",
@@ -100,14 +101,20 @@ def _announce(line: str) -> None:
     print(line, flush=True)
 
 
-def _start(arguments: argparse.Namespace, given: Sequence[str]) -> int:
+def start_without_http(flags: Sequence[str]) -> int:
+    """Do as ``nodedb start`` for a node inside a program; returns the exit status."""
+    given = ["start", *flags]
+    return _start(_parser("start").parse_args(given), given, has_http=False)
+
+
+def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: bool = True) -> int:
     seat = take_seat()
     flags: dict[str, Any] = {
         name: getattr(arguments, name) for name, _ in field_names() if hasattr(arguments, name)
     }
 
     def read_config() -> NodeConfig:
-        config = load_config(flags, os.environ, arguments.config)
+        config = replace(load_config(flags, os.environ, arguments.config), has_http=has_http)
         _check_variables(config)
         return config if seat is None else seat.settings(config)
 
@@ -157,15 +164,14 @@ def _run_process(
 ) -> int:
     # numpy, which an extension may load, would start a thread for each core; no product is large.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    # What the modules define lives as long as the process: looking for garbage among it while they
-    # are imported takes a fifth of the start.
+    # What the modules define lives as long as the process: looking for garbage among it, while they
+    # are imported or afterwards, takes a fifth of the start and finds next to nothing.
     gc.disable()
-    from nodedb.machine.process import MachineProcess  # noqa: PLC0415
+    stack.import_in_one_block("nodedb.node")
     from nodedb.node import START_FAILURES, NodeServer  # noqa: PLC0415
     from nodedb.reload import ReloadFailed  # noqa: PLC0415
 
     sys.setswitchinterval(SWITCH_INTERVAL_SECONDS)
-    gc.collect()
     gc.freeze()
     gc.enable()
     gc.set_threshold(*GC_THRESHOLDS)
@@ -181,6 +187,8 @@ def _run_process(
         # each statement, and closed by who opens them (``sql.executor.node``).
         sys.set_asyncgen_hooks(firstiter=None, finalizer=None)
         if seat is not None:
+            from nodedb.machine.process import MachineProcess  # noqa: PLC0415
+
             return await MachineProcess(seat, config, read_config_again).serve()
         return await NodeServer(config, read_config=read_config_again).run(_announce)
 
@@ -204,9 +212,7 @@ def _run_loop(serving: Coroutine[Any, Any, int], failures: tuple[type[Exception]
 
 
 def _version(arguments: argparse.Namespace) -> int:
-    from importlib.metadata import version  # noqa: PLC0415
-
-    print(version("nodedb") + (f" on {describe_build()}" if arguments.build else ""))
+    print(release_number() + (f" on {describe_build()}" if arguments.build else ""))
     return 0
 
 

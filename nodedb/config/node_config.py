@@ -96,6 +96,8 @@ class NodeConfig:
     """What the first process has issued for it."""
     neighbours: tuple[tuple[int, str], ...] = dataclasses.field(default=(), metadata=_NO_SETTING)
     """Ids and rpc addresses of the machine's processes: all may have moved since they last met."""
+    has_http: bool = dataclasses.field(default=True, metadata=_NO_SETTING)
+    """False for a node inside a program (``nodedb.start``)."""
     is_enclosed: bool = dataclasses.field(default=False, metadata=_NO_SETTING)
     """The machine's processes are the whole cluster: they talk over loopback, without TLS."""
 

@@ -13,7 +13,6 @@ Source: nodedb's own; docs/adr/0027.
 from __future__ import annotations
 
 import hashlib
-from importlib.metadata import version
 from typing import TYPE_CHECKING, Final
 
 from nodedb.book.message import CATALOG_COMMIT
@@ -34,6 +33,7 @@ from nodedb.copy.backup_message import (
 from nodedb.copy.restored_rows import with_other_ids
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE
+from nodedb.version import release_number
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
 from sql.errors import ActiveSqlTransaction, InsufficientPrivilege
 
@@ -75,7 +75,7 @@ async def send_backup(session: SessionContext) -> Result:
     values = [SequenceValue(each.id, *state) for each, state in zip(sequences, states, strict=True)]
     header = Header(
         format=FORMAT_VERSION,
-        release=version("nodedb"),
+        release=release_number(),
         timestamp=store.timestamp,
         schema_version=snapshot.schema_version,
         catalog=encode_saved(catalog, values),

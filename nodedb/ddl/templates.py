@@ -2,7 +2,7 @@
 
 PostgreSQL keeps sessions out of a template while it is copied. Here one may come meanwhile:
 definitions and rows are taken in the same turn, with every table locked ACCESS SHARE, as a backup
-takes them (``nodedb.copy.backup``).
+takes them (``nodedb.copy.backup``); what that leaves out is left out.
 """
 
 from __future__ import annotations
@@ -14,7 +14,9 @@ from msgspec.structs import replace
 
 from nodedb.book.message import CATALOG_COMMIT
 from nodedb.catalog.claims import Claim, object_resource
-from nodedb.catalog.database_copy import DatabaseCopy, template_contents
+from nodedb.catalog.database_copy import DatabaseCopy
+from nodedb.catalog.derived import contents
+from nodedb.catalog.saved import kept
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE
 from nodedb.storage.long_values import LONG_LENGTH
@@ -91,7 +93,7 @@ async def _hold(
         snapshot = session.node.metadata.catalog
         if snapshot.get(template.id) is None:
             raise InvalidCatalogName(f'template database "{template.name}" does not exist')
-        originals = template_contents(snapshot, template.id)
+        originals = contents(kept(snapshot), template.id)
         for table in originals:
             if isinstance(table, Table):
                 await lock(Claim(table.id, ACCESS_SHARE))
@@ -105,7 +107,7 @@ async def _hold(
             await manager.pause(_PAUSE_SECONDS)
             session.interrupts.check()
         newest = session.node.metadata.catalog
-        if newest is snapshot or template_contents(newest, template.id) == originals:
+        if newest is snapshot or contents(kept(newest), template.id) == originals:
             return originals, manager.statement_store(transaction).newest()
 
 

@@ -1,4 +1,4 @@
-"""The data groups that a cluster is founded with."""
+"""The data groups that a cluster is founded with, and their first voters."""
 
 from __future__ import annotations
 
@@ -6,9 +6,11 @@ from typing import TYPE_CHECKING
 
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.metadata.settings import value_of
+from cluster.raft.message import Configuration
 from cluster.rebalance.spread import GroupGoal, goal_for
 
 if TYPE_CHECKING:
+    from cluster.membership.core import Started
     from nodedb.config import NodeConfig
 
 
@@ -31,3 +33,12 @@ def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
             copy_count=min(factor, machine_count),
         )
     return range(goal.first_group, goal.first_group + goal.group_count)
+
+
+def founding_configuration(started: Started) -> Configuration:
+    """Return the configuration of a replica that is new: its founder votes alone.
+
+    Any other one knows nobody until the log, or a snapshot, tells it the group's members.
+    """
+    identity = started.identity
+    return Configuration((identity.node_id,) if identity.is_founder else (), ())

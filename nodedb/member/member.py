@@ -27,7 +27,6 @@ from cluster.membership.message import (
 )
 from cluster.metadata.command import NodeUpdate, Setting, decode_command, encode_command
 from cluster.metadata.settings import LACKS_PROCESSOR
-from cluster.raft.message import Configuration
 from cluster.reachability.config import ReachabilitySettings
 from cluster.reachability.driver import ReachabilityDriver
 from cluster.swim.config import SwimSettings
@@ -611,12 +610,3 @@ class ClusterMember:
 
 def _wake(waiter: Waiter[None]) -> None:
     waiter.set_result(None)
-
-
-def founding_configuration(started: Started) -> Configuration:
-    """Return the configuration of a replica that is new: its founder votes alone.
-
-    Any other one knows nobody until the log, or a snapshot, tells it the group's members.
-    """
-    identity = started.identity
-    return Configuration((identity.node_id,) if identity.is_founder else (), ())

@@ -13,30 +13,21 @@ import logging
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final
 
-from prometheus_client import CollectorRegistry, generate_latest
-from prometheus_client.core import CounterMetricFamily, Metric
-from prometheus_client.registry import Collector
-
-from nodedb.metrics.sql import collect_sql
-from nodedb.metrics.storage import collect_storage
-
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.context.context import NodeContext
+    from prometheus_client.core import Metric
 
-Collect = Callable[[], Iterable[Metric]]
+Collect = Callable[[], Iterable["Metric"]]
 _LOGGER: Final = logging.getLogger("nodedb.metrics")
 
 
-class MetricsRegistry(Collector):
-    """What ``/metrics`` shows."""
+class MetricsRegistry:
+    """What ``/metrics`` shows. A node without it never imports Prometheus' library."""
 
     def __init__(self) -> None:
         self._subsystems: dict[str, Collect] = {}
         self._failures: dict[str, int] = {}
-        self._registry = CollectorRegistry()
-        self._registry.register(self)
 
     @property
     def subsystems(self) -> tuple[str, ...]:
@@ -55,10 +46,14 @@ class MetricsRegistry(Collector):
 
     def render(self) -> bytes:
         """Return the exposition text."""
-        return generate_latest(self._registry)
+        from prometheus_client import generate_latest  # noqa: PLC0415
+
+        return generate_latest(self)
 
     def collect(self) -> Iterator[Metric]:
         """Yield one family per metric."""
+        from prometheus_client.core import CounterMetricFamily  # noqa: PLC0415
+
         for subsystem, collect in tuple(self._subsystems.items()):
             try:
                 families = list(collect())
@@ -77,12 +72,3 @@ class MetricsRegistry(Collector):
         for subsystem in self._subsystems:
             failures.add_metric([subsystem], self._failures[subsystem])
         yield failures
-
-
-class NodeMetrics(MetricsRegistry):
-    """The registry of a node, with what every node has: sessions, transactions, log and engine."""
-
-    def __init__(self, sessions: NodeContext) -> None:
-        super().__init__()
-        self.add("sql", lambda: collect_sql(sessions))
-        self.add("storage", lambda: collect_storage(sessions.transactions))

@@ -15,15 +15,11 @@ import base64
 import binascii
 import hashlib
 import hmac
+import secrets
 import stringprep
 import unicodedata
 from collections.abc import Callable
 from typing import Final, NamedTuple
-
-from cryptography import x509
-from cryptography.exceptions import UnsupportedAlgorithm
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from nodedb.pgwire.errors import FatalError
 from sql.errors import InvalidPassword, ProtocolViolation
@@ -55,7 +51,7 @@ def make_scram_secret(
     """
     raw = saslprep(password).encode()
     if salt is None:
-        salt = AESGCM.generate_key(bit_length=8 * _SALT_BYTES)
+        salt = secrets.token_bytes(_SALT_BYTES)
     salted = hashlib.pbkdf2_hmac("sha256", raw, salt, iterations)
     stored_key = hashlib.sha256(_hmac(salted, b"Client Key")).digest()
     server_key = _hmac(salted, b"Server Key")
@@ -93,6 +89,10 @@ def mock_scram_secret(role: str, mock_secret: bytes) -> ScramSecret:
 
 def end_point_binding(certificate_der: bytes) -> bytes:
     """Return tls-server-end-point data of the server's certificate, b"" if it defines no hash."""
+    from cryptography import x509  # noqa: PLC0415  slow to import
+    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415
+    from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
+
     try:
         algorithm = x509.load_der_x509_certificate(certificate_der).signature_hash_algorithm
     except UnsupportedAlgorithm:

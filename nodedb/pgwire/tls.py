@@ -9,12 +9,12 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import TYPE_CHECKING, NamedTuple
 
-from cryptography import x509
-
 from nodedb.pgwire.auth import end_point_binding
 
 if TYPE_CHECKING:
     import ssl
+
+    from cryptography import x509
 
     from sql.types.base import Row
 
@@ -46,6 +46,8 @@ class TlsChannel(NamedTuple):
         """The common name of the client's certificate, "" if there is none."""
         if not self.client_certificate:
             return ""
+        from cryptography import x509  # noqa: PLC0415  slow to import
+
         subject = x509.load_der_x509_certificate(self.client_certificate).subject
         names = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
         return str(names[0].value) if names else ""
@@ -59,6 +61,8 @@ def tls_facts(session: ssl.SSLObject | None) -> Row:
     shown = session.getpeercert(binary_form=True)
     who: Row = (None, None, None)
     if shown:
+        from cryptography import x509  # noqa: PLC0415  slow to import
+
         certificate = x509.load_der_x509_certificate(shown)
         serial = Decimal(certificate.serial_number)
         who = (_slashed(certificate.subject), serial, _slashed(certificate.issuer))

@@ -6,8 +6,9 @@ Source: PostgreSQL docs, "EXPLAIN"; the layout as PostgreSQL 15 gives it.
 from __future__ import annotations
 
 import json
+from functools import partial
+from html import escape
 from typing import TYPE_CHECKING, Any, Final
-from xml.sax.saxutils import escape
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -15,6 +16,8 @@ if TYPE_CHECKING:
 Properties = dict[str, Any]
 """Scalars, lists of texts, and further properties: alone, or a list of them ("Plans")."""
 _NAMESPACE: Final = "http://www.postgresql.org/2009/explain"
+
+_escape = partial(escape, quote=False)
 
 
 def json_lines(query: Properties) -> list[str]:
@@ -56,7 +59,7 @@ def _xml(properties: Properties, margin: str) -> Iterator[str]:
     for name, value in properties.items():
         tag = name.replace(" ", "-")
         if not isinstance(value, (dict, list)):
-            yield f"{margin}<{tag}>{_scalar(name, value, escape)}</{tag}>"
+            yield f"{margin}<{tag}>{_scalar(name, value, _escape)}</{tag}>"
             continue
         yield f"{margin}<{tag}>"
         if isinstance(value, dict):
@@ -66,7 +69,7 @@ def _xml(properties: Properties, margin: str) -> Iterator[str]:
                 if isinstance(item, dict):
                     yield from _xml({tag.removesuffix("s"): item}, margin + "  ")
                 else:
-                    yield f"{margin}  <Item>{escape(str(item))}</Item>"
+                    yield f"{margin}  <Item>{_escape(str(item))}</Item>"
         yield f"{margin}</{tag}>"
 
 

@@ -47,9 +47,11 @@ def register_orderings() -> None:
         if found is not None and not found.needs_context and not found.needs_types:
             less_by_type[row.left] = found.function
     for key, signature in SIGNATURE_BY_KEY.items():
+        if key in FUNCTIONS or len(signature.arguments) != 2:
+            continue
         names = {kind.name for kind in signature.arguments}
         maker = next((m for end, m in _MAKERS.items() if signature.name.endswith(end)), None)
-        if maker is None or key in FUNCTIONS or len(names) != 1 or len(signature.arguments) != 2:
+        if maker is None or len(names) != 1:
             continue
         name = names.pop()
         less = less_by_type.get(name)

@@ -26,6 +26,7 @@ from sql.errors import FeatureNotSupported, SqlError, SqlSyntaxError
 from sql.parser.escapes import check_quotes, decode_escapes, decode_unicode, near
 from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
 from sql.parser.rules import STANDARD, Rules, escape_warning
+from sql.types.letters import with_non_ascii
 
 IDENTIFIER_BYTES_MAX: Final = 63
 OPERATOR_BYTES_MAX: Final = 63
@@ -34,10 +35,12 @@ FREED_TOKENS: Final = 8192
 LOOKAHEAD: Final = 3
 """How far the grammar looks beyond the current token; as many EOF tokens pad the end."""
 
-_HIGH = "\x80-\U0010ffff"
+_LETTER: Final = with_non_ascii("A-Za-z_")
+_IN_WORD: Final = with_non_ascii("A-Za-z0-9_$")
+_IN_TAG: Final = with_non_ascii("A-Za-z0-9_")
 _TOKEN: Final = re.compile(
     rf"""(?:[ \t\n\r\f]+|--[^\r\n]*)*
-    (?:([A-Za-z_{_HIGH}][A-Za-z0-9_${_HIGH}]*)                          # 1 word
+    (?:({_LETTER}{_IN_WORD}*)                                           # 1 word
     |([,()\[\];])                                                       # 2 always alone
     |((?:[0-9]+(?:\.(?!\.)[0-9]*)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?)       # 3 number
     |('[^']*(?:''[^']*)*')                                              # 4 plain string
@@ -46,13 +49,13 @@ _TOKEN: Final = re.compile(
     |((?:(?!--|/\*)[~!@#^&|`?+\-*/%<>=])+)                              # 7 operator
     |"([^"]*(?:""[^"]*)*)"                                              # 8 quoted identifier
     |(::|:=|\.\.|[.:])                                                  # 9
-    |(\$(?:[A-Za-z_{_HIGH}][A-Za-z0-9_{_HIGH}]*)?\$)                    # 10 dollar quote
+    |(\$(?:{_LETTER}{_IN_TAG}*)?\$)                                     # 10 dollar quote
     |(.))?                                                              # 11 anything else
     """,
     re.VERBOSE | re.DOTALL,
 )
-_JUNK: Final = re.compile(rf"[A-Za-z_{_HIGH}][A-Za-z0-9_${_HIGH}]*")
-_NUMBER_JUNK: Final = re.compile(rf"[eE][+-]|[A-Za-z_{_HIGH}][A-Za-z0-9_${_HIGH}]*")
+_JUNK: Final = re.compile(rf"{_LETTER}{_IN_WORD}*")
+_NUMBER_JUNK: Final = re.compile(rf"[eE][+-]|{_LETTER}{_IN_WORD}*")
 _CONTINUED: Final = re.compile(
     r"(?:[ \t\f]|--[^\r\n]*)*[\r\n](?:[ \t\n\r\f]|--[^\r\n]*[\r\n])*'((?:[^']|'')*)('?)"
 )

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from sql.parser.lexer import tokenize
 from sql.parser.type_names import SPECIAL_TYPES
+from sql.types.letters import with_non_ascii
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,12 +37,13 @@ LITERALS_MAX: Final = 64
 TEXT_CHARACTERS_MAX: Final = 4096
 VERDICTS_MAX: Final = 1024
 
+_BEFORE_NO_NUMBER: Final = with_non_ascii("A-Za-z0-9_$.")
 _CUT: Final = re.compile(
-    r"""(['"0-9.](?:
+    rf"""(['"0-9.](?:
     (?<=')[^']*(?:''[^']*)*'
     |(?<=")[^"]*(?:""[^"]*)*"
-    |(?<=[0-9])(?<![A-Za-z0-9_$.\x80-\U0010ffff][0-9])[0-9]*(?:\.[0-9]*)?(?:[eE][+-]?[0-9]+)?
-    |(?<=\.)(?<![A-Za-z0-9_$.\x80-\U0010ffff]\.)[0-9]+(?:[eE][+-]?[0-9]+)?
+    |(?<=[0-9])(?<!{_BEFORE_NO_NUMBER}[0-9])[0-9]*(?:\.[0-9]*)?(?:[eE][+-]?[0-9]+)?
+    |(?<=\.)(?<!{_BEFORE_NO_NUMBER}\.)[0-9]+(?:[eE][+-]?[0-9]+)?
     ))""",
     re.VERBOSE,
 )

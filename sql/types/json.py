@@ -18,6 +18,7 @@ import msgspec
 
 from sql.errors import InvalidTextRepresentation, StatementTooComplex, UntranslatableCharacter
 from sql.types.json_place import place_of
+from sql.types.letters import with_non_ascii
 from sql.types.numeric import numeric_in, numeric_out
 
 JsonTree = Any
@@ -271,9 +272,10 @@ def _tree_order(tree: JsonTree) -> tuple[Any, ...]:
 
 _JSON_NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?")
 _SPACES: Final = re.compile(r"[ \t\n\r]*")
-_WORD: Final = re.compile(r"[0-9A-Za-z_\x80-\U0010ffff]+")
+_IN_WORD: Final = with_non_ascii("0-9A-Za-z_")
+_WORD: Final = re.compile(f"{_IN_WORD}+")
 _NUMBER_TAIL: Final = re.compile(
-    r"-?(?:0|[1-9][0-9]*)?(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?[0-9A-Za-z_\x80-\U0010ffff]*"
+    rf"-?(?:0|[1-9][0-9]*)?(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?{_IN_WORD}*"
 )
 _PLAIN: Final = re.compile(r'[^"\\\x00-\x1f]*')
 _HEX_DIGITS: Final = re.compile("[0-9a-fA-F]{0,4}")

@@ -13,9 +13,6 @@ import ssl
 import stat
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding
-
 from cluster.transport.certificate import CertificateInfo, describe, is_node_certificate
 
 if TYPE_CHECKING:
@@ -64,6 +61,9 @@ def load_key_pair(contexts: Iterable[ssl.SSLContext], certificate: str, key: str
     Raises CredentialsError: which file cannot be used, and why.
     """
     files = _read(certificate), _read(key)
+
+    from cryptography import x509  # noqa: PLC0415  slow to import
+    from cryptography.hazmat.primitives.serialization import Encoding  # noqa: PLC0415
 
     def refuse() -> NoReturn:
         # Without this OpenSSL would ask on the terminal, and the node would stand still.

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.catalog import acl
-from nodedb.catalog.database_copy import DatabaseCopy, template_contents
+from nodedb.catalog.database_copy import DatabaseCopy
 from nodedb.catalog.ddl.database_locale import require_same_locale, with_locale
 from nodedb.catalog.ddl.database_options import DatabaseOptions
 from nodedb.catalog.ddl.objects import require_owner, skip_missing
@@ -89,7 +89,11 @@ async def create_database(env: DdlEnvironment, statement: CreateDatabase) -> str
         template_mark=options.flag("is_template", default=False) or None,
     )
     made = with_locale(made, options, template)
-    originals = template_contents(snapshot, template.id)
+    originals = [
+        each
+        for each in contents(snapshot, template.id)
+        if not (isinstance(each, Schema) and each.name.startswith("pg_temp_"))
+    ]
     if all(isinstance(each, Schema) and each.name == "public" for each in originals):
         # Unlike in PostgreSQL, neither its sessions nor its locale matter: it is empty.
         DatabaseCopy(env.overlay, template.id, made).put(originals)

@@ -1,0 +1,68 @@
+"""Which collectors a node's ``/metrics`` has. Only a node with an HTTP port imports this."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.metrics import cluster
+from nodedb.metrics.columns import collect_columns
+from nodedb.metrics.logins import collect_logins
+from nodedb.metrics.memory import collect_memory
+from nodedb.metrics.processor import collect_processor
+from nodedb.metrics.schedules import collect_schedules
+from nodedb.metrics.sql import collect_sql
+from nodedb.metrics.storage import collect_storage, collect_wal
+from nodedb.metrics.vectors import collect_vectors
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from nodedb.columns.pool import ColumnWorkers
+    from nodedb.cron.scheduler import Scheduler
+    from nodedb.disk_room import RoomKeeper
+    from nodedb.member.member import ClusterMember
+    from nodedb.member.processor import ProcessorWatch
+    from nodedb.metrics import MetricsRegistry
+    from nodedb.pgwire.driver import PgWireServer
+    from nodedb.session.manager import SessionManager
+    from nodedb.storage.wal import Wal
+    from nodedb.vectors.graphs import VectorGraphs
+
+
+def add_collectors(
+    metrics: MetricsRegistry,
+    *,
+    sessions: SessionManager,
+    workers: tuple[ColumnWorkers, VectorGraphs],
+    scheduler: Scheduler,
+    wal: Wal,
+    room: RoomKeeper,
+    processor: ProcessorWatch,
+    sql: PgWireServer,
+    member: ClusterMember | None,
+    certs_dir: Path | None,
+) -> None:
+    """Put in those of a node that has started."""
+    columns, graphs = workers
+    metrics.add("columns", lambda: collect_columns(columns))
+    metrics.add("vectors", lambda: collect_vectors(graphs))
+    metrics.add("schedules", lambda: collect_schedules(scheduler))
+    metrics.add("sql", lambda: collect_sql(sessions))
+    metrics.add("storage", lambda: collect_storage(sessions.transactions))
+    metrics.add("wal", lambda: collect_wal(wal, room))
+    metrics.add("memory", lambda: collect_memory(sessions.transactions))
+    metrics.add("processor", lambda: collect_processor(processor))
+    if member is not None:
+        view, swim = member.view, member.swim
+        metrics.add("raft", lambda: cluster.collect_raft(view))
+        metrics.add("transport", lambda: cluster.collect_transport(view))
+        metrics.add("membership", lambda: cluster.collect_membership(view))
+        metrics.add(
+            "swim", lambda: cluster.collect_swim(swim.counters, lambda: swim.awareness_score)
+        )
+    metrics.add("logins", lambda: collect_logins(sql.login_failures.counts))
+    if certs_dir is not None:
+        from nodedb.metrics import certificates  # noqa: PLC0415  it imports cryptography
+
+        files = certificates.CertificateFiles(certs_dir)
+        metrics.add("certificates", lambda: certificates.collect_certificates(files.expiries))
