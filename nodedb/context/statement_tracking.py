@@ -26,7 +26,9 @@ def counts_for(
     if statistics.snapshot is not snapshot:
         statistics.snapshot = snapshot
         names = (extension.name for extension in snapshot.all(Extension))
-        statistics.is_by_shape = "pg_stat_statements" in names
+        was_by_shape, statistics.is_by_shape = statistics.is_by_shape, "pg_stat_statements" in names
+        if statistics.is_by_shape and not was_by_shape:
+            statistics.reset(session.node.clock.wall_us())  # A text may look like a shape.
     if not statistics.is_by_shape:
         return StatementCounts() if is_nested else statistics.entry(session, text)
     settings = session.settings

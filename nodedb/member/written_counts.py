@@ -1,7 +1,7 @@
 """Processes tell each other how many rows they have written, and what they have analysed.
 
-So ``pg_stat_user_tables`` is alike everywhere, a second late as PostgreSQL's is. Only what has
-changed is sent; a process that is new, or has missed something, gets all of it.
+So whoever analyses or vacuums a table knows, a second late, how much had been written to it. Only
+what has changed is sent; a process that is new, or has missed something, gets all of it.
 """
 
 from __future__ import annotations

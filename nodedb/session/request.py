@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.clock import POSTGRES_EPOCH_US
+from nodedb.context.statement_statistics import StatementCounts
 from nodedb.context.statement_tracking import counts_for
 from nodedb.errors import LeaderChanged
 from nodedb.execution import plan_log
@@ -51,6 +52,7 @@ class Request:
         # ``session.now()``, without the frames around it.
         session.query_start = session.state_change = self._clock.wall_us() - POSTGRES_EPOCH_US
         session.query_text = text
+        self.statistics_text = ""  # A query that was looked at here may have run elsewhere.
         session.is_running = True
         session.timeouts.stop_idle()
         session.time_slice.start = session.work_start = self._clock.monotonic()
@@ -88,7 +90,7 @@ class Request:
         session.is_running = False
         if session.trace is not None:
             self._end_trace()
-        self._record(self._clock.monotonic(), has_run=self._has_executed and not has_failed)
+        self._record(self._clock.monotonic(), has_run=self._has_executed, has_failed=has_failed)
         self._has_executed = False
         session.state_change = session.query_start
         session.timeouts.stop_statement()
@@ -130,14 +132,16 @@ class Request:
         if trace is not None:
             trace.end()
 
-    def _record(self, now: float, *, has_run: bool = True) -> None:
+    def _record(self, now: float, *, has_run: bool = True, has_failed: bool = False) -> None:
         """Count what has just been executed: its time, its rows."""
         node, session = self._node, self._session
         seconds = now - session.work_start
         session.block.times.active_seconds += seconds
         bucket = node.latency.record(seconds)
         text = self.statistics_text or session.query_text
-        entry = counts_for(session, text, has_run=has_run)
+        # What was only prepared is no call; its execution may be counted by another node.
+        is_call = has_run or has_failed
+        entry = counts_for(session, text, has_run=not has_failed) if is_call else StatementCounts()
         if node.latency.count >= node.load.next_count:
             entry.note_time(bucket, node.load.add(session.point_vshard, bucket))
         entry.add(seconds * 1000, session.row_count)

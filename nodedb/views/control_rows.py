@@ -29,13 +29,17 @@ _TIMELINE: Final = 1
 
 
 def _log_files(session: SessionContext) -> list[Row]:
-    """Return name, size and time of change of the log's segments, spare ones included."""
+    """Return name, size and time of change of the log's segments, spare ones included.
+
+    Monitors count only names of PostgreSQL's form: the timeline, and then the number.
+    """
     rows: list[Row] = []
     for entry in os.scandir(session.node.transactions.replicator.log_files[0]):
         with contextlib.suppress(FileNotFoundError):
             facts = entry.stat()
             changed_at = sql_timestamp(int(facts.st_mtime) * 1_000_000)
-            rows.append((entry.name, facts.st_size, changed_at))
+            name = f"{_TIMELINE:08X}{entry.name.partition('.')[0].upper():0>16}"
+            rows.append((name, facts.st_size, changed_at))
     return sorted(rows)
 
 
@@ -48,7 +52,9 @@ def _checkpoint_time(session: SessionContext) -> int:
 def _checkpoint(session: SessionContext) -> list[Row]:
     lsn = lsn_of(session.node.transactions.replicator.engine_commits.timestamp)
     place = lsn, lsn, None, _TIMELINE, _TIMELINE, False
-    return [(*place, *(None,) * 11, _checkpoint_time(session))]
+    # No multixact was ever made, and nothing waits to be frozen: as in pg_database.
+    numbers = None, None, 1, 0, 0, None, None, 1, None, None, None
+    return [(*place, *numbers, _checkpoint_time(session))]
 
 
 def system_identifier(session: SessionContext) -> int:

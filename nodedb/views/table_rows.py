@@ -173,6 +173,13 @@ def _indexes(view: CatalogView, sums: _Sums) -> Iterator[Record]:
             }
 
 
+def _sequences(view: CatalogView, _sums: _Sums) -> Iterator[Record]:
+    """List them; how often they are drawn from is not counted."""
+    for sequence in view.sequences:
+        schema = view.schema_names[sequence.schema_id]
+        yield {"relid": sequence.id, "schemaname": schema, "relname": sequence.name, "blks_read": 0}
+
+
 def _functions(view: CatalogView, sums: _Sums) -> Iterator[Record]:
     for oid, own in sorted(sums.counts.items()):
         routine = view.snapshot.get(oid)
@@ -226,6 +233,8 @@ _PRODUCERS: Final[dict[str, Producer]] = {
         for kind in ("stat", "statio")
         for whose in ("all", "user")
     },
+    "pg_statio_all_sequences": _sequences,
+    "pg_statio_user_sequences": _sequences,
     "pg_stat_user_functions": _functions,
     "pg_stat_xact_user_functions": _functions,
 }

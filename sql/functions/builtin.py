@@ -36,6 +36,7 @@ from sql.functions import (
     large_objects,
     mathematics,
     money,
+    monitoring,
     multiranges,
     networks,
     number_format,
@@ -47,6 +48,7 @@ from sql.functions import (
     publications,
     ranges,
     routine_definitions,
+    sizes,
     slots,
     statistics,
     statistics_objects,
@@ -150,6 +152,7 @@ MODULES: Final = (
     trigger_definitions,
     type_functions,
     transactions,
+    *(monitoring, sizes),
     *(documents, inspection, values),
     *(constructors, mapping, paths),
 )

@@ -248,6 +248,9 @@ register("pg_ls_waldir()", _server_rows("log files", is_one=False), context=True
 for _name in ("checkpoint", "init", "system"):
     register(f"pg_control_{_name}()", _server_rows(f"control {_name}", is_one=True), context=True)
 register("pg_control_recovery()", lambda: (0, 0, 0, 0, False))
+register("pg_current_logfile()", lambda: None)  # The log goes to stderr.
+register("pg_current_logfile(text)", lambda _format: None)
+register("pg_show_all_settings()", _server_rows("pg_settings", is_one=False), context=True)
 # Nothing is archived, and temporary files have no names.
 register("pg_ls_archive_statusdir()", list)
 register("pg_ls_tmpdir()", list)

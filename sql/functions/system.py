@@ -28,7 +28,6 @@ from sql.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from sql.functions import monitoring  # noqa: F401  it registers its functions
 from sql.functions.collated import collatable
 from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements, register

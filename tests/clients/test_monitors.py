@@ -127,9 +127,9 @@ CHECKS = {
     "total_relation_size --critical=1MB": "public.orders",
     "txn_idle --critical=1h": "no idle in transaction",
     "txn_time --critical=1h": "OK",
-    "txn_wraparound": "nodedb: 0",
+    "txn_wraparound": "nodedb=0;",
     "version --critical=15.0": "version 15.0",
-    "wal_files": "WAL files found",
+    "wal_files": "WAL files found: 1",
 }
 
 

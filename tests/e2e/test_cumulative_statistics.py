@@ -130,3 +130,12 @@ def test_every_node_shows_the_sums(tmp_path: Path, group_count: str) -> None:
         for node in cluster.nodes:
             assert query(node, COUNTS) == [(0, 0, 0, 0, 0, 18)]
             assert query(node, calls) == []
+        for node in cluster.nodes:
+            with node.connect() as connection:
+                connection.execute("UPDATE t SET v = 'simple'")
+                connection.execute("SELECT 'here' AS next")
+        calls = "SELECT query, calls FROM pg_stat_statements WHERE query ~ '^UPDATE|next$'"
+        assert sorted(query(cluster.nodes[2], calls)) == [
+            ("SELECT $1 AS next", 3),
+            ("UPDATE t SET v = $1", 3),
+        ]

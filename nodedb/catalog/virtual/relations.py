@@ -6,6 +6,7 @@ column. Source: PostgreSQL docs, "System Catalogs".
 
 from __future__ import annotations
 
+import math
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
@@ -61,8 +62,12 @@ if TYPE_CHECKING:
 
     from nodedb.catalog.virtual.catalog_view import CatalogView
     from sql.ast.query import Expression
+    from sql.catalog.descriptor import TableStatistics
     from sql.types.base import SqlType
 
+_BLOCK_BYTES: Final = 8192
+_ROW_OVERHEAD_BYTES: Final = 34
+"""A short key, the header of the value, and what LMDB adds."""
 HEAP: Final = 2
 DEFAULT_COLLATION: Final = 100
 C_COLLATION: Final = 950
@@ -150,6 +155,12 @@ def _class_row(oid: int, name: str, schema_id: int, owner: int, kind: str, width
     }
 
 
+def _page_count(statistics: TableStatistics) -> int:
+    """Estimate a table's size in blocks from what ANALYZE has found."""
+    width = sum(each.average_width * (1 - each.null_fraction) for each in statistics.columns)
+    return math.ceil(statistics.rows * (width + _ROW_OVERHEAD_BYTES) / _BLOCK_BYTES)
+
+
 def _persistence(relation: Table | Sequence) -> str:
     return "t" if relation.temporary_session else "u" if relation.unlogged else "p"
 
@@ -193,6 +204,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             "relhastriggers": bool(table.triggers or table.foreign_keys or table.referenced_by),
             "relpersistence": _persistence(table),
             "reltuples": float(statistics.rows) if statistics is not None else -1.0,
+            "relpages": _page_count(statistics) if statistics and kind in "rm" else 0,
             "relacl": view.acl(table.acl),
             "reloptions": _reloptions(table.options),
         }

@@ -57,7 +57,9 @@ select archived_count, (pg_stat_get_archiver()).failed_count, (pg_stat_get_archi
 select wal_records > 0, wal_bytes > 0 from pg_stat_wal;
 select wal_bytes > 0, (pg_stat_get_wal()).wal_write >= 0, (pg_stat_get_wal()).wal_sync >= 0 from pg_stat_get_wal();
 select count(*) from pg_stat_recovery_prefetch;
-select count(*) > 0, sum(size) > 0, max(modification) <= now() from pg_ls_waldir();
+select count(*) > 0, sum(size) > 0, max(modification) <= now() from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$';
+select pg_current_logfile(), pg_current_logfile('stderr');
+select setting from pg_show_all_settings() where name = 'track_counts';
 select (select count(*) from pg_ls_archive_statusdir()), (select count(*) from pg_ls_tmpdir()), (select count(*) from pg_ls_tmpdir(1663));
 select pg_stat_get_snapshot_timestamp(), pg_stat_get_snapshot_timestamp() is null, pg_typeof(pg_stat_get_snapshot_timestamp());
 
@@ -93,6 +95,11 @@ select pg_relation_size('events') between 80000 and 200000, pg_relation_size('by
 select pg_total_relation_size('events') = pg_table_size('events') + pg_indexes_size('events'), pg_database_size(current_database()) >= pg_total_relation_size('events');
 insert into empty select 1, string_agg(md5(i::text), '') from generate_series(1, 20000) i;
 select pg_relation_size('empty'), pg_table_size('empty') > 600000;
+
+analyze events;
+select relpages between 10 and 25 from pg_class where relname = 'events';
+create sequence numbers;
+select relname from pg_statio_user_sequences;
 
 -- Who may
 create role watcher in role pg_monitor;
