@@ -54,26 +54,29 @@ class Wires:
 def attach(cluster: SmallCluster, seed: int = 1) -> tuple[Wires, dict[int, FollowerReads]]:
     """Give each member its part in closed timestamps."""
     wires = Wires(cluster, random.Random(seed))
-    parts = {}
-    for node_id, node in cluster.nodes.items():
-        part = parts[node_id] = FollowerReads(
-            node.replicator,
-            node.manager,
-            node.metadata,
-            node.leadership,
-            wires.of(node_id),
-            node,
-            lambda peer: f"node-{peer}",
-        )
-        part.attach()
-        on_turn = node.leadership.on_turn
+    return wires, {node_id: attach_one(cluster, wires, node_id) for node_id in cluster.nodes}
 
-        def turn(on_turn: Any = on_turn, part: FollowerReads = part) -> None:
-            on_turn()
-            part.on_turn()
 
-        node.leadership.on_turn = turn
-    return wires, parts
+def attach_one(cluster: SmallCluster, wires: Wires, node_id: int) -> FollowerReads:
+    node = cluster.node(node_id)
+    part = FollowerReads(
+        node.replicator,
+        node.manager,
+        node.metadata,
+        node.leadership,
+        wires.of(node_id),
+        node,
+        lambda peer: f"node-{peer}",
+    )
+    part.attach()
+    on_turn = node.leadership.on_turn
+
+    def turn() -> None:
+        on_turn()
+        part.on_turn()
+
+    node.leadership.on_turn = turn
+    return part
 
 
 def put(node: Any, number: int, payload: bytes) -> Task:
