@@ -116,7 +116,9 @@ def _write(connection: psycopg.Connection, entry: Entry, chance: random.Random) 
         return
     with connection.transaction():
         run("INSERT INTO entry VALUES (%s, %s)", entry)
-        for account, change in zip(sorted(chance.sample(range(ACCOUNTS), 3)), (-5, 2, 3), strict=True):
+        for account, change in zip(
+            sorted(chance.sample(range(ACCOUNTS), 3)), (-5, 2, 3), strict=True
+        ):
             run("UPDATE account SET balance = balance + %s WHERE id = %s", (change, account + 1))
         if kind < 0.4:
             one, other = chance.sample(range(entry[0] + 1, SEATS + 1, WRITERS), 2)
