@@ -61,6 +61,11 @@ class ChildProcess:
         """Whether it has not been killed."""
         self._loop.call_soon(self._loop.add_reader, self._socket.fileno(), self._on_readable)
 
+    @property
+    def has_ended(self) -> bool:
+        """Tell whether it is known to answer no more."""
+        return self._has_ended
+
     def send(self, message: bytes) -> None:
         """Begin to send a message; the last one must have been answered."""
         self._unsent = memoryview(LENGTH.pack(len(message)) + message)

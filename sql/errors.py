@@ -1158,6 +1158,12 @@ class ProhibitedSqlStatementAttempted(SqlError):
     sqlstate = "2F003"
 
 
+class FdwDynamicParameterValueNeeded(SqlError):
+    """HV002: a wrapper needs an option that is not given."""
+
+    sqlstate = "HV002"
+
+
 class FdwInvalidOptionName(SqlError):
     """HV00D: a wrapper has no such option."""
 

@@ -31,6 +31,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, InvalidSchemaName, UndefinedTable
@@ -168,6 +169,8 @@ class SessionCatalog:
             return builtin
         if name == "pg_temp":
             return self.temp_schema_id or None
+        if name == STORE_SCHEMA:
+            return None  # Only the functions of large objects may touch what is in it.
         schema = self.snapshot.schema(self.database_id, name)
         return None if schema is None else schema.id
 

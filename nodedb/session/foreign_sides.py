@@ -22,6 +22,10 @@ def foreign_side(session: SessionContext, name: str) -> ForeignSide:
 
 
 def _made(session: SessionContext, name: str) -> ForeignSide:
+    if name == "file_fdw":
+        from nodedb.foreign.files.foreign_files import ForeignFiles  # noqa: PLC0415  seldom used
+
+        return ForeignFiles(session)
     assert name == "postgres_fdw", name
     from nodedb.foreign.servers import RemoteServers  # noqa: PLC0415  its driver loads slowly
 

@@ -51,6 +51,9 @@ EXTENSIONS: Final = {
         trusted=False,
         requires=("cube",),
     ),
+    "file_fdw": AvailableExtension(
+        "1.0", "foreign-data wrapper for flat file access", trusted=False
+    ),
     "fuzzystrmatch": AvailableExtension(
         "1.1", "determine similarities and distance between strings"
     ),

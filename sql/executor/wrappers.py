@@ -50,7 +50,8 @@ class ForeignQuery(NamedTuple):
 
     Expressions name the table's columns by the ids in ``by_id``; other ids are of outer queries.
     ``role_id`` is the owner of the view through which it is read, 0 for the current user.
-    ``order`` is (column, descending, nulls first).
+    ``order`` is (column, descending, nulls first). ``later_conditions`` are tested by the caller:
+    rows that fail one may be left out.
     """
 
     table: Table
@@ -60,6 +61,7 @@ class ForeignQuery(NamedTuple):
     role_id: int = 0
     lock: ForeignLock | None = None
     order: tuple[tuple[Column, bool, bool], ...] = ()
+    later_conditions: tuple[BoundExpr, ...] = ()
 
 
 class ForeignReader(Protocol):

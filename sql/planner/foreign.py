@@ -67,6 +67,7 @@ def plan_foreign_scan(
         lock.role_id if lock is not None and lock.is_target else scan.role_id,
         lock,
         tuple((by_id[column], *more) for column, *more in order),  # type: ignore[misc]
+        tuple(rest),
     )
     hidden = scan.columns[scan.table.clustering_key[0]].id
     dropped = [c.id for c in scan.columns if c.id in needed - by_id.keys() - {hidden}]

@@ -149,6 +149,18 @@ def test_refusals(own: NodeProcess, statement: str, error: type[Exception]) -> N
         connection.execute(f"BEGIN READ ONLY; {statement}")
 
 
+def test_the_store_is_out_of_reach(own: NodeProcess) -> None:
+    query(own, "SELECT lo_create(0)")
+    with pytest.raises(errors.UndefinedTable):
+        query(own, "DELETE FROM pg_large_objects.objects")
+    for text in (
+        "DROP SCHEMA pg_large_objects CASCADE",
+        "ALTER SCHEMA pg_large_objects RENAME TO a",
+    ):
+        with pytest.raises(errors.InsufficientPrivilege):
+            query(own, text)
+
+
 def call(oid: int, *arguments: bytes, result_format: int = 0) -> bytes:
     values = b"".join(struct.pack("!i", len(each)) + each for each in arguments)
     head = struct.pack("!IhH", oid, 0, len(arguments))

@@ -41,7 +41,7 @@ from nodedb.catalog.ddl.drop import drop, truncate
 from nodedb.catalog.ddl.enums import add_enum_value, create_enum, rename_enum_value
 from nodedb.catalog.ddl.grants import alter_default_privileges, grant
 from nodedb.catalog.ddl.index import create_index, reindex
-from nodedb.catalog.ddl.large_objects import alter_large_object
+from nodedb.catalog.ddl.large_objects import alter_large_object, refuse_store_change
 from nodedb.catalog.ddl.materialized import create_materialized_view, refresh_view
 from nodedb.catalog.ddl.owner import alter_owner
 from nodedb.catalog.ddl.rename import rename
@@ -134,6 +134,7 @@ async def execute_ddl(statement: DdlStatement, env: DdlEnvironment) -> str:
     On an error the overlay may hold part of the statement: the caller rolls back to the mark it
     took before.
     """
+    refuse_store_change(statement)
     tag = await _dispatch(statement, env)
     env.overlay.statements.append(tag)
     return tag

@@ -12,9 +12,9 @@ from nodedb.catalog.ddl.grants import changed_acl, checked_grantees
 from nodedb.catalog.ddl.objects import role_id
 from nodedb.catalog.ddl.owner import handed_over
 from nodedb.catalog.large_objects import ObjectRow, undefined_object
-from sql.ast.ddl import AlterOwner, Comment, Grant
+from sql.ast.ddl import AlterOwner, Comment, DdlStatement, Drop, Grant, Rename
 from sql.catalog.descriptor import Database, LargeObject
-from sql.catalog.large_objects import find_store, new_store
+from sql.catalog.large_objects import STORE_SCHEMA, find_store, new_store
 from sql.errors import InsufficientPrivilege, InvalidGrantOperation
 
 if TYPE_CHECKING:
@@ -35,6 +35,15 @@ async def create_store(env: DdlEnvironment) -> str:
             env.overlay.put(descriptor)
         await env.begin_sequence(tables.oids, tables.oids.start, is_called=False)
     return ""
+
+
+def refuse_store_change(statement: DdlStatement) -> None:
+    """Raise 42501 for a statement that would take the store's schema from its objects."""
+    names: tuple[QualifiedName, ...] = ()
+    if isinstance(statement, Drop | Rename | AlterOwner) and statement.kind == "schema":
+        names = statement.names if isinstance(statement, Drop) else (statement.name,)
+    if any(name.name == STORE_SCHEMA for name in names):
+        raise InsufficientPrivilege(f'permission denied: "{STORE_SCHEMA}" is a system schema')
 
 
 def described(found: ObjectRow, database_id: int) -> LargeObject:

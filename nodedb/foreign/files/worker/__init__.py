@@ -1,0 +1,1 @@
+"""What runs in a process that reads files. Only this imports pyarrow."""
