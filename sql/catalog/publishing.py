@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "Publication", "Row Filters", "Column Lists".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, TypeGuard, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from sql.ast.query import ColumnRef
 from sql.ast.walk import transform
@@ -41,7 +41,7 @@ def publication_named(snapshot: CatalogSnapshot, database_id: int, name: str) ->
     return found
 
 
-def is_publishable(snapshot: CatalogSnapshot, relation: object) -> TypeGuard[Table]:
+def is_publishable(snapshot: CatalogSnapshot, relation: object) -> bool:
     """Tell whether a relation is a permanent, logged table of a user's."""
     if not is_plain_table(relation) or relation.temporary_session or relation.unlogged:
         return False

@@ -142,7 +142,7 @@ def follow(node: NodeProcess, other: psycopg.Connection, options: str) -> None:
         wanted = sorted(connection.execute(query))
         wait_for(lambda: sorted(other.execute(query)) == wanted, WAIT_SECONDS, "equal rows")
 
-    other.execute(f"CREATE SUBSCRIPTION s CONNECTION '{node.dsn()}' PUBLICATION few {options}")
+    other.execute(f"CREATE SUBSCRIPTION s CONNECTION $${node.dsn()}$$ PUBLICATION few {options}")
     for statement in CHANGES:
         connection.execute(statement)
     wait_until_equal(SHOWN)
