@@ -23,6 +23,7 @@ from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.replication.answers import answer
 from nodedb.replication.commands import StartReplication, is_command, parse_command
 from nodedb.replication.decoding import open_slot
+from nodedb.waiter import Waiter
 from sql.errors import ActiveSqlTransaction, ProtocolViolation
 
 if TYPE_CHECKING:
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from nodedb.replication.decoding import Decoded, SlotReader
     from nodedb.schedule import Timer
     from nodedb.session.session import Session
+    from nodedb.txn.transaction import Transaction
 
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
 _COPY_BOTH: Final = b"W\0\0\0\x07\0\0\0"
@@ -50,10 +52,20 @@ class ReplicationCommands:
         self._connection = connection
         self._session = cast("Session", session)
         self._session.context.sender = SenderProgress()
+        self._exporters: list[Transaction] = []
+        end: Waiter[bool] = Waiter()
+        end.on_done(self._withdraw_snapshot)
+        self._session.context.on_end.append(end)
+
+    def _withdraw_snapshot(self) -> None:
+        """End what CREATE_REPLICATION_SLOT has exported: it lasts until the next query."""
+        while self._exporters:
+            self._session.context.node.transactions.rollback(self._exporters.pop())
 
     async def run(self, text: str) -> Result | None:
         """Carry out a simple query if it is a command; None if it is SQL."""
         session = self._session.context
+        self._withdraw_snapshot()
         if not is_command(text):
             return None
         self._session.request.begin(text)
@@ -61,7 +73,7 @@ class ReplicationCommands:
         command = parse_command(text)
         session.block.check_usable()
         if not isinstance(command, StartReplication):
-            return await answer(session, command)
+            return await answer(session, command, self._exporters)
         if session.block.state != "idle":
             raise ActiveSqlTransaction("START_REPLICATION cannot run inside a transaction block")
         reader = await open_slot(session, command.name, command.options, start_lsn=command.lsn)

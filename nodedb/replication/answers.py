@@ -14,6 +14,7 @@ from nodedb.replication.commands import IdentifySystem, SlotToCreate, SlotToDrop
 from nodedb.replication.decoding import refuse_two_phase, require_plugin
 from nodedb.replication.plugin import option_flag
 from nodedb.replication.slot_functions import require_no_writes
+from nodedb.transaction_control.snapshots import export_timestamp
 from nodedb.views.control_rows import system_identifier
 from sql.errors import InternalError, InvalidParameterValue, SqlSyntaxError
 from sql.types.catalog import INT4, TEXT
@@ -22,6 +23,7 @@ from sql.types.scalar_text import pg_lsn_out
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.replication.commands import Options
+    from nodedb.txn.transaction import Transaction
 
 _TIMELINE: Final = 1
 """There is one history: a new leader goes on with it."""
@@ -38,9 +40,11 @@ _SLOT_COLUMNS: Final = tuple(
 
 
 async def answer(
-    session: SessionContext, command: IdentifySystem | SlotToCreate | SlotToDrop
+    session: SessionContext,
+    command: IdentifySystem | SlotToCreate | SlotToDrop,
+    held: list[Transaction],
 ) -> Result:
-    """Carry a command out."""
+    """Carry a command out; a snapshot is exported until what is added to ``held`` rolls back."""
     slots = session.node.slots
     match command:
         case IdentifySystem():
@@ -48,13 +52,15 @@ async def answer(
             row = str(system_identifier(session)), _TIMELINE, lsn, session.catalog().database_name
             return Result("IDENTIFY_SYSTEM", _SYSTEM_COLUMNS, [row])
         case SlotToCreate():
-            return await _create_slot(session, command)
+            return await _create_slot(session, command, held)
         case SlotToDrop(name, waits):
             await slots.drop(name, session.process_id, session.interrupts, waits=waits)
             return Result("DROP_REPLICATION_SLOT")
 
 
-async def _create_slot(session: SessionContext, command: SlotToCreate) -> Result:
+async def _create_slot(
+    session: SessionContext, command: SlotToCreate, held: list[Transaction]
+) -> Result:
     snapshot = _snapshot_action(command.options)
     _check_transaction(session, snapshot)
     require_plugin(command.plugin)
@@ -74,7 +80,9 @@ async def _create_slot(session: SessionContext, command: SlotToCreate) -> Result
         session.block.read_at(slot.confirmed)
         forbid_writes(session)
     elif snapshot == "export":
-        name = None
+        await session.node.transactions.settle_at(slot.confirmed, session.interrupts)
+        name, holder = export_timestamp(session, slot.confirmed)
+        held.append(holder)
     row = slot.name, pg_lsn_out(lsn_of(slot.confirmed)), name, slot.plugin
     return Result("CREATE_REPLICATION_SLOT", _SLOT_COLUMNS, [row])
 

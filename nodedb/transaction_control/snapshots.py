@@ -91,7 +91,7 @@ async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, Cata
     if (own := manager.exported.find(key, manager.life)) is not None:
         return own.facts, own.catalog
     silent = ""
-    if key and manager.has_lives and node.colleagues is not None:
+    if key and node.colleagues is not None:
         for answer in await node.colleagues.ask("snapshot", session.interrupts, key):
             if answer.payload is None:
                 silent = f"Node {answer.node_id} does not answer: {answer.reason}."

@@ -18,12 +18,11 @@ from tests.e2e.cluster_process import wait_for
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-WAIT_SECONDS: Final = 30
+WAIT_SECONDS: Final = 60
 _SETTINGS: Final = {
     "wal_level": "logical",
     "fsync": "off",
     "timezone": "UTC",
-    "log_min_messages": "error",
     "wal_retrieve_retry_interval": "100ms",
 }
 

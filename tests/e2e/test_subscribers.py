@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 import pytest
 
 from tests.e2e.cluster_process import running_cluster, wait_for
-from tests.e2e.subscribers import WAIT_SECONDS, running_postgresql
+from tests.e2e.subscribers import WAIT_SECONDS, replication_cursor, running_postgresql
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -68,7 +68,7 @@ CHANGES: Final = (
 )
 READINGS: Final = (("everything", "off"), ("few", "on"), ('few, "New"', "off"), ('"New"', "off"))
 SHOWN: Final = (
-    "SELECT p::text FROM plain p UNION ALL SELECT w::text FROM whole w"
+    "SELECT r::text FROM plain r UNION ALL SELECT w::text FROM whole w"
     " UNION ALL SELECT (a, b)::text FROM indexed WHERE a < 10"
     " UNION ALL SELECT p::text FROM parted p WHERE k <> 12"
 )
@@ -86,6 +86,10 @@ def other(postgresql: Server) -> Iterator[psycopg.Connection]:
         connection.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         connection.execute(TABLES)
         yield connection
+        if connection.execute("SELECT FROM pg_subscription").rowcount:  # The test has failed.
+            connection.execute("ALTER SUBSCRIPTION s DISABLE")
+            connection.execute("ALTER SUBSCRIPTION s SET (slot_name = NONE)")
+            connection.execute("DROP SUBSCRIPTION s")
 
 
 def decoded(connection: psycopg.Connection) -> list[list[bytes]]:
@@ -138,20 +142,25 @@ def follow(node: NodeProcess, other: psycopg.Connection, options: str) -> None:
     connection.execute("INSERT INTO plain (id, t) SELECT g, g FROM generate_series(10, 1500) g")
     connection.execute("INSERT INTO indexed VALUES (7, 'copied', 's'), (70, 'left', 's')")
 
+    def wait_for_copies() -> None:
+        syncing = "SELECT FROM pg_subscription_rel WHERE srsubstate <> 'r'"
+        wait_for(lambda: not other.execute(syncing).rowcount, WAIT_SECONDS, "the copies")
+
     def wait_until_equal(query: str) -> None:
         wanted = sorted(connection.execute(query))
         wait_for(lambda: sorted(other.execute(query)) == wanted, WAIT_SECONDS, "equal rows")
 
     other.execute(f"CREATE SUBSCRIPTION s CONNECTION $${node.dsn()}$$ PUBLICATION few {options}")
     for statement in CHANGES:
+        if statement.startswith("TRUNCATE"):
+            wait_for_copies()  # One that it came before would fail, and be made again.
         connection.execute(statement)
     wait_until_equal(SHOWN)
     for each in (connection, other):
         each.execute("CREATE TABLE late (a int PRIMARY KEY)")
     connection.execute("INSERT INTO late VALUES (1); ALTER PUBLICATION few ADD TABLE late")
     other.execute("ALTER SUBSCRIPTION s REFRESH PUBLICATION")
-    syncing = "SELECT FROM pg_subscription_rel WHERE srsubstate <> 'r'"
-    wait_for(lambda: not other.execute(syncing).rowcount, WAIT_SECONDS, "the copies")
+    wait_for_copies()
     connection.execute("INSERT INTO late VALUES (2); UPDATE plain SET id = -id WHERE id % 3 = 0")
     wait_until_equal(f"{SHOWN} UNION ALL SELECT a::text FROM late")
     assert other.execute("SELECT count(*), count(secret) FROM indexed").fetchone() == (2, 0)
@@ -175,3 +184,18 @@ def test_postgresql_follows_a_cluster_at_a_node_that_does_not_lead(
         leader = cluster.leader()
         follower = next(each for each in cluster.running() if each is not leader)
         follow(follower, other, "WITH (binary, streaming)")
+        with replication_cursor(follower.dsn()) as cursor:
+            cursor.execute("CREATE_REPLICATION_SLOT s TEMPORARY LOGICAL pgoutput")
+            _, _, snapshot, _ = cursor.fetchone()
+            for node in cluster.running():
+                connection = node.connect()
+                connection.execute("INSERT INTO late SELECT max(a) + 1 FROM late")
+                connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+                connection.execute(f"SET TRANSACTION SNAPSHOT '{snapshot}'")
+                assert connection.execute("SELECT max(a) FROM late").fetchone() == (2,)
+                connection.execute("COMMIT")
+                states = connection.execute(
+                    "SELECT state FROM pg_stat_replication"
+                    " JOIN pg_replication_slots ON pid = active_pid"
+                )
+                assert states.fetchall() == [("startup",)]
