@@ -14,6 +14,7 @@ from nodedb.execution import admission
 from nodedb.statements.upkeep import vacuum_everywhere
 from nodedb.txn.counts import ANALYSES, VACUUMS
 from sql.ast import utility as u
+from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import StatisticsObject, Table, View
 from sql.errors import (
     ActiveSqlTransaction,
@@ -87,6 +88,11 @@ def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Ta
                 "01000",
                 f'skipping "{name.name}" --- only table or database owner can {verb} it',
             )
+        elif isinstance(relation, VirtualTable) and not relation.is_view:
+            # It is computed when it is read, so nothing is left to do; vacuumdb names each.
+            if not _owns_database(session):
+                text = f"only superuser or database owner can {verb} it"
+                session.notice("WARNING", "01000", f'skipping "{name.name}" --- {text}')
         elif not isinstance(relation, Table) or (relation.foreign and not _analyzes(statement)):
             session.notice(
                 "WARNING",
@@ -121,9 +127,13 @@ def _check_columns(table: Table, columns: tuple[str, ...]) -> None:
 
 
 def _may_maintain(session: SessionContext, table: Table | View) -> bool:
+    return session.catalog().owns(table) or _owns_database(session)
+
+
+def _owns_database(session: SessionContext) -> bool:
     catalog = session.catalog()
     database = catalog.snapshot.get(catalog.database_id)
-    return catalog.owns(table) or (database is not None and catalog.owns(database))
+    return database is not None and catalog.owns(database)
 
 
 def _check_options(command: str, options: tuple[StorageOption, ...]) -> dict[str, int]:
@@ -243,6 +253,8 @@ async def vacuum(
     if session.block.state == "open" or in_multi_statement or session.is_pipelined:
         raise ActiveSqlTransaction("VACUUM cannot run inside a transaction block")
     tables = _tables(session, statement)
+    if statement.tables and not tables:
+        return Result("VACUUM")
     # Garbage is collected in all tables at once.
     relid = tables[0].id if len(tables) == 1 else 0
     with in_progress(session, "vacuum", relid=relid, phase="vacuuming heap"):

@@ -154,6 +154,8 @@ class ExplainEntry:
     children: list[tuple[str, ExplainEntry]]
     space_of: PlanNode | None = None
     """Whose memory and disk are shown here."""
+    output: tuple[str, ...] = ()
+    """Its columns, under VERBOSE. sqlx finds by them which of a query's may be NULL."""
 
 
 def tree_lines(plan: Any, options: ExplainOptions, context: ExecutionContext | None) -> list[str]:
@@ -186,6 +188,7 @@ def _entry(
     children: list[tuple[str, ExplainEntry]] = []
     definitions: list[tuple[str, ExplainEntry]] = []
     sub_plans: list[Any] = []
+    layout = node.layout
     while True:
         details += [(label, _detail(label, value, deparser)) for label, value in node.details]
         sub_plans += node.sub_plans
@@ -208,11 +211,11 @@ def _entry(
     for number, child in enumerate(node.children):
         entry = _entry(child, deparser, options, context)
         if isinstance(node, HashJoinNode) and number == 1:
-            entry = ExplainEntry(child, "Hash", [], [("", entry)], node)
+            entry = ExplainEntry(child, "Hash", [], [("", entry)], node, entry.output)
         elif isinstance(node, IndexJoinNode) and number == 1:
             entry.title = _inner_index_title(child)
         elif isinstance(node, NestedLoopNode) and number == 1 and entry.children:
-            entry = ExplainEntry(child, "Materialize", [], [("", entry)])
+            entry = ExplainEntry(child, "Materialize", [], [("", entry)], None, entry.output)
         children.append(("", entry))
     if isinstance(node, HierarchyNode) and context is not None:
         shown = node.shown(context)
@@ -232,15 +235,14 @@ def _entry(
                 else (f"InitPlan {sub_plan.number} (returns ${sub_plan.number - 1})")
             )
             definitions.append((label, _entry(sub_plan.node, deparser, options, context)))
-    if options.verbose and node.layout and not isinstance(node, ModifyNode):
-        output = ", ".join(deparser.column_name(c) for c in node.layout)
-        details.insert(0, ("Output", output))
+    has_output = options.verbose and not isinstance(node, ModifyNode)
+    output = tuple(map(deparser.column_name, layout)) if has_output else ()
     if isinstance(node, ForeignScanNode):
         details += node.shown(verbose=options.verbose)
     elif options.verbose and isinstance(node, ModifyNode):
         details += node.foreign_details()
     space_of = None if isinstance(node, HashJoinNode) else node
-    return ExplainEntry(node, node.title(), details, definitions + children, space_of)
+    return ExplainEntry(node, node.title(), details, definitions + children, space_of, output)
 
 
 def _inner_index_title(child: PlanNode) -> str:
@@ -293,9 +295,11 @@ def _write(
 
 def _details(entry: ExplainEntry, measures: Any) -> list[tuple[str, str]]:
     """Return what stands below a node, with what only its execution has shown."""
+    details = [("Output", ", ".join(entry.output))] if entry.output else []
+    details += entry.details
     if measures is None:
-        return entry.details
-    details = [*entry.details, *measures.get((id(entry.node), NOTES), {}).items()]
+        return details
+    details += measures.get((id(entry.node), NOTES), {}).items()
     refusal = measures.get((id(entry.node), REFUSAL))
     return details if refusal is None else [*details, (REFUSAL, refusal)]
 
@@ -406,7 +410,9 @@ def _node_properties(
         if entry.space_of is not None and id(entry.space_of) in measures:
             out |= space_properties(entry.space_of, measures[id(entry.space_of)])
     for name, text in _details(entry, measures):
-        out[name] = text.split(", ") if name in {"Sort Key", "Group Key", "Output"} else text
+        out[name] = text.split(", ") if name in {"Sort Key", "Group Key"} else text
+    if entry.output:
+        out["Output"] = list(entry.output)
     if isinstance(node, HierarchyNode) and title != "Hash":
         out[_REMOVED] = int(out.get(_REMOVED, 0))
     has_sides = len(entry.children) < 3 and (title == "Hash" or _REMOVED not in out)

@@ -35,6 +35,7 @@ from nodedb.catalog.ddl.rewrite import columns_in, storable
 from nodedb.catalog.ddl.types import check_column_type
 from sql.ast.query import ColumnRef, Expression
 from sql.binder.scope import SYSTEM_COLUMNS
+from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
 from sql.catalog.key_orders import is_outdated
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
@@ -236,8 +237,12 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
             raise WrongObjectType(f'"{name.name}" is not an index')
         table = found.table
         chosen = [found.definition or next(all_indexes(table))]
+    elif isinstance(found, VirtualTable) and not found.is_view:
+        if not env.catalog.is_superuser:
+            refuse_system(env, found)
+        return "REINDEX"  # It is computed when it is read.
     else:
-        if not isinstance(found, Table):
+        if not isinstance(found, Table) or found.foreign is not None:
             raise WrongObjectType(f'"{name.name}" is not a table or materialized view')
         table, chosen = found, list(found.indexes)
     if kind == "index":
