@@ -123,3 +123,59 @@ def test_rows_are_restored_without_firing_triggers(server: str, archive: Path) -
     assert run("pg_restore", target, "--schema-only", archive) == ""
     assert run("pg_restore", target, "--data-only", "--disable-triggers", archive) == ""
     assert COPY_ROWS.findall(dump(target)) == COPY_ROWS.findall(RECORDED_DUMP.read_text())
+
+
+def test_several_jobs_dump_and_restore(server: str, library: str, tmp_path: Path) -> None:
+    folder, target = tmp_path / "library", new_database(server, "by_jobs", "")
+    assert run("pg_dump", library, "--jobs=3", "--format=directory", "--file", folder) == ""
+    assert run("pg_restore", target, "--jobs=3", folder) == ""
+    assert dump(target) == RECORDED_DUMP.read_text()
+
+
+def test_restore_cleans_an_empty_database_and_makes_one_anew(server: str, tmp_path: Path) -> None:
+    script = """CREATE SCHEMA s; CREATE TYPE s.e AS ENUM ('a'); CREATE DOMAIN s.d AS s.e;
+        CREATE TABLE s.t (id serial PRIMARY KEY, d s.d, up int REFERENCES s.t);
+        CREATE VIEW s.v AS TABLE s.t; CREATE FUNCTION s.f(s.t) RETURNS int RETURN 1;
+        CREATE POLICY p ON s.t USING (true); INSERT INTO s.t (d) VALUES ('a');"""
+    source, path = new_database(server, "small", script), tmp_path / "small"
+    expected = dump(source)
+    assert run("pg_dump", source, "--format=custom", "--file", path) == ""
+    empty = new_database(server, "empty", "")
+    assert run("pg_restore", empty, "--clean", "--if-exists", path) == ""
+    assert dump(empty) == expected
+    execute(source, "DROP SCHEMA s CASCADE")
+    assert run("pg_restore", server, "--clean", "--create", path) == ""
+    assert dump(source) == expected
+
+
+@pytest.mark.slow
+def test_pg_dumpall_brings_roles_and_databases(tmp_path: Path) -> None:
+    def dump_all(dsn: str) -> str:
+        return WITHOUT_CONTENT.sub("", run("pg_dumpall", dsn))
+
+    roles = """CREATE ROLE librarian; CREATE ROLE reader LOGIN PASSWORD 'x' IN ROLE librarian;
+        ALTER ROLE reader SET work_mem = '8MB';"""
+    with running(tmp_path / "first") as first, running(tmp_path / "second") as second:
+        execute(first.dsn(), roles)
+        new_database(first.dsn(), "library", (FOLDER / "library.sql").read_text())
+        script = dump_all(first.dsn())
+        said = run("psql", second.dsn(), "-Xq", "-o", os.devnull, script=script)
+        assert re.findall(r"ERROR: +(.*)", said) == [
+            'role "nodedb" already exists',
+            'database "nodedb" already exists',
+        ]
+        assert dump_all(second.dsn()) == script
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "vacuumdb --analyze --freeze --jobs=2",
+        "vacuumdb --analyze-only",
+        "vacuumdb --full --table=book",
+        "reindexdb --jobs=2",
+    ],
+)
+def test_maintenance_runs_without_a_warning(library: str, command: str) -> None:
+    program, *options = command.split()
+    assert run(program, library, "--quiet", *options) == ""

@@ -1,0 +1,152 @@
+"""pg_dump --jobs of 300 tables while a writer goes on, restored here and in PostgreSQL."""
+
+import random
+import re
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import psycopg
+import pytest
+
+from tests.clients.test_pg_dump import dump, new_database, run
+from tests.e2e.cluster_process import READY_SECONDS, wait_for
+from tests.e2e.node_process import running
+from tests.isolation.postgresql import BINARIES, running_postgresql
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not (BINARIES / "initdb").exists(), reason="PostgreSQL 15 is not installed"),
+]
+
+TABLE_COUNT = 300
+ROW_COUNT = 20
+SEED = 25
+SHARED = """
+CREATE SCHEMA archive;
+CREATE TYPE mood AS ENUM ('sad', 'calm', 'glad');
+CREATE TYPE place AS (shelf text, height int);
+CREATE DOMAIN positive AS int CHECK (VALUE > 0);
+CREATE FUNCTION count_change() RETURNS trigger LANGUAGE plpgsql
+  AS 'BEGIN NEW.changes := OLD.changes + 1; RETURN NEW; END';
+CREATE FOREIGN DATA WRAPPER elsewhere OPTIONS (kind 'none');
+CREATE SERVER far TYPE 'old' FOREIGN DATA WRAPPER elsewhere OPTIONS (host 'far');
+CREATE USER MAPPING FOR PUBLIC SERVER far OPTIONS (password 'it''s');
+CREATE FOREIGN TABLE remote (id int OPTIONS (name 'Id') NOT NULL) SERVER far OPTIONS (a 'b');
+GRANT USAGE ON FOREIGN SERVER far TO PUBLIC;
+COMMENT ON FOREIGN TABLE remote IS 'not here';
+"""
+# Each makes the table {t}, with id and amount, and fills it from {rows}.
+KINDS = (
+    """CREATE TABLE {t} (id serial PRIMARY KEY, amount int NOT NULL, name text UNIQUE);
+    INSERT INTO {t} (amount, name) SELECT 100, E'a\\t"é\\n' || n FROM {rows};""",
+    """CREATE TABLE {t} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, amount int,
+      owner int REFERENCES {before} ON DELETE CASCADE, twice int GENERATED ALWAYS AS (amount * 2)
+      STORED);
+    INSERT INTO {t} (amount, owner) SELECT 100, n FROM {rows};""",
+    """CREATE TABLE {t} (id int PRIMARY KEY, amount int, day date) PARTITION BY RANGE (id);
+    CREATE TABLE {t}_low PARTITION OF {t} FOR VALUES FROM (MINVALUE) TO (10);
+    CREATE TABLE {t}_rest PARTITION OF {t} DEFAULT;
+    CREATE INDEX ON {t} (day DESC);
+    INSERT INTO {t} SELECT n, 100, '2020-02-20'::date + n FROM {rows};""",
+    """CREATE TABLE {t} (id positive, amount int, mood mood DEFAULT 'calm', place place);
+    CREATE VIEW {t}_glad AS SELECT id, (place).shelf FROM {t} WHERE mood = 'glad';
+    INSERT INTO {t} SELECT n, 100, 'glad', ROW('a b', n)::place FROM {rows};""",
+    """CREATE TABLE {t} (id int PRIMARY KEY, amount int, changes int NOT NULL DEFAULT 0);
+    CREATE TRIGGER counted BEFORE UPDATE ON {t} FOR EACH ROW EXECUTE FUNCTION count_change();
+    INSERT INTO {t} SELECT n, 100 FROM {rows};""",
+    """CREATE TABLE {t} (id int, amount int, tags text[], body jsonb, PRIMARY KEY (id));
+    CREATE INDEX ON {t} USING gin (body);
+    INSERT INTO {t} SELECT n, 100, ARRAY['x', NULL, n::text], jsonb_build_object('n', n)
+      FROM {rows};""",
+    """CREATE TABLE {t} (id int UNIQUE, amount int CHECK (amount > -1000000), raw bytea, key uuid);
+    CREATE INDEX ON {t} (abs(amount)) WHERE amount <> 100;
+    COMMENT ON COLUMN {t}.raw IS 'as it came';
+    INSERT INTO {t} SELECT n, 100, sha256(n::text::bytea), md5(n::text)::uuid FROM {rows};""",
+    """CREATE TABLE {t} (id int, amount int, price numeric(9, 2), at timestamptz, span int4range);
+    CREATE MATERIALIZED VIEW {t}_prices AS SELECT sum(price) AS total FROM {t} WITH NO DATA;
+    INSERT INTO {t} SELECT n, 100, n / 3.0, to_timestamp(n * 1e8), int4range(0, n) FROM {rows};""",
+    """CREATE TABLE {t} (id int PRIMARY KEY, amount int, ratio float8, wait interval);
+    CREATE TABLE {t}_heir (note varchar(9)) INHERITS ({t});
+    INSERT INTO {t}_heir SELECT n, 100, 1 / n::float8, n * interval '25 hours', 'h' FROM {rows};""",
+    """CREATE SEQUENCE {t}_numbers START 7 INCREMENT 3;
+    CREATE TABLE {t} (id int, amount int, number bigint DEFAULT nextval('{t}_numbers'),
+      PRIMARY KEY (number, id));
+    GRANT SELECT ON {t} TO PUBLIC;
+    INSERT INTO {t} SELECT n, 100 FROM {rows};""",
+)
+TABLES = [f"{'archive' if n % 7 == 0 else 'public'}.t{n}" for n in range(TABLE_COUNT)]
+SUMS = " UNION ALL ".join(f"SELECT sum(amount) FROM {table}" for table in TABLES)
+
+
+def schema() -> str:
+    rows = f"generate_series(1, {ROW_COUNT}) n"
+    return SHARED + "\n".join(
+        KINDS[n % len(KINDS)].format(t=table, before=TABLES[n - 1], rows=rows)
+        for n, table in enumerate(TABLES)
+    )
+
+
+def sums(dsn: str) -> list[int]:
+    with psycopg.connect(dsn) as connection:
+        return [row[0] for row in connection.execute(SUMS)]
+
+
+@contextmanager
+def transfers(dsn: str) -> Iterator[list[int]]:
+    """Move amounts between tables for the length of a block; yields those that are committed."""
+    moved: list[int] = []
+    is_over, rng = threading.Event(), random.Random(SEED)
+
+    def write() -> None:
+        with psycopg.connect(dsn) as connection:
+            while not is_over.wait(0.005):
+                amount, row = rng.randint(1, 9), rng.randint(1, ROW_COUNT)
+                for table, change in zip(rng.sample(TABLES, 2), (amount, -amount), strict=True):
+                    connection.execute(
+                        f"UPDATE {table} SET amount = amount + {change} WHERE id = {row}"
+                    )
+                connection.commit()
+                moved.append(amount)
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        wait_for(lambda: len(moved) > 10, READY_SECONDS, "transfer")
+        yield moved
+        assert writer.is_alive()
+    finally:
+        is_over.set()
+        writer.join()
+
+
+def restored(server: str, archive: Path) -> str:
+    target = new_database(server, "restored", "")
+    assert run("pg_restore", target, "--jobs=4", archive) == ""
+    return target
+
+
+def without_rows(text: str) -> str:
+    return re.sub(r"(?s)FROM stdin;\n.*?\\\.\n", "", text)
+
+
+@pytest.mark.parametrize("processes", ["1", "2"])
+def test_a_parallel_dump_is_of_one_moment(tmp_path: Path, processes: str) -> None:
+    print("seed", SEED)
+    archive = tmp_path / "archive"
+    with running(tmp_path / "store", "--processes", processes) as node:
+        source = new_database(node.dsn(), "source", schema())
+        with transfers(source) as moved:
+            before = len(moved)
+            assert run("pg_dump", source, "--jobs=4", "--format=directory", "-f", archive) == ""
+            assert len(moved) > before
+        here = restored(node.dsn(), archive)
+        dumped = sums(here)
+        assert sum(dumped) == TABLE_COUNT * ROW_COUNT * 100
+        assert len(set(dumped)) > 1
+        assert dumped != sums(source)
+        again = dump(here)
+        assert without_rows(again) == without_rows(dump(source))
+    with running_postgresql() as postgresql:
+        assert dump(restored(postgresql, archive)) == again
