@@ -69,6 +69,7 @@ async def import_snapshot(session: SessionContext, statement: ImportSnapshot) ->
     if not (session.is_in_block or session.in_multi_statement):
         session.notice("WARNING", "25P01", "SET TRANSACTION can only be used in transaction blocks")
     block = session.block
+    block.ensure_transaction(session.query_start)
     if block.has_snapshot or block.in_subtransaction or block.read_timestamp:
         raise ActiveSqlTransaction("SET TRANSACTION SNAPSHOT must be called before any query")
     if not session.settings.is_snapshot:

@@ -91,7 +91,7 @@ async def derive_for_referencing(
     await env.lock_table(partition_id, "share row exclusive")
     partition = current(env, partition_id)
     if partition.foreign is not None:
-        raise WrongObjectType(f'"{partition.name}" is a foreign table')
+        raise WrongObjectType("foreign key constraints are not supported on foreign tables")
     env.require_unused(partition, "ALTER TABLE")
     wanted = replace(
         key,

@@ -59,7 +59,9 @@ def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> 
         raise undefined(env, name)
     if isinstance(found, VirtualTable):
         raise system_catalog(found)
-    if isinstance(found, View) or is_plain_table(found):
+    if isinstance(found, View):
+        return found
+    if is_plain_table(found) and (parts == "triggers" or found.foreign is None):
         return found
     raise WrongObjectType(
         f'relation "{name.name}" cannot have {parts}',
