@@ -76,9 +76,11 @@ _HARMLESS: Final = frozenset(
         "pg_current_wal_flush_lsn",
         "pg_current_wal_insert_lsn",
         "pg_current_wal_lsn",
+        "pg_current_logfile",
         "pg_database_collation_actual_version",
         "pg_database_size",
         "pg_extension_config_dump",
+        "pg_get_wal_replay_pause_state",
         "pg_indexes_size",
         "pg_is_in_recovery",
         "pg_is_wal_replay_paused",
@@ -101,6 +103,8 @@ _HARMLESS: Final = frozenset(
         "pg_tablespace_size",
         "pg_terminate_backend",
         "pg_total_relation_size",
+        "pg_wal_replay_pause",
+        "pg_wal_replay_resume",
         "random",
         "set_config",
         "setseed",
@@ -120,6 +124,18 @@ _READS_LEADER: Final = frozenset(
         "pg_notification_queue_usage",
         "pg_safe_snapshot_blocking_pids",
         "pg_sequence_last_value",
+        "pg_stat_get_xact_blocks_fetched",
+        "pg_stat_get_xact_blocks_hit",
+        "pg_stat_get_xact_function_calls",
+        "pg_stat_get_xact_function_self_time",
+        "pg_stat_get_xact_function_total_time",
+        "pg_stat_get_xact_numscans",
+        "pg_stat_get_xact_tuples_deleted",
+        "pg_stat_get_xact_tuples_fetched",
+        "pg_stat_get_xact_tuples_hot_updated",
+        "pg_stat_get_xact_tuples_inserted",
+        "pg_stat_get_xact_tuples_returned",
+        "pg_stat_get_xact_tuples_updated",
         "pg_current_snapshot",
         "pg_xact_status",
         "txid_current_snapshot",
@@ -263,7 +279,7 @@ def _place_node(node: Any) -> Placement:
 
 
 def _place_function(name: str, volatility: str) -> Placement:
-    if name in _READS_LEADER or name.startswith("pg_stat_get_xact_"):
+    if name in _READS_LEADER:
         return Placement.LEADER
     if name in _NUMBERS_TRANSACTION or name.startswith(_RUN_QUERIES):
         return Placement.EFFECTS

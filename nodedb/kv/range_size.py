@@ -50,11 +50,12 @@ async def range_size(
     chance = Random(0)
     scales = _Scales(chance)
     steps = sample_range(space, start, end, scales, chance, bool, STRATA)
+    count = 0.0
     while True:
         try:
             next(steps)
         except StopIteration as ended:
-            count: float = ended.value
+            count = ended.value
             break
         await let_others_run()
     key_bytes = sum(first) / len(first) + _NODE_BYTES

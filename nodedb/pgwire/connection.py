@@ -32,6 +32,7 @@ from nodedb.context.api import (
     FrontEndSession,
     Result,
 )
+from nodedb.context.database_statistics import SessionEnding
 from nodedb.pgwire import asides, backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES, Share
@@ -446,6 +447,7 @@ class Connection(DirectAnswers):
 
     async def run(self) -> None:
         """Live from the first byte to the last."""
+        ending: SessionEnding = "orderly"
         try:
             self.session = await self._handshake(self)
             self.session.follow_encoding(self.use_encoding)

@@ -175,7 +175,9 @@ _NONE_OF: Final[dict[str, dict[str, Any]]] = {
 
 async def _shared(session: SessionContext, *, name: str) -> list[Row]:
     found = [report[name] for report in await reports(session, "log", report_log)]
-    values = {column: sum(each.figures[column] for each in found) for column in found[0].figures}
+    values: dict[str, Any] = {
+        column: sum(each.figures[column] for each in found) for column in found[0].figures
+    }
     if "wal_bytes" in values:
         values["wal_bytes"] = Decimal(values["wal_bytes"])
     values["stats_reset"] = min(each.since for each in found)

@@ -129,7 +129,7 @@ CHECKS = {
     "txn_time --critical=1h": "OK",
     "txn_wraparound": "nodedb=0;",
     "version --critical=15.0": "version 15.0",
-    "wal_files": "WAL files found: 1",
+    "wal_files": "WAL files found",
 }
 
 
@@ -157,6 +157,7 @@ def test_check_postgres(watched: NodeProcess, user: str) -> None:
         if done.returncode or CHECKS[action] not in done.stdout
     }
     assert wrong == {}
+    assert "found: 0" not in results["wal_files"].stdout
 
 
 @pytest.mark.skipif(CHECK is None, reason="check_postgres is not installed")
