@@ -25,14 +25,13 @@ Source: PostgreSQL docs, "Message Flow".
 
 import logging
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from nodedb.context.api import (
     AnswerAtOnce,
     FrontEndSession,
     Result,
 )
-from nodedb.context.database_statistics import SessionEnding
 from nodedb.pgwire import asides, backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES, Share
@@ -447,7 +446,6 @@ class Connection(DirectAnswers):
 
     async def run(self) -> None:
         """Live from the first byte to the last."""
-        ending: SessionEnding = "orderly"
         try:
             self.session = await self._handshake(self)
             self.session.follow_encoding(self.use_encoding)
@@ -455,12 +453,11 @@ class Connection(DirectAnswers):
             self._gate = self.make_gate(self.session)
             self._ready(self.session)
             await self._serve(self.session)
-        except ConnectionLost as lost:
-            ending = ending_of(lost)
         except Exception as error:  # noqa: BLE001  the last resort: one connection ends, not the node
             ending = ending_of(error)
-            log_unless_expected(error)
-            asides.append_error(self.out, last_words(error), self.encoding)
+            if not isinstance(error, ConnectionLost):
+                log_unless_expected(error)
+                asides.append_error(self.out, last_words(error), self.encoding)
         if self._gate is not None:
             self._gate.let_go()
         if self.session is not None:
@@ -474,7 +471,7 @@ class Connection(DirectAnswers):
             return None
         return Forwarder(self, cast("Session", session), session.forwarding)
 
-    async def _serve(self, session: FrontEndSession) -> None:
+    async def _serve(self, session: FrontEndSession) -> NoReturn:
         while True:
             try:
                 await self._serve_until_error(session)

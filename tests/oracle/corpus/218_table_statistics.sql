@@ -71,7 +71,7 @@ select pg_stat_reset_single_table_counters('sought'::regclass);
 select v from sought where id = 500;
 select v from sought where id = 5000;
 select v from sought where code = 7;
-select max(v) from sought where id between 510 and 512;
+select v from sought where id between 510 and 512;
 select pg_stat_force_next_flush();
 select indexrelname, idx_scan, idx_tup_read, idx_tup_fetch from pg_stat_user_indexes where relname = 'sought' order by 1;
 select seq_scan, idx_scan, idx_tup_fetch, n_tup_ins, analyze_count, last_analyze from pg_stat_user_tables where relname = 'sought';
