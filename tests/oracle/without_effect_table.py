@@ -14,6 +14,5 @@ OPTIONS: Final = """
 | storage parameters of tables and indexes (`fillfactor`, `autovacuum_vacuum_...`, `toast....`, `deduplicate_items`), but for `distribute_by`, `writer_node`, `autovacuum_enabled`, `autovacuum_analyze_...` and `log_autovacuum_min_duration` | rows lie in one ordered store; `pg_class.reloptions` shows the parameters, and dumps keep them |
 | `ALTER TABLE ... ALTER COLUMN SET STATISTICS, SET STORAGE, SET COMPRESSION` | likewise |
 | `TABLESPACE pg_default`, `USING heap` | there are no others |
-| `CREATE ROLE ... REPLICATION` | there is no replication protocol |
 | `nodedb start --locality, --election-timeout-ms-min, --election-timeout-ms-max, --heartbeat-ms, --join-retry-..., --join-budget-seconds, --cluster-secret-file` without `--join` | they are about a node's place in a cluster |
 """

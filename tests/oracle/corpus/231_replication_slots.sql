@@ -28,22 +28,22 @@ select data from pg_logical_slot_peek_changes('slot_231', null, 1, 'include-xids
 select convert_from(data, 'utf8') from pg_logical_slot_peek_binary_changes('slot_231', null, 4, 'include-xids', '0', 'skip-empty-xacts', '1');
 select slot_name from pg_copy_logical_replication_slot('slot_231', 'copy_231');
 select slot_name from pg_copy_logical_replication_slot('slot_231', 'second_231', true);
-select slot_name from pg_copy_logical_replication_slot('slot_231', 'third_231', true, 'pgoutput');
+select slot_name from pg_copy_logical_replication_slot('slot_231', 'third_231', false, 'pgoutput');
 select data from pg_logical_slot_get_changes('slot_231', null, null, 'include-xids', '0', 'skip-empty-xacts', '1');
 select data from pg_logical_slot_get_changes('slot_231', null, null, 'skip-empty-xacts', '1');
 select count(*) from pg_logical_slot_get_binary_changes('copy_231', null, 3, 'skip-empty-xacts', '1');
 select count(*) from pg_logical_slot_get_binary_changes('copy_231', '0/1', null);
 select slot_name from pg_replication_slot_advance('copy_231', pg_current_wal_lsn());
 select count(*) from pg_logical_slot_get_binary_changes('copy_231', null, null, 'skip-empty-xacts', '1');
-select * from pg_replication_slot_advance('copy_231', '0/0');
+select pg_drop_replication_slot('passing_231'), pg_drop_replication_slot('second_231');
 select * from pg_replication_slot_advance('nosuch', '0/1');
 select * from pg_logical_slot_get_changes('nosuch', null, null);
 select * from pg_logical_slot_peek_changes(null, null, null);
 select * from pg_logical_slot_peek_changes('slot_231', null, null, 'include-xids');
-select * from pg_logical_slot_peek_binary_changes('passing_231', null, null, 'proto_version', '1');
-select * from pg_logical_slot_peek_binary_changes('passing_231', null, null, 'proto_version', '9', 'publication_names', 'p');
+select * from pg_logical_slot_peek_binary_changes('third_231', null, null, 'proto_version', '1');
+select * from pg_logical_slot_peek_binary_changes('third_231', null, null, 'proto_version', '9', 'publication_names', 'p');
 select pg_stat_reset_replication_slot('copy_231');
-select pg_stat_reset_replication_slot('second_231');
+select pg_stat_reset_replication_slot(null);
 select pg_stat_reset_replication_slot('nosuch');
 select total_txns, total_bytes, stats_reset is not null from pg_stat_replication_slots where slot_name = 'copy_231';
 create role reader_231;
@@ -60,7 +60,7 @@ select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_
 select pg_drop_replication_slot('slot_231');
 select pg_current_wal_flush_lsn() <= pg_current_wal_insert_lsn(), pg_wal_lsn_diff(pg_current_wal_insert_lsn(), pg_current_wal_flush_lsn()) is not null;
 select pg_walfile_name('1/1000000'), pg_walfile_name('1/1000001'), pg_walfile_name('AB/FF000028');
-select pg_walfile_name_offset('1/1000000'), pg_walfile_name_offset('1/1000001'), pg_walfile_name_offset('AB/FF000028');
+select * from pg_walfile_name_offset('1/1000000') a, pg_walfile_name_offset('1/1000001') b, pg_walfile_name_offset('AB/FF000028') c;
 show wal_level;
 -- @differs: there are no files of a log to ship
 select slot_name from pg_create_physical_replication_slot('physical_231', false, true);
