@@ -9,7 +9,7 @@ from nodedb.context.reports import DecodedCounts
 from nodedb.feed.events import FeedBegin, FeedCommit
 from nodedb.replication.pgoutput import PgOutput
 from nodedb.replication.readable import ReadableOutput
-from sql.errors import FeatureNotSupported, InsufficientPrivilege, UndefinedFile, UndefinedObject
+from sql.errors import FeatureNotSupported, InsufficientPrivilege, SqlError, UndefinedFile, UndefinedObject
 
 if TYPE_CHECKING:
     from cluster.metadata.slots import ReplicationSlot
@@ -103,7 +103,11 @@ async def open_slot(
     node = session.node
     await node.slots.catch_up(session.interrupts)
     slot = slot_named(session, name)
-    plugin = _PLUGINS[slot.plugin](session, options)
+    try:
+        plugin = _PLUGINS[slot.plugin](session, options)
+    except SqlError as error:
+        error.context = f'slot "{name}", output plugin "{slot.plugin}", in the startup callback'
+        raise
     if is_for_text and not plugin.IS_TEXTUAL:
         raise FeatureNotSupported(
             f'logical decoding output plugin "{slot.plugin}" produces binary output, but the'

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from nodedb.admin.gathering import reports
+from nodedb.catalog.ddl.newer import TOOLS_VERSION
 from nodedb.context.reports import DecodedCounts, ReplicationReport
 from nodedb.feed.lsn import lsn_of
 from nodedb.views.activity_rows import INSUFFICIENT, activity_rows
@@ -19,10 +20,17 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
+def _knows_slots(node: NodeContext) -> bool:
+    """Tell whether all nodes do: those of an earlier release cannot be asked about them."""
+    cluster = node.metadata.cluster
+    return not cluster.cluster_id or cluster.cluster_version >= TOOLS_VERSION
+
+
 async def slot_rows(session: SessionContext) -> list[Row]:
     """Return the rows of pg_replication_slots."""
     node = session.node
-    await node.slots.catch_up(session.interrupts)
+    if _knows_slots(node):
+        await node.slots.catch_up(session.interrupts)
     slots, found = node.slots.all(), []
     kept, limit = await node.slots.kept_bytes(session.interrupts) if slots else (0, -1)
     for slot in slots:
@@ -46,6 +54,8 @@ async def report_replication(node: NodeContext) -> ReplicationReport:
 
 async def sender_rows(session: SessionContext) -> list[Row]:
     """Return the rows of pg_stat_replication."""
+    if not _knows_slots(session.node):
+        return []
     told = await reports(session, "replication", report_replication)
     senders = {pid: progress for report in told for pid, progress in report.senders.items()}
     found: list[Row] = []

@@ -11,15 +11,20 @@ from sql.errors import FeatureNotSupported, InvalidParameterValue, NullValueNotA
 from sql.functions.implementation import implements, register
 from sql.functions.slot_services import ChangesWanted
 from sql.types.array import ArrayValue
+from sql.types.catalog import BYTEA, INT4, NAME, PG_LSN, TEXT, XID
+from sql.types.record import row_maker
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
 _SEGMENT_BYTES: Final = 16 * 1024 * 1024
 _NO_OPTIONS: Final = ArrayValue(())
+_placed_slot = row_maker((("slot_name", NAME, -1), ("lsn", PG_LSN, -1)))
+_advanced_slot = row_maker((("slot_name", NAME, -1), ("end_lsn", PG_LSN, -1)))
+_place_in_file = row_maker((("file_name", TEXT, -1), ("file_offset", INT4, -1)))
 
 
 @implements(
@@ -41,14 +46,15 @@ def _file_name(lsn: int) -> str:
 
 @implements("pg_walfile_name_offset(pg_lsn)")
 def _file_place(lsn: int) -> Row:
-    return _file_name(lsn), lsn % _SEGMENT_BYTES
+    return _place_in_file((_file_name(lsn), lsn % _SEGMENT_BYTES))
 
 
 @implements("pg_create_logical_replication_slot(name,name,bool,bool)", context=True)
 async def _create(context: ExecutionContext, name: str, plugin: str, *flags: bool) -> Row:
     is_temporary, two_phase, *_ = *flags, False, False
     slots = context.session.slots
-    return name, await slots.create(name, plugin, is_temporary=is_temporary, two_phase=two_phase)
+    lsn = await slots.create(name, plugin, is_temporary=is_temporary, two_phase=two_phase)
+    return _placed_slot((name, lsn))
 
 
 @implements(
@@ -59,7 +65,8 @@ async def _create(context: ExecutionContext, name: str, plugin: str, *flags: boo
 )
 async def _copy(context: ExecutionContext, source: str, name: str, *rest: Any) -> Row:
     is_temporary, plugin, *_ = *rest, None, None
-    return name, await context.session.slots.copy(source, name, plugin, is_temporary=is_temporary)
+    lsn = await context.session.slots.copy(source, name, plugin, is_temporary=is_temporary)
+    return _placed_slot((name, lsn))
 
 
 @implements(
@@ -88,7 +95,7 @@ async def _drop(context: ExecutionContext, name: str) -> str:
 async def _advance(context: ExecutionContext, name: str, lsn: int) -> Row:
     if not lsn:
         raise InvalidParameterValue("invalid target WAL LSN")
-    return name, await context.session.slots.advance(name, lsn)
+    return _advanced_slot((name, await context.session.slots.advance(name, lsn)))
 
 
 @implements("pg_stat_reset_replication_slot(text)", context=True)
@@ -116,20 +123,24 @@ def _options(array: ArrayValue | None) -> tuple[tuple[str, str | None], ...]:
 
 
 def _changes(*, is_text: bool, consumes: bool) -> Callable[..., Any]:
+    make = row_maker(
+        (("lsn", PG_LSN, -1), ("xid", XID, -1), ("data", TEXT if is_text else BYTEA, -1))
+    )
+
     async def changes(
         context: ExecutionContext,
         name: str | None,
         last_lsn: int | None,
         count: int | None,
         options: ArrayValue | None = _NO_OPTIONS,
-    ) -> Sequence[Row]:
+    ) -> Iterator[Row]:
         if name is None:
             raise NullValueNotAllowed("slot name must not be null")
         wanted = ChangesWanted(
             name, last_lsn or 0, count or 0, _options(options), is_text, consumes
         )
         rows = await context.session.slots.changes(wanted, context.memory)
-        return [(lsn, xid, data.decode()) for lsn, xid, data in rows] if is_text else rows
+        return (make((lsn, xid, data.decode() if is_text else data)) for lsn, xid, data in rows)
 
     return changes
 

@@ -157,3 +157,15 @@ def test_pg_recvlogical(node: NodeProcess, connection: psycopg.Connection) -> No
         lines = run("--start", "--no-loop", "-f", "-", "-o", "include-xids=0", "--endpos", end)
         assert lines == ["BEGIN", f"table public.t: INSERT: a[integer]:{number}", "COMMIT"]
     run("--drop-slot")
+
+
+def test_text_is_in_the_encoding_of_the_subscriber(
+    connection: psycopg.Connection, cursor: Any
+) -> None:
+    connection.execute("CREATE PUBLICATION encoded FOR TABLE t")
+    cursor.execute("SET client_encoding = latin1")
+    cursor.create_replication_slot("s", output_plugin="pgoutput")
+    connection.execute("INSERT INTO t VALUES (1, 'é')")
+    connection.execute("DROP PUBLICATION encoded")
+    cursor.start_replication("s", options={"proto_version": "1", "publication_names": "encoded"})
+    assert next_messages(cursor, 3)[2].payload.endswith(b"t\0\0\0\x01\xe9")

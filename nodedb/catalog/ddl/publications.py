@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.definition_items import DefinitionItems
+from nodedb.catalog.ddl.dependency import drop_objects
 from nodedb.catalog.ddl.objects import find_any, is_temporary, kinds_of, require_owner, undefined
 from nodedb.catalog.ddl.owner import require_create_schema
 from nodedb.catalog.ddl.rewrite import columns_in
@@ -318,7 +320,7 @@ async def _remove(
     items: tuple[TableToPublish, ...],
     schema_ids: list[int],
 ) -> None:
-    known = _members(env, publication)
+    known, gone = _members(env, publication), []
     for table, item in await _named_tables(env, items):
         if item.columns:
             raise SqlSyntaxError("column list must not be specified in ALTER PUBLICATION ... DROP")
@@ -328,12 +330,13 @@ async def _remove(
             raise SqlSyntaxError(
                 "cannot use a WHERE clause when removing a table from a publication"
             )
-        env.overlay.delete(known[table.id].id)
+        gone.append(known[table.id].id)
     for schema_id in schema_ids:
         if schema_id not in known:
             name = env.catalog.schema_name(schema_id)
             raise UndefinedObject(f'tables from schema "{name}" are not part of the publication')
-        env.overlay.delete(known[schema_id].id)
+        gone.append(known[schema_id].id)
+    await drop_objects(env, [ObjectAddress("object", number) for number in gone], cascade=False)
 
 
 HANDLERS: Final[Handlers] = {
