@@ -9,7 +9,13 @@ from nodedb.context.reports import DecodedCounts
 from nodedb.feed.events import FeedBegin, FeedCommit
 from nodedb.replication.pgoutput import PgOutput
 from nodedb.replication.readable import ReadableOutput
-from sql.errors import FeatureNotSupported, InsufficientPrivilege, SqlError, UndefinedFile, UndefinedObject
+from sql.errors import (
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    SqlError,
+    UndefinedFile,
+    UndefinedObject,
+)
 
 if TYPE_CHECKING:
     from cluster.metadata.slots import ReplicationSlot
@@ -106,7 +112,7 @@ async def open_slot(
     try:
         plugin = _PLUGINS[slot.plugin](session, options)
     except SqlError as error:
-        error.context = f'slot "{name}", output plugin "{slot.plugin}", in the startup callback'
+        error.add_context(f'slot "{name}", output plugin "{slot.plugin}", in the startup callback')
         raise
     if is_for_text and not plugin.IS_TEXTUAL:
         raise FeatureNotSupported(
