@@ -7,17 +7,19 @@ sessions get them between two requests.
 
 from __future__ import annotations
 
+import logging
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.settings import RELOADED, SYSTEM_PREFIX
-from nodedb.variables.newer_variables import known_here
-from nodedb.variables.settings import BY_NAME
+from nodedb.variables.settings import BY_NAME, CHARACTERISTICS, Settings
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from cluster.metadata.data import ClusterData
     from nodedb.context.context import NodeContext, SessionContext
 
+_LOGGER: Final = logging.getLogger("nodedb.reload")
 AGAIN_SECONDS: Final = 1.0
 
 
@@ -59,7 +61,8 @@ class SystemDefaults:
             self._read()
 
     def _read(self) -> None:
-        before, written = self._written, known_here(written_defaults(self._node.metadata.cluster))
+        before, found = self._written, written_defaults(self._node.metadata.cluster)
+        written = {name: value for name, value in found.items() if _is_valid_here(name, value)}
         if self._own.get("ssl") != "on":
             written.pop("ssl", None)  # There is no certificate to show.
         self._written, self.values = written, self._own | written
@@ -72,24 +75,37 @@ class SystemDefaults:
     def _tell_all(self, names: list[str]) -> None:
         for session in list(self._node.sessions.values()):
             if session.is_running:
-                self._node.schedule.later(AGAIN_SECONDS, partial(self._tell_later, session, names))
                 session.on_request_end.append(partial(self._tell, session, names))
-            else:
-                self._tell(session, names)
+            self._tell_until_idle(session, names)
 
-    def _tell_later(self, session: SessionContext, names: list[str]) -> None:
-        """Wait for a session whose request ends without a word: the fast path's, an executor's."""
+    def _tell_until_idle(self, session: SessionContext, names: list[str]) -> None:
+        """Look again and again: requests of the fast path and of executors end without a word."""
         if session.is_closed:
             return
-        if session.is_running:
-            self._node.schedule.later(AGAIN_SECONDS, partial(self._tell_later, session, names))
-        else:
+        if not session.is_running:
             self._tell(session, names)
+        if session.is_running or session.block.state != "idle":
+            again = partial(self._tell_until_idle, session, names)
+            self._node.schedule.later(AGAIN_SECONDS, again)
 
     def _tell(self, session: SessionContext, names: list[str]) -> None:
+        settings = session.settings
         for name in names:
             variable = BY_NAME.get(name)
             is_fixed_at_start = variable is not None and variable.context.endswith("backend")
-            if not (is_fixed_at_start or name in session.settings.given_at_start):
-                built_in = "" if variable is None else variable.default
-                session.settings.set_default(name, self.values.get(name, built_in))
+            if is_fixed_at_start or name in settings.given_at_start:
+                continue
+            if name.removeprefix("default_") in CHARACTERISTICS and session.block.state != "idle":
+                continue  # A transaction stays what it began as.
+            built_in = "" if variable is None else variable.default
+            settings.set_default(name, self.values.get(name, built_in))
+
+
+def _is_valid_here(name: str, value: str) -> bool:
+    """Tell whether sessions can begin with it: the node that checked it may know more zones."""
+    try:
+        Settings({name: value}, is_superuser=lambda: True)
+    except SqlError as error:
+        _LOGGER.error("a default of ALTER SYSTEM is left out: %s", error.message)
+        return False
+    return True

@@ -42,6 +42,13 @@ def test_a_default_is_in_force_once_it_is_read(store: Path) -> None:
         change(admin, "RESET statement_timeout")
         assert (shown(idle), shown(idle, "statement_timeout")) == ("9MB", "0")
 
+        read_only = "transaction_read_only"
+        with idle.transaction():
+            change(admin, f"SET default_{read_only} = on")
+            assert (shown(idle, read_only), shown(has_set, read_only)) == ("off", "on")
+        wait_for(lambda: shown(idle, read_only) == "on", 30, "default behind the transaction")
+        change(admin, f"RESET default_{read_only}")
+
         admin.execute("ALTER SYSTEM SET DateStyle = sql, dmy")
         node.close_connections()
         node.kill()
