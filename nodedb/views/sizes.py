@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 BLOCK_BYTES: Final = 8192
 """Sizes are whole blocks, which tools take for granted."""
-PREFIXES_MAX: Final = 16
+PREFIXES_MAX: Final = 8
 """Of one question to the other processes, which have a second to answer."""
 _PREFIX_BYTES: Final = 6
 

@@ -182,7 +182,7 @@ EFFECTS: Final = {
 }
 
 ELSEWHERE: Final = {
-    "track_functions": "oracle/corpus/218_table_statistics.sql",
+    "track_functions": "../oracle/corpus/218_table_statistics.sql",
     "nodedb.columns": "test_columns.py",
     "wal_sender_timeout": "test_replication_protocol.py",
     **dict.fromkeys(
