@@ -41,7 +41,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection, Iterable
 
     from nodedb.catalog.replacements import StorageReplacement
     from sql.catalog.snapshot import CatalogSnapshot
@@ -105,6 +105,17 @@ def apply_change(snapshot: CatalogSnapshot, change: CatalogChange, index: int) -
         schema_version=index,
         next_id=max(snapshot.next_id, change.next_id),
     )
+
+
+def in_new_databases(made: Collection[AnyDescriptor]) -> set[int]:
+    """Return the ids of what CREATE DATABASE makes, among new descriptors.
+
+    These need nothing but each other and roles, and nobody else can ask for them before COMMIT.
+    """
+    found = {each.id for each in made if isinstance(each, Database)}
+    for _ in ("what is in a database", "what is in a schema") if found else ():
+        found.update([each.id for each in made if each.parent_id in found])
+    return found
 
 
 class OutOfIds(Exception):
@@ -246,6 +257,13 @@ class CatalogOverlay:
         self._deletes.pop(descriptor.id, None)
         self._newer[descriptor.id] = descriptor
 
+    def get(self, descriptor_id: int) -> AnyDescriptor | None:
+        """Do as ``snapshot.get``, without making the snapshot."""
+        found = self._puts.get(descriptor_id)
+        if found is not None or descriptor_id in self._deletes:
+            return found
+        return self.base.get(descriptor_id)
+
     def delete(self, descriptor_id: int) -> None:
         """Delete a descriptor."""
         self._puts.pop(descriptor_id, None)
@@ -330,7 +348,10 @@ class CatalogOverlay:
             now = newer.get(descriptor_id)
             if now is None or now.version != version:
                 return SerializationFailure("could not serialize access due to concurrent update")
+        copied = in_new_databases([put for put in self._puts.values() if newer.get(put.id) is None])
         for descriptor in self._puts.values():
+            if descriptor.parent_id in copied and newer.get(descriptor.owner) is not None:
+                continue
             error = self._taken(newer, descriptor) or self._orphaned(newer, descriptor)
             if error is not None:
                 return error

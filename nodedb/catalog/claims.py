@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.catalog.acl import column_acls
 from nodedb.catalog.bootstrap import bootstrap_catalog
+from nodedb.catalog.changes import in_new_databases
 from nodedb.kv.locks import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -70,10 +71,10 @@ def object_resource(descriptor_id: int) -> CatalogResource:
 def claims(pairs: Collection[CatalogPair]) -> list[Claim]:
     """Return the locks that changing these descriptors takes, in an order all sessions share."""
     result: set[Claim] = set()
-    unseen = _in_new_databases(pairs)
+    unseen = in_new_databases([new for old, new in pairs if old is None and new is not None])
     for before, after in pairs:
         if after is not None and after.parent_id in unseen:
-            outside = _needed_objects(after) - unseen
+            outside = _needed_objects(after, is_copy=True) - unseen
             result.update(Claim(object_resource(number), ACCESS_SHARE) for number in outside)
             continue
         if before is not None:
@@ -90,15 +91,6 @@ def claims(pairs: Collection[CatalogPair]) -> list[Claim]:
         for number in needed_relations(after) - read:
             result.add(Claim(number, ACCESS_SHARE))
     return sorted(result, key=repr)
-
-
-def _in_new_databases(pairs: Collection[CatalogPair]) -> set[int]:
-    """Return the ids of what CREATE DATABASE makes: until it commits, nobody can ask for them."""
-    made = [after for before, after in pairs if before is None and after is not None]
-    found = {each.id for each in made if isinstance(each, Database)}
-    for _ in ("what is in a database", "what is in a schema") if found else ():
-        found.update([each.id for each in made if each.parent_id in found])
-    return found
 
 
 def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:
@@ -118,13 +110,12 @@ def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:
             return {(descriptor.NAMES, descriptor.parent_id, name)}
 
 
-def _needed_objects(descriptor: AnyDescriptor) -> set[int]:
+def _needed_objects(descriptor: AnyDescriptor, *, is_copy: bool = False) -> set[int]:
     """Return the roles, schemas, databases, types and routines that an object mentions."""
     lists: list[tuple[AclItem, ...]] = [descriptor.acl or ()]
     needed = {descriptor.owner, descriptor.parent_id}
-    needed |= {
-        user_type_id(need.on) or need.on for need in descriptor.needed if need.column is None
-    }
+    if not is_copy:  # Of a template's object: all that it ``needs`` is new as well.
+        needed |= {user_type_id(n.on) or n.on for n in descriptor.needed if n.column is None}
     match descriptor:
         case Role():
             needed |= {role_id for role_id, _ in descriptor.member_of}

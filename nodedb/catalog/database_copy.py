@@ -7,7 +7,7 @@ template is copied (``nodedb.catalog.renumber``).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
@@ -19,6 +19,8 @@ from sql.types.catalog import ROW_ARRAY_OFFSET
 if TYPE_CHECKING:
     from nodedb.catalog.changes import CatalogOverlay
     from sql.catalog.descriptor import AnyDescriptor, Database
+
+_CONSTANT_KEY: Final = "_nodedb_constant_parts"
 
 
 class DatabaseCopy:
@@ -76,10 +78,11 @@ class DatabaseCopy:
         return known
 
     def _place_of(self, old: int) -> int:
-        return self._places.get(old, old)
+        return self._places.get(old) or self._id_of(old)
 
     def _copy(self, old: AnyDescriptor) -> AnyDescriptor:
-        new = renumbered(old, self._id_of, self._place_of, keeps_entries=True)
+        constant = old.__dict__.setdefault(_CONSTANT_KEY, set())  # Both die together.
+        new = renumbered(old, self._id_of, self._place_of, keeps_entries=True, constant=constant)
         if isinstance(new, Table | Sequence):
             return replace(new, version=1, storage_id=new.id)
         if isinstance(new, Schema):

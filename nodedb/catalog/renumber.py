@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 from operator import is_
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeVar
 
 import msgspec
 from msgspec.structs import astuple, replace
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 ValueT = TypeVar("ValueT")
 _Holds = Literal["", "oids", "places", "dependencies", "column", "collation"]
 _ENDINGS: Final = ("_id", "_oid", "_ids", "_oids")
-_PLACES: Final = ("database_id", "schema_id", "schema_ids", "home_id")
+_PLACES: Final = ("database_id", "schema_id", "schema_ids", "home_id", "member_id")
 _OTHER_OIDS: Final = frozenset(
     (
         "id",
@@ -45,19 +45,58 @@ def renumbered(
     place_of: Callable[[int], int] | None = None,
     *,
     keeps_entries: bool = False,
+    constant: set[int] | None = None,
 ) -> ValueT:
     """Return a descriptor, or any part of one, with ``id_of`` applied to its OIDs.
 
-    ``place_of`` is applied instead to those of databases and schemas: the first ones have numbers
-    that built-in types and functions have too. Unless it ``keeps_entries``, an index gets the
-    orders that its collations have now.
+    ``place_of`` is applied instead where it may be a database or a schema: the first ones have
+    numbers that built-in types and functions have too. Unless it ``keeps_entries``, an index gets
+    the orders that its collations have now. ``constant`` gathers the identities of the parts that
+    stay as they are, for who renumbers the same value in the same manner again.
     """
+    result: ValueT = _Renumbering(id_of, place_of or id_of, keeps_entries, constant).of(value)
+    return result
 
-    def field(holds: _Holds, old: Any) -> Any:
+
+class _Renumbering(NamedTuple):
+    id_of: Callable[[int], int]
+    place_of: Callable[[int], int]
+    keeps_entries: bool
+    constant: set[int] | None
+
+    def of(self, old: Any) -> Any:
+        constant = self.constant
+        if constant is not None and id(old) in constant:
+            return old
+        new: Any = old
+        if isinstance(old, tuple):
+            items = tuple(map(self.of, old))
+            new = old if all(map(is_, items, old)) else items
+        elif isinstance(old, msgspec.Struct):
+            new = self.of_struct(old)
+        if new is old and constant is not None:
+            constant.add(id(old))
+        return new
+
+    def of_struct(self, old: msgspec.Struct) -> msgspec.Struct:
+        if isinstance(old, TypeCast) and (oid := constant_oid(old)):
+            return replace(old, operand=StringLiteral(str(self.id_of(oid))))
+        if isinstance(old, Index) and not self.keeps_entries:
+            keys = (replace(key, ordering=renewed_ordering(key.ordering)) for key in old.keys)
+            old = replace(old, keys=tuple(keys))
+        changes = {}
+        for (name, holds), had in zip(_fields(old.__struct_fields__), astuple(old), strict=True):
+            if had and (holds or isinstance(had, _NESTED)):
+                new = self.of_field(holds, had) if holds else self.of(had)
+                if new is not had:
+                    changes[name] = new
+        return replace(old, **changes) if changes else old
+
+    def of_field(self, holds: _Holds, old: Any) -> Any:
+        id_of = self.place_of if holds == "places" else self.id_of
         match holds:
             case "oids" | "places":
-                new_id = place_of if holds == "places" and place_of is not None else id_of
-                return tuple(map(new_id, old)) if isinstance(old, tuple) else new_id(old)
+                return tuple(map(id_of, old)) if isinstance(old, tuple) else id_of(old)
             case "dependencies":
                 return tuple((id_of(on), column) for on, column in old)
             case "column":
@@ -65,29 +104,7 @@ def renumbered(
             case "collation" if isinstance(old, str):
                 return renumbered_reference(old, id_of)
             case _:
-                return inside(old)
-
-    def inside(old: Any) -> Any:
-        if isinstance(old, tuple):
-            items = tuple(map(inside, old))
-            return old if all(map(is_, items, old)) else items
-        if not isinstance(old, msgspec.Struct):
-            return old
-        if isinstance(old, TypeCast) and (oid := constant_oid(old)):
-            return replace(old, operand=StringLiteral(str(id_of(oid))))
-        if isinstance(old, Index) and not keeps_entries:
-            keys = (replace(key, ordering=renewed_ordering(key.ordering)) for key in old.keys)
-            old = replace(old, keys=tuple(keys))
-        changes = {}
-        for (name, holds), had in zip(_fields(old.__struct_fields__), astuple(old), strict=True):
-            if had and (holds or isinstance(had, _NESTED)):
-                new = field(holds, had) if holds else inside(had)
-                if new is not had:
-                    changes[name] = new
-        return replace(old, **changes) if changes else old
-
-    result: ValueT = inside(value)
-    return result
+                return self.of(old)
 
 
 @cache

@@ -24,6 +24,9 @@ def main(arguments: list[str]) -> NoReturn:
     """Run with the parent's process id, the store if it is temporary or else "", and flags."""
     gc.disable()  # Until all is imported: see ``nodedb.cli.main``.
     parent, temporary, *flags = arguments
+    if temporary:
+        # Nobody will open this store after a crash, and a flush is most of a small commit.
+        os.fsync = os.fdatasync = lambda _descriptor: None  # type: ignore[assignment]
     threading.Thread(target=_watch, args=(int(parent), temporary), daemon=True).start()
     from nodedb.cli.main import start_without_http  # noqa: PLC0415  watched from the first moment
 

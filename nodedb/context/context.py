@@ -26,6 +26,7 @@ from nodedb.context.timeouts import Timeouts
 from nodedb.temporary_files import SessionFiles
 from nodedb.variables.settings import Settings
 from nodedb.waiter import Interrupts
+from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import AdminShutdown, NoActiveSqlTransaction, QueryCanceled, ReadOnlySqlTransaction
 from sql.executor.foreign_keys import DEFERRED
 from sql.functions.context import ExecutionContext, MemoryBudget
@@ -49,6 +50,8 @@ if TYPE_CHECKING:
     from sql.errors import SqlError
     from sql.functions.context import SessionServices
     from sql.types.base import Datum
+
+_NO_CATALOG: Final = CatalogSnapshot()
 
 
 class SessionContext:
@@ -362,6 +365,7 @@ class SessionContext:
         """Drop what is kept of it: nothing more is run."""
         self.point_context = None
         self._catalog = self._catalog_key = None
+        self.block.first_catalog = _NO_CATALOG
 
     # What statements ask for
 

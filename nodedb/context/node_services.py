@@ -6,6 +6,7 @@ their type is a parameter, and no more is known of it than ``ListedSession`` say
 
 from __future__ import annotations
 
+import gc
 import secrets
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar
@@ -34,7 +35,7 @@ from nodedb.schema_change.build import BuildServices
 from nodedb.schema_change.manager import SchemaChanges
 from nodedb.txn.sequences import Sequences
 from nodedb.variables.client_socket import SocketOwner
-from sql.catalog.descriptor import Schema
+from sql.catalog.descriptor import Database, Schema
 from sql.planner.tables import table_access
 
 if TYPE_CHECKING:
@@ -60,12 +61,15 @@ if TYPE_CHECKING:
     from nodedb.vectors.graphs import VectorGraphs
     from nodedb.waiter import Interrupts, Waiter
     from sql.catalog.descriptor import Table
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.errors import (
         SqlError,
     )
     from sql.executor.store import TableAccess
     from sql.types.base import Row
 
+DROPPED_DATABASES_MAX: Final = 64
+"""Left to the garbage collector, which by itself seldom looks at what has lived as long."""
 ROOM_CHECK_SECONDS: Final = 0.1
 WRITTEN_BYTES_MAX: Final = 64 * 1024 * 1024
 """What clients write between two checks at the most."""
@@ -105,6 +109,9 @@ class ListedSession(ChannelUser, Protocol):
     def cancel(self) -> None:
         """Cancel the running statement, if any."""
 
+    def terminate(self) -> None:
+        """End it."""
+
 
 SessionT = TypeVar("SessionT", bound=ListedSession)
 
@@ -113,6 +120,8 @@ class NodeServices(Generic[SessionT]):
     """One node, as its sessions see it."""
 
     __slots__ = (
+        "_database_ids",
+        "_dropped_count",
         "_process_ids",
         "_room_until",
         "allocate_id",
@@ -196,6 +205,9 @@ class NodeServices(Generic[SessionT]):
         self.tracer = tracer
         self.allocate_id = IdAllocator(metadata.catalog)
         metadata.on_catalog_change.append(self.allocate_id.observe)
+        self._database_ids = {each.id for each in metadata.catalog.all(Database)}
+        self._dropped_count = 0
+        metadata.on_catalog_change.append(self._forget_dropped_databases)
         self.sessions: dict[int, SessionT] = {}
         self.statistics: defaultdict[int, DatabaseStatistics] = defaultdict(DatabaseStatistics)
         """By database."""
@@ -253,6 +265,19 @@ class NodeServices(Generic[SessionT]):
         """Propose to the metadata group as its only voter does."""
         replicator = self.transactions.replicator
         return await replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def _forget_dropped_databases(self, catalog: CatalogSnapshot) -> None:
+        """Free what they have left in memory, and end who came in while they were dropped."""
+        before, self._database_ids = self._database_ids, {db.id for db in catalog.all(Database)}
+        if dropped := before - self._database_ids:
+            self.plans.forget_plans()
+            self._dropped_count += len(dropped)
+            if self._dropped_count >= DROPPED_DATABASES_MAX:
+                self._dropped_count = 0
+                self.schedule.soon(_collect_all)
+            for session in self.sessions.values():
+                if session.client.database_id in dropped:
+                    self.schedule.soon(session.terminate)
 
     def take_process_id(self) -> int:
         """Return the number of a new session, or of what works like one in the background."""
@@ -349,3 +374,7 @@ class NodeServices(Generic[SessionT]):
             del known[session.process_id]
             self.slots.end_session(session.process_id)
         self.notifications.forget(session)
+
+
+def _collect_all() -> None:
+    gc.collect()

@@ -427,7 +427,7 @@ class SessionDdlEnvironment:
         """Write a sequence's value with the transaction, if it still has that storage."""
         block = self._session.block
         assert block.transaction is not None
-        found = block.ensure_overlay().snapshot.get(sequence_id)
+        found = block.ensure_overlay().get(sequence_id)
         if isinstance(found, Sequence) and found.storage_id == storage_id:
             block.transaction.put(*self._session.node.sequences.write(storage_id))
 

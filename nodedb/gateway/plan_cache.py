@@ -337,6 +337,11 @@ class LruCache(OrderedDict[PlanKey, T]):
             oldest, _ = self.popitem(last=False)
             self._text_bytes_left += _text_bytes(oldest)
 
+    def forget_all(self) -> None:
+        """Remove every entry."""
+        self._text_bytes_left += sum(map(_text_bytes, self))
+        self.clear()
+
 
 def _text_bytes(key: PlanKey) -> int:
     text = key[0]
@@ -359,6 +364,11 @@ class PlanCache:
         """Planned CALL statements."""
         self.hits = 0
         self.misses = 0
+
+    def forget_plans(self) -> None:
+        """Let go of all plans, and so of the catalogs that they were made under."""
+        for cache in (self._plans, self._lasting, self.normalized, self.calls):
+            cache.forget_all()
 
     def parse_one(self, text: str, rules: Rules = STANDARD) -> Statement | None:
         """Parse a text that may hold one statement (None: none at all), as Parse messages do."""

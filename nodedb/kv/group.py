@@ -70,7 +70,7 @@ from nodedb.kv.keys import (
     prefix_range,
 )
 from nodedb.kv.new_versions import VersionSpaces, by_index, put_each, put_fresh, put_run
-from nodedb.kv.old_versions import collect_replaced, replaced_version
+from nodedb.kv.old_versions import clear_some, collect_replaced, replaced_version
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
 from nodedb.kv.saved_group import SavedGroup
@@ -182,7 +182,7 @@ class DataGroup:
         state = msgspec.msgpack.decode(saved, type=SavedGroup)
         self.last_timestamp = state.last_timestamp
         self.watermark = state.watermark
-        self.clearing = list(state.clearing)
+        self.clearing, self._dropped_in = list(state.clearing), dict.fromkeys(state.clearing, 0)
         self.vshard_keys = list(state.vshard_keys)
         self.vshard_bytes = list(state.vshard_bytes)
 
@@ -197,7 +197,7 @@ class DataGroup:
         self.notes = None
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
-        self.clearing = []
+        self.clearing, self._dropped_in = [], {}
         self.amid_timestamp = 0
         self.vshard_keys = [0] * VSHARD_COUNT
         self.vshard_bytes = [0] * VSHARD_COUNT
@@ -256,7 +256,7 @@ class DataGroup:
                 assert value.commit_timestamp > self.last_timestamp, "as above"
                 return self._apply_sliced(value.commit_timestamp, value.slices())
             case ClearStorage():
-                self.clearing.extend(p for p in value.prefixes if p not in self.clearing)
+                self.clearing.extend(p for p in value.prefixes if p not in self._dropped_in)
                 self._dropped_in.update(dict.fromkeys(value.prefixes, self.collection_round))
             case CollectGarbage():
                 self.watermark = max(self.watermark, value.watermark)
@@ -661,9 +661,9 @@ class DataGroup:
         still read there.
         """
         newest = self.collection_round - 1
-        for prefix in self.clearing:
-            if newest < 0 or self._dropped_in.get(prefix, 0) < newest:
-                return position, self._clear_some(prefix, limit)
+        due = (p for p in self.clearing if newest < 0 or self._dropped_in.get(p, 0) < newest)
+        if removed := clear_some(due, self._clear_some, limit):
+            return position, sum(removed)
         following, count = collect_replaced(
             self.rows, self.history, self.watermark, position, limit
         )

@@ -1,7 +1,8 @@
 """The versions that newer ones have replaced, in the two spaces of ``nodedb.kv.group``."""
 
 from collections import deque
-from itertools import compress
+from collections.abc import Callable, Iterable
+from itertools import compress, islice
 from typing import Final
 
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key, history_timestamp
@@ -9,6 +10,8 @@ from nodedb.storage.engine import KeyValue, Space
 
 _END: Final = b"\xff" * 16
 STEP_ROWS: Final = 128
+STORAGE_KEYS_MIN: Final = 16
+"""Clearing a storage takes as long as removing so many keys, however few it has."""
 COLLECTED_BYTES_MAX: Final = 4 << 20
 """A call ends when it has read so much, of wide rows before its limit."""
 
@@ -92,3 +95,19 @@ def _drop_tombstone(rows: Space, history: Space, watermark: int, key: bytes) -> 
         return
     if not history.scan(key + b"\0" * 8, key + b"\xff" * 9, 1):
         rows.delete(key)
+
+
+def clear_some(
+    prefixes: Iterable[bytes], clear: Callable[[bytes, int], int], limit: int
+) -> list[int]:
+    """Have ``limit`` keys of dropped storages removed; returns how many of each that was met.
+
+    A database leaves many small ones: one for each call would take them longer than making them.
+    """
+    removed: list[int] = []
+    for prefix in list(islice(prefixes, max(limit // STORAGE_KEYS_MIN, 1))):
+        if limit <= 0:
+            break
+        removed.append(clear(prefix, limit))
+        limit -= removed[-1]
+    return removed

@@ -28,6 +28,7 @@ PINNED_REG_TYPES: Final = frozenset(
         *("regconfig", "regdictionary"),
     )
 )
+_NAMING: Final = frozenset((Collate, TypeName, FunctionCall, OperatorName, FieldSelect, TypeCast))
 
 
 def constant_oid(node: TypeCast) -> int:
@@ -39,7 +40,9 @@ def constant_oid(node: TypeCast) -> int:
 def tree_needs(*trees: Node | None, kind: PartKind = "object", part: int = 0) -> list[Need]:
     """Return the needs of a part for the objects that it names by their OIDs."""
     result: list[Need] = []
-    for node in (node for tree in trees if tree is not None for node in walk(tree)):
+    for node in [node for tree in trees if tree is not None for node in walk(tree)]:
+        if type(node) not in _NAMING:
+            continue
         match node:
             case (
                 Collate(collation_id=on)

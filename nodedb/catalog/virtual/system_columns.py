@@ -44,6 +44,7 @@ def system_tables() -> tuple[SystemTable, ...]:
     return tuple(result)
 
 
+@cache
 def _column(text: str) -> SystemColumn:
     match = _COLUMN.fullmatch(text)
     assert match is not None, text
