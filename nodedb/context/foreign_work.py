@@ -15,6 +15,10 @@ class ForeignSide(Protocol):
 class ForeignWork(Protocol):
     """Transactions elsewhere. Levels count savepoints from 1; 0 is the whole transaction."""
 
+    @property
+    def write_count(self) -> int:
+        """How often they have been asked to write."""
+
     async def commit(self) -> None:
         """Commit them, before the local one."""
 

@@ -112,6 +112,7 @@ async def change_catalog(
     notice_count = len(session.notices)
     before, rows, callbacks = overlay.mark(), transaction.mark(), block.mark_callbacks()
     id_count = STATEMENT_IDS
+    foreign_writes = 0 if block.foreign is None else block.foreign.write_count
     for _ in range(ATTEMPTS_MAX):
         await reserve_ids(session, id_count)
         environment.begin_attempt()
@@ -140,6 +141,8 @@ async def change_catalog(
             pass
         except OutOfIds:  # Only without a fiber: no client's statement.
             id_count *= 8
+        if block.foreign is not None and block.foreign.write_count != foreign_writes:
+            break  # Another attempt would write there again.
         overlay.rollback(before)
         session.node.transactions.rollback_to(transaction, rows, release_locks=False)
         block.undo_callbacks(callbacks)

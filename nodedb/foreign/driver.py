@@ -89,7 +89,7 @@ class ConnectionThread:
             result, error = (None, None) if work.is_given_up else self._outcome(work)
             work.ended.set()
             if work.waiter is not None:
-                tell = work.waiter.set_result if error is None else work.waiter.set_error
+                tell: Any = work.waiter.set_result if error is None else work.waiter.set_error
                 with contextlib.suppress(RuntimeError):  # The loop is closed.
                     self._loop.call_soon_threadsafe(tell, error or result)
         self._disconnect()

@@ -44,7 +44,7 @@ class RemoteSession:
         self.was_asked_for_password = False
         self.is_open = False
         """Whether it has a transaction."""
-        self.has_written = False
+        self.write_count = 0
         self.cursors: dict[str, int] = {}
         """The levels of those that the server has."""
         self.unused_cursors: list[str] = []
@@ -84,7 +84,7 @@ class RemoteSession:
 
     async def commit(self) -> None:
         """Commit; 08006 if the connection was lost with anything written, or nobody knows."""
-        if self.has_written or not self.is_lost:
+        if self.write_count or not self.is_lost:
             await self._do(_commit)
         self._forget()
 
@@ -110,8 +110,8 @@ class RemoteSession:
         self._thread.close()
 
     def _forget(self) -> None:
-        self.is_open = self.has_written = False
-        self._depth = 0
+        self.is_open = False
+        self._depth = self.write_count = 0
         self.cursors, self.unused_cursors = {}, []
 
     async def ask(self, command: str, parameters: Texts) -> RemoteAnswer:
@@ -120,7 +120,7 @@ class RemoteSession:
 
     async def change(self, command: str, parameters: Sequence[Texts]) -> list[RemoteAnswer]:
         """Run a command that writes, once for each list of parameters."""
-        self.has_written = True
+        self.write_count += 1
         # The server commits before the node does: the statement must never be run again.
         self._session.block.note_other_effects()
         return await self.work(partial(self._run_each, command, parameters))

@@ -143,10 +143,15 @@ class RemoteServers:
 
     # The local transaction
 
+    @property
+    def write_count(self) -> int:
+        """How often the remote transactions have been asked to write."""
+        return sum(remote.write_count for remote in self._by_mapping.values())
+
     async def commit(self) -> None:
         """Commit the remote transactions; last those that cannot be taken back."""
         remotes = [remote for remote in self._by_mapping.values() if remote.is_open]
-        for remote in sorted(remotes, key=lambda each: (each.has_written, not each.is_lost)):
+        for remote in sorted(remotes, key=lambda each: (each.write_count > 0, not each.is_lost)):
             await remote.commit()
 
     def undo(self, level: int) -> None:

@@ -58,3 +58,5 @@ class BackgroundCaller:
         """End what languages have started for it."""
         if self._table is not None:
             self._session.finish_request()
+            for side in self._session.foreign_sides.values():
+                side.close()

@@ -162,7 +162,9 @@ def _node(
     for column in scan.columns:
         planner.names[column.id] = f"{scan.alias}.{column.name}"
     values = value_function(reader.values, planner.plan_subquery) if reader.values else None
-    node = ForeignScanNode(layout, query, scan.alias, reader, values and code(values))
+    node = ForeignScanNode(
+        layout, query, scan.alias, reader, None if values is None else code(values)
+    )
     if values is not None:
         node.sub_plans += values.sub_plans
     startup, per_row = table_wrapper(planner.catalog, scan.table).costs(planner.catalog, scan.table)

@@ -48,9 +48,8 @@ class PostgresWrapper(Wrapper):
         return True
 
     def sorts_by(self, column: Column) -> bool:
-        """Tell whether a column has the same order there; jsonb's depends on the collation too."""
-        single = column.type.element or column.type
-        return is_common(column.type) and not has_text(single) and single.name != "jsonb"
+        """Tell whether a column has the same order there."""
+        return is_common(column.type) and not has_text(column.type)
 
     def reader(self, catalog: Catalog, query: ForeignQuery) -> ForeignReader:
         """Plan a scan."""
@@ -118,9 +117,10 @@ def _handler() -> Wrapper:
 
 @MODULE.function("postgres_fdw_validator(text[], oid) RETURNS void", options="STRICT", context=True)
 def _validator(context: ExecutionContext, options: ArrayValue, catalog_oid: int) -> str:
+    role = context.catalog.snapshot.role_by_id(context.catalog.user_id)
     for option in filter(None, options.elements):
         name, _, value = option.partition("=")
-        validate(name, value, catalog_oid, is_superuser=context.catalog.is_superuser)
+        validate(name, value, catalog_oid, is_superuser=role is not None and role.superuser)
     return ""
 
 

@@ -88,7 +88,8 @@ def is_common(sql_type: SqlType) -> bool:
 
 def has_text(sql_type: SqlType) -> bool:
     """Tell whether a collation may have a say in what is done with a type's values."""
-    return (sql_type.element or sql_type).category == "S"
+    single = sql_type.element or sql_type
+    return single.category == "S" or single.name == "jsonb"
 
 
 class RemoteText:
@@ -134,7 +135,8 @@ class RemoteText:
                 return f"COALESCE({self._list(expression.args)})"
             case b.ArrayExpr():
                 return f"ARRAY[{self._list(expression.elements)}]"
-        raise NotShippable
+            case _:
+                raise NotShippable
 
     def assigned(self, expression: Any) -> str:
         """Write what is assigned to a column or compared with it; a text gets the column's type.
