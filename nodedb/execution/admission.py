@@ -218,6 +218,10 @@ async def lock_relations(
     Tells whether it had to wait: who held them may have changed them. A statement whose
     ``parameters`` are known does not lock the partitions that these rule out.
     """
+    if plan.placement is Placement.HERE and not (
+        session.leadership.leader_term or session.node.transactions.has_lives
+    ):
+        return False  # The locks are the leader's; one here would tie the block to this node.
     has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations
     if reach is not None and parameters is not None and plan.is_read_only:
         relations = reach.relations(parameters)

@@ -173,8 +173,8 @@ def _invalid_option(name: str, valid: Sequence[str]) -> FdwInvalidOptionName:
 
 
 def _require_role(catalog: Catalog, option: str) -> None:
-    role = catalog.snapshot.role(_ROLES[option])
-    if not (catalog.is_superuser or (role and role.id in catalog.roles_of(catalog.user_id))):
+    user, role = catalog.snapshot.role_by_id(catalog.user_id), catalog.snapshot.role(_ROLES[option])
+    if not ((user and user.superuser) or (role and role.id in catalog.roles_of(catalog.user_id))):
         raise InsufficientPrivilege(
             f"only superuser or a role with privileges of the {_ROLES[option]} role"
             f" may specify the {option} option of a file_fdw foreign table"

@@ -39,7 +39,8 @@ def db(connection: psycopg.Connection) -> Iterator[psycopg.Connection]:
 
 
 def foreign(name: str, columns: str, path: Path, options: str = "format 'parquet'") -> str:
-    return f"CREATE FOREIGN TABLE {name} ({columns}) SERVER files OPTIONS (filename '{path}', {options})"
+    source = f"SERVER files OPTIONS (filename '{path}', {options})"
+    return f"CREATE FOREIGN TABLE {name} ({columns}) {source}"
 
 
 def rows(db: psycopg.Connection, text: str, *parameters: object) -> list[Any]:

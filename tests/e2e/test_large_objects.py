@@ -223,7 +223,7 @@ def test_psql_dumps_and_vacuumlo(own: NodeProcess, tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("groups", ["1", "3"])
 def test_a_cluster_and_its_backup(tmp_path: Path, groups: str) -> None:
-    """With one group two of the nodes forward; the restore gives the roles other ids."""
+    """With one group two nodes forward, amid a block that has read pg_proc. Roles get other ids."""
     with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
         with ThreadPoolExecutor() as pool:
             made = list(pool.map(use_as_a_file, cluster.nodes))

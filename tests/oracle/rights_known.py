@@ -22,13 +22,18 @@ class Known:
 
 
 _MISSING: Final = (
-    "lo_export|lo_import|pg_config|pg_create_restore_point"
+    "pg_config|pg_create_restore_point"
     "|pg_get_backend_memory_contexts|pg_get_shmem_allocations|pg_hba_file_rules"
     "|pg_log_backend_memory_contexts|pg_ls_dir|pg_ls_logdir|pg_promote"
     "|pg_read_binary_file|pg_read_file|pg_rotate_logfile|pg_show_all_file_settings|pg_stat_file"
     "|pg_switch_wal"
 )
 KNOWN: Final = (
+    Known(
+        r"SELECT count\(\*\) >= 0 FROM lo_(export|import)\(.*",
+        "error",
+        "files of the server are refused to those who may call these, too",
+    ),
     Known(
         rf"SELECT count\(\*\) >= 0 FROM ({_MISSING})\(.*",
         "refused error",
