@@ -28,6 +28,9 @@ class Session:
     def system_rows(self, view):
         return []
 
+    def listed_catalog(self):
+        return None
+
     def last_value(self, sequence):
         return None
 
