@@ -79,3 +79,32 @@ def test_programs_are_restored_beside_their_originals(tmp_path: Path) -> None:
             with pytest.raises(psycopg.Error) as raised:
                 execute(statement)
             assert raised.value.sqlstate == sqlstate
+
+
+FOREIGN_DATA = """
+CREATE ROLE visitor;
+CREATE FUNCTION anything(text[], oid) RETURNS bool RETURN true;
+CREATE FOREIGN DATA WRAPPER elsewhere VALIDATOR anything;
+CREATE SERVER far FOREIGN DATA WRAPPER elsewhere OPTIONS (host 'far');
+GRANT USAGE ON FOREIGN SERVER far TO visitor;
+CREATE USER MAPPING FOR visitor SERVER far OPTIONS (password 'secret');
+CREATE USER MAPPING FOR PUBLIC SERVER far;
+CREATE TABLE sale (year int) PARTITION BY LIST (year);
+CREATE FOREIGN TABLE old PARTITION OF sale FOR VALUES IN (1999) SERVER far OPTIONS (a 'b');
+ALTER FOREIGN TABLE old ALTER year OPTIONS (name 'Year');
+"""
+
+
+@needs_pg_dump
+def test_foreign_data_is_restored_and_copied(tmp_path: Path) -> None:
+    with running(tmp_path / "store") as node, node.connect() as connection:
+        connection.execute("CREATE DATABASE shop")
+        with node.connect(dbname="shop") as shop:
+            shop.execute(FOREIGN_DATA)
+        expected = dump(node, "shop")
+        assert "CREATE USER MAPPING FOR visitor" in expected
+        back_up(node, tmp_path / "backup")
+        restore(node, tmp_path / "backup", "--database", "shop=again")
+        connection.execute("CREATE DATABASE copied TEMPLATE shop")
+        connection.execute("DROP DATABASE shop")
+        assert dump(node, "again") == dump(node, "copied") == expected

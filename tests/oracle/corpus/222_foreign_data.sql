@@ -96,6 +96,11 @@ select column_name, option_name, option_value from information_schema.column_opt
 select foreign_table_name, option_name, option_value from information_schema.foreign_table_options;
 select * from item;
 copy item to stdout;
+begin;
+lock table item;
+rollback;
+refresh materialized view item;
+select pg_relation_filenode('item');
 create index on item (id);
 reindex table item;
 alter table item add unique (id);
@@ -136,6 +141,17 @@ create foreign table sale_older partition of sale for values in (1998) server st
 create foreign table heir (more text) inherits (local) server store;
 alter table local add c int not null default 1;
 select attname, attnotnull, attinhcount from pg_attribute where attrelid = 'heir'::regclass and attnum > 0 order by attnum;
+-- What can be written
+create extension postgres_fdw;
+create extension file_fdw;
+create server writable foreign data wrapper postgres_fdw;
+create server files foreign data wrapper file_fdw;
+create foreign table w_yes (a int) server writable;
+create foreign table w_no (a int) server writable options (updatable 'off');
+create foreign table w_file (a int) server files options (filename 'nowhere.csv');
+select relname, pg_relation_is_updatable(oid, false), pg_column_is_updatable(oid, 1::int2, false) from pg_class where relname ~ '^w_' order by 1;
+select table_name, is_insertable_into from information_schema.tables where table_name ~ '^w_' order by 1;
+select table_name, is_updatable from information_schema.columns where table_name ~ '^w_' order by 1;
 -- Dropping
 drop server store;
 drop foreign data wrapper plain cascade;
