@@ -12,7 +12,7 @@ import msgspec
 from nodedb.admin import cluster_settings, leaving, rebalancing
 from nodedb.admin.alter_system import alter_system
 from nodedb.catalog import acl
-from nodedb.catalog.session_catalog import permission_denied
+from nodedb.catalog.session_catalog import permission_denied, relation_kind
 from nodedb.context import assignment, roles
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.prepared import Portal, PreparedStatement
@@ -32,7 +32,7 @@ from nodedb.variables.variable_values import join_values
 from nodedb.views import cluster_rows
 from sql.ast import utility as u
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
-from sql.catalog.descriptor import Table, View, is_materialized
+from sql.catalog.descriptor import Table, View, is_foreign, is_materialized
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
     ActiveSqlTransaction,
@@ -417,10 +417,10 @@ def _lockable(session: SessionContext, name: QualifiedName) -> Table | View:
             f'cannot lock relation "{name.name}"',
             detail="This operation is not supported for sequences.",
         )
-    if is_materialized(found):
+    if is_materialized(found) or is_foreign(found):
         raise WrongObjectType(
             f'cannot lock relation "{name.name}"',
-            detail="This operation is not supported for materialized views.",
+            detail=f"This operation is not supported for {relation_kind(found)}s.",
         )
     if not isinstance(found, (Table, View)):
         raise WrongObjectType(

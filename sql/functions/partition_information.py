@@ -46,11 +46,11 @@ def _constraint_definition(context: ExecutionContext, oid: int) -> str | None:
 
 @implements("pg_relation_filenode(regclass)", context=True)
 def _filenode(context: ExecutionContext, oid: int) -> int | None:
-    """Return pg_class.relfilenode; what is partitioned has none."""
+    """Return pg_class.relfilenode; what is partitioned or foreign has none."""
     if _place(context.catalog, oid).children is not None:
         return None
     table = context.catalog.snapshot.table(oid)
-    return oid if table is None else table.storage_id
+    return oid if table is None else None if table.foreign else table.storage_id
 
 
 @implements("pg_filenode_relation(oid,oid)", context=True)

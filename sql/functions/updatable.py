@@ -13,6 +13,7 @@ import msgspec
 
 from sql.ast.query import ColumnRef, FunctionCall, Query, Select, SetOperation, TableRef, Values
 from sql.catalog.descriptor import Table, View, is_plain_table
+from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
 from sql.catalog.routines import Routine
 from sql.functions.implementation import implements
 
@@ -99,6 +100,19 @@ def _special_call(registry: Registry, find: Callable[[int], object], node: objec
     return ""
 
 
+def takes_rows(find: Callable[[int], object], table: Table) -> bool:
+    """Tell whether a table is local, or of the one wrapper that writes and not set to refuse."""
+    if table.foreign is None:
+        return True
+    server = find(table.foreign.server_id)
+    wrapper = find(server.wrapper_id) if isinstance(server, ForeignServer) else None
+    handler = find(wrapper.handler_id) if isinstance(wrapper, ForeignDataWrapper) else None
+    if not isinstance(server, ForeignServer) or not isinstance(handler, Routine):
+        return False
+    updatable = dict(server.options + table.foreign.options).get("updatable", "on")
+    return handler.library.endswith("postgres_fdw") and updatable.lower() in ("true", "on")
+
+
 def writable_events(
     find: Callable[[int], object],
     registry: Registry,
@@ -114,7 +128,7 @@ def writable_events(
     from itself has no table.
     """
     if is_plain_table(relation):
-        return sum(EVENT_BITS.values())
+        return sum(EVENT_BITS.values()) if takes_rows(find, relation) else 0
     if not isinstance(relation, View) or relation.id in above:
         return 0
     replaced = {rule.event for rule in relation.rules if rule.is_instead and rule.condition is None}
@@ -174,7 +188,7 @@ def register_updatability(registry: Registry) -> None:
         find = context.catalog.snapshot.get
         relation = find(oid)
         if not isinstance(relation, View):
-            return number > 0 and is_plain_table(relation)
+            return number > 0 and is_plain_table(relation) and takes_rows(find, relation)
         names = frozenset(column.name for column in relation.columns[number - 1 : number])
         events = writable_events(find, registry, relation, with_triggers=triggers, columns=names)
         return number > 0 and events & UPDATABLE == UPDATABLE

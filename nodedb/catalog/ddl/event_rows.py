@@ -88,7 +88,8 @@ def command_rows(
     tag = command_name(statement)
     if isinstance(statement, ddl.Grant | ddl.AlterDefaultPrivileges):
         kind = statement.kind if isinstance(statement, ddl.Grant) else f"{statement.grant.kind}s"
-        yield None, None, None, tag, kind.upper(), None, None, False, None
+        shown = "FOREIGN SERVER" if kind == "server" else kind.upper()
+        yield None, None, None, tag, shown, None, None, False, None
     elif not tag.startswith("DROP"):
         for command, entry in _commands(env, statement, before, changed):
             if (found := _identity(env.catalog, entry)) is not None:

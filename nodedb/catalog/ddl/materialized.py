@@ -92,7 +92,7 @@ def _find_view(env: DdlEnvironment, statement: RefreshView) -> tuple[Table, Stor
     if found is None:
         raise undefined(env, name)
     refuse_system(env, found)
-    if not isinstance(found, Table):
+    if not isinstance(found, Table) or found.foreign is not None:
         raise WrongObjectType(f'"{name.name}" is not a table or materialized view')
     require_owner(env, found)
     if found.stored_query is None:

@@ -21,7 +21,7 @@ from sql.functions.builtin import REGISTRY
 from sql.functions.implementation import FUNCTIONS
 from sql.functions.object_names import type_place
 from sql.functions.stored_text import check_text, tree_text, with_names
-from sql.functions.updatable import EVENT_BITS, writable_events
+from sql.functions.updatable import EVENT_BITS, takes_rows, writable_events
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import (
     BIT,
@@ -208,7 +208,7 @@ def _tables(view: RoleView) -> Iterator[Record]:
         yield {
             **view.place("table", table),
             "table_type": "LOCAL TEMPORARY" if table.temporary_session else kind,
-            "is_insertable_into": "YES",
+            "is_insertable_into": yes(takes_rows(view.catalog.snapshot.get, table)),
             "is_typed": yes(table.of_type),
             **(view.type_named("user_defined_type", table.of_type) if table.of_type else {}),
             "commit_action": "PRESERVE" if table.temporary_session else None,
@@ -335,7 +335,7 @@ def _column(view: RoleView, table: Table, column: Column) -> Record:
         **_plain_column(view, column.name, column.number, column.type, column.typmod),
         **view.collation_named(column.collation),
         "column_default": view.text(column.default),
-        "is_updatable": "YES",
+        "is_updatable": yes(takes_rows(view.catalog.snapshot.get, table)),
     }
     if column.not_null:
         result["is_nullable"] = "NO"
