@@ -1,6 +1,4 @@
-"""A session's transaction block: implicit or explicit, with savepoints.
-
-Savepoints cover rows, locks, catalog and settings.
+"""A session's transaction block, implicit or explicit; savepoints of rows, locks, DDL, settings.
 
 States as ReadyForQuery shows them: idle ``I``, in a block ``T``, failed block ``E``. An implicit
 transaction (a statement outside BEGIN, or all statements of one simple query) is ``I`` to the
@@ -369,10 +367,8 @@ class TransactionBlock:
     async def commit(self) -> int:
         """Commit what there is and go idle; returns the metadata index of DDL, or 0.
 
-        A failed block is rolled back.
-
-        The caller has run the deferred checks. On an error nothing was committed and the block is
-        idle.
+        A failed block is rolled back. The caller has run the deferred checks. On an error nothing
+        was committed and the block is idle.
         """
         if self.state == "failed":
             self.rollback()

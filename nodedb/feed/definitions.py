@@ -97,7 +97,7 @@ class PastDefinitions:
         newest, puts = self._metadata.catalog, [d for d in changed.values() if d is not None]
         for descriptor_id in changed:
             if (old := self.catalog.table(descriptor_id)) is not None:
-                del self._by_storage[old.storage_id]
+                self._by_storage.pop(old.storage_id, None)
         self._by_storage.update((put.storage_id, put) for put in puts if isinstance(put, Table))
         self._is_wanted.clear()
         if self._count == self._metadata.change_count:

@@ -126,6 +126,8 @@ class ChangeFeed:
         entries = MergedJournals(self._source, start, end, horizon, self._interrupts)
         if await entries.next_key():
             await self._source.await_definitions(self._interrupts)
+            # Those from before: a commit may have rows of a type that it has dropped itself.
+            await self._definitions.advance(self._timestamp)
         while key := await entries.next_key():
             timestamp = int.from_bytes(key[:TIMESTAMP_BYTES], "big")
             await self._definitions.advance(timestamp)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 from cluster.ids import FIRST_DATA_GROUP
+from cluster.metadata.slots import needed_above
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX
 
 if TYPE_CHECKING:
@@ -62,9 +63,9 @@ class Routing:
 
     @property
     def slots_version(self) -> int:
-        """What a group has to have followed before it gets rows; 0 without replication slots."""
+        """What a group has to have followed before it gets rows; 0 if no slot needs changes."""
         cluster = self._metadata.cluster
-        return cluster.slots_version if cluster.slots else 0
+        return cluster.slots_version if needed_above(cluster) is not None else 0
 
     @property
     def groups(self) -> tuple[int, ...]:

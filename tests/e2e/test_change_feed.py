@@ -45,6 +45,8 @@ def test_it_outlasts_moves_new_storage_and_a_kill(tmp_path: Path) -> None:
         query(node, "TRUNCATE t; INSERT INTO t SELECT generate_series(1, 9)")
         query(node, "TRUNCATE t")
         query(node, "DROP TABLE t")
+        query(node, "CREATE TYPE mood AS ENUM ('fine'); CREATE TABLE u (m mood)")
+        query(node, "INSERT INTO u SELECT 'fine'; ALTER TABLE u ALTER m TYPE text; DROP TYPE mood")
         query(node, "VACUUM")
         node.kill()
         texts = [f"'{LONG}'", *["null"] * 8]
@@ -59,6 +61,7 @@ def test_it_outlasts_moves_new_storage_and_a_kill(tmp_path: Path) -> None:
             *("BEGIN", f"{table} TRUNCATE: (no-flags)"),
             *(f"{table} INSERT: a[integer]:{a} b[bigint]:null c[text]:null" for a in range(1, 10)),
             *("COMMIT", "BEGIN", f"{table} TRUNCATE: (no-flags)", "COMMIT"),
+            *("BEGIN", "table public.u: INSERT: m[public.mood]:'fine'", "COMMIT"),
         ]
         assert changes(node) == []
 
@@ -80,6 +83,10 @@ def test_a_bulk_load_is_one_commit_and_too_much_loses_the_slot(
         wait_for(lambda: query(node, status) == [("lost",)], 60, "loss of the slot")
         with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
             changes(node)
+        if group_count:  # A new group gets rows, though no slot wants its journal.
+            query(node, "TRUNCATE t")
+            query(node, "ALTER GROUP 2 SPLIT")
+            wait_for(lambda: len(query(node, OWNERS)) == 4, 60, "the split")
 
 
 @pytest.mark.slow

@@ -13,6 +13,7 @@ from cluster.metadata.command import (
     CatalogCommand,
     CatalogFence,
     CaTrustChange,
+    ChangeSlot,
     ClusterVersionBump,
     Command,
     DescriptorDrainEnd,
@@ -35,6 +36,7 @@ from cluster.metadata.command import (
     ReassignVshards,
     Recommission,
     RemoveMember,
+    ReplicationSlot,
     SetGroups,
     Setting,
     StartDecommission,
@@ -109,6 +111,10 @@ GOLDEN: list[tuple[Command, str]] = [
     (EndLife(9), "02921f09"),
     (CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), "02983cc40178010203040506"),
     (AbortChange(7), "02923d07"),
+    (
+        ChangeSlot("s", 7, ReplicationSlot("s", 5, "p", True, 9, False, 2, 3, 7, 6)),
+        "02945aa173079aa17305a170c309c202030706",
+    ),
 ]
 
 
@@ -122,7 +128,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == [*range(1, 32), 60, 61]
+    assert sorted(tags) == [*range(1, 32), 60, 61, 90]
 
 
 def test_what_version_1_wrote_is_still_read() -> None:
