@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
-from sql.catalog.descriptor import Table
+from sql.catalog.descriptor import AnyDescriptor, Table
 
 
 class Truncated(msgspec.Struct, frozen=True, array_like=True, tag=1):
@@ -22,13 +22,15 @@ class Truncated(msgspec.Struct, frozen=True, array_like=True, tag=1):
 class Rewritten(msgspec.Struct, frozen=True, array_like=True, tag=2):
     """The rows of the table ``old`` were copied to a storage.
 
-    That was over after so many of the transaction's writes, and before its ``command``.
+    That was over after so many of the transaction's writes, and before its ``command``. ``dropped``
+    is what ``old`` needs, such as a column's type, and the transaction has dropped since.
     """
 
     old: Table
     storage_id: int
     write_count: int
     command: int
+    dropped: tuple[AnyDescriptor, ...] = ()
 
 
 StorageReplacement = Truncated | Rewritten

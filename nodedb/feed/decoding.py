@@ -22,6 +22,7 @@ from nodedb.kv.keys import PREFIX, prefix_range
 from nodedb.storage.long_values import MARK, NAME_BYTES
 from nodedb.txn.long_reads import LongRows
 from nodedb.txn.table_codec import codec_of
+from sql.catalog.user_types import make_known
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -117,6 +118,8 @@ class CommitDecoding:
         definitions: PastDefinitions,
         rows: JournalRows,
     ) -> None:
+        self.catalog = definitions.catalog
+        """With the first change it also has the types that only rewritten tables have had."""
         self._start = first_key(timestamp)
         self._entries = entries
         self._definitions = definitions
@@ -155,6 +158,12 @@ class CommitDecoding:
             how = self._replaced[storage_id] = decode_replacement(self._entries.take())
             if isinstance(how, Rewritten):
                 self._copies.add(how.storage_id)
+                if how.dropped:
+                    make_known(how.dropped)
+                    version, next_id = self.catalog.schema_version, self.catalog.next_id
+                    self.catalog = self.catalog.with_changes(
+                        how.dropped, (), schema_version=version, next_id=next_id
+                    )
             elif (table := self._definitions.catalog.table(how.table_id)) is not None and (
                 table.partitioning is not None or is_wanted(table.id)
             ):

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from nodedb.feed.holds import SlotHold, SlotHolds
     from nodedb.feed.source import JournalSource
     from nodedb.waiter import Interrupts
+    from sql.catalog.snapshot import CatalogSnapshot
 
 BATCH_BYTES: Final = 256 * 1024
 BATCH_EVENTS: Final = 512
@@ -126,8 +127,6 @@ class ChangeFeed:
         entries = MergedJournals(self._source, start, end, horizon, self._interrupts)
         if await entries.next_key():
             await self._source.await_definitions(self._interrupts)
-            # Those from before: a commit may have rows of a type that it has dropped itself.
-            await self._definitions.advance(self._timestamp)
         while key := await entries.next_key():
             timestamp = int.from_bytes(key[:TIMESTAMP_BYTES], "big")
             await self._definitions.advance(timestamp)
@@ -136,7 +135,7 @@ class ChangeFeed:
             decoding = CommitDecoding(timestamp, entries, self._definitions, self._rows)
             async for change in decoding.changes():
                 if change is not None and begin is None:
-                    begin = self._begin(timestamp)
+                    begin = self._begin(timestamp, decoding.catalog)
                     yield begin
                 yield change
             self._timestamp = timestamp
@@ -144,7 +143,7 @@ class ChangeFeed:
                 yield FeedCommit(begin)
         self._timestamp = horizon
 
-    def _begin(self, timestamp: int) -> FeedBegin:
+    def _begin(self, timestamp: int, catalog: CatalogSnapshot) -> FeedBegin:
         end_lsn = lsn_of(timestamp)
         return FeedBegin(
             first_lsn=end_lsn - LSN_STEP + 1,
@@ -152,5 +151,5 @@ class ChangeFeed:
             end_lsn=end_lsn,
             xid=xmin_of(timestamp, b""),
             commit_time=sql_timestamp(physical_ms(timestamp) * 1000),
-            catalog=self._definitions.catalog,
+            catalog=catalog,
         )

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import AnyDescriptor, Table
 
 STEP_WRITES: Final = 1024
 decode_replacement: Final = msgspec.msgpack.Decoder(StorageReplacement).decode
@@ -56,9 +57,22 @@ async def write_replacements(
             key = index_prefix(how.old_storage_id, REPLACED_INDEX_ID)
             _put(transaction, key, msgspec.msgpack.encode(how))
             continue
-        for _ in _write_rewritten(transaction, how):
+        told = msgspec.structs.replace(how, dropped=_dropped_under(how.old, overlay))
+        for _ in _write_rewritten(transaction, told):
             await manager.give_way()
             transaction.check_cancel()
+
+
+def _dropped_under(table: Table, overlay: CatalogOverlay) -> tuple[AnyDescriptor, ...]:
+    """Return the types of a table's columns, and what those need, as far as they are gone."""
+    found: dict[int, AnyDescriptor] = {}
+    oids = [column.type_oid for column in table.columns if not column.dropped]
+    while oids:
+        each = overlay.base.defining(oids.pop())
+        if each is not None and each.id not in found and overlay.snapshot.get(each.id) is None:
+            found[each.id] = each
+            oids += [each.parent_id, *(need.on for need in each.needed)]
+    return tuple(found.values())
 
 
 def _write_rewritten(transaction: Transaction, how: Rewritten) -> Iterator[None]:

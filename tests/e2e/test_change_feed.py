@@ -61,7 +61,7 @@ def test_it_outlasts_moves_new_storage_and_a_kill(tmp_path: Path) -> None:
             *("BEGIN", f"{table} TRUNCATE: (no-flags)"),
             *(f"{table} INSERT: a[integer]:{a} b[bigint]:null c[text]:null" for a in range(1, 10)),
             *("COMMIT", "BEGIN", f"{table} TRUNCATE: (no-flags)", "COMMIT"),
-            *("BEGIN", "table public.u: INSERT: m[public.mood]:'fine'", "COMMIT"),
+            *("BEGIN", "table public.u: INSERT: m[mood]:'fine'", "COMMIT"),
         ]
         assert changes(node) == []
 
