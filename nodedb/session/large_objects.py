@@ -17,9 +17,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog import acl
 from nodedb.catalog.claims import object_resource
 from nodedb.catalog.ddl.large_objects import create_store, described, drop_comment
-from nodedb.catalog.ddl.newer import TOOLS_VERSION
 from nodedb.catalog.large_objects import ObjectRow, ObjectRows, undefined_object
-from nodedb.context.cluster_version import require_version
 from nodedb.context.context import SessionContext
 from nodedb.ddl.ddl import change_catalog
 from nodedb.execution.large_objects import newest_rows, own_command, snapshot_rows
@@ -118,7 +116,6 @@ class SessionLargeObjects:
         """Return the database's store. It is made in a transaction of its own: nobody waits."""
         session = self._session
         while (tables := find_store(session.catalog().snapshot, session.database_id)) is None:
-            require_version(session.node, TOOLS_VERSION, "a large object")
             aside = SessionContext(
                 session.node,
                 session.client,

@@ -12,6 +12,7 @@ from sql.catalog.descriptor import Database, Enum, IndexKey, Role, Schema, Seque
 from sql.catalog.extensions import Extension
 from sql.catalog.foreign import ForeignDataWrapper
 from sql.catalog.hash_classes import HashClass
+from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.publications import Publication
 from sql.catalog.routines import Routine
 from sql.catalog.table_methods import TableMethod
@@ -139,6 +140,8 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
 
 def tool_feature(descriptor: AnyDescriptor | None) -> str:
     """Name what in a definition needs ``TOOLS_VERSION``, "" if nothing does."""
+    if isinstance(descriptor, Schema) and descriptor.name == STORE_SCHEMA:
+        return "a large object"
     if isinstance(descriptor, Database) and descriptor.template_mark is not None:
         return "IS_TEMPLATE"
     return "" if descriptor is None else _TOOL_KINDS.get(type(descriptor), "")
