@@ -183,6 +183,7 @@ EFFECTS: Final = {
 
 ELSEWHERE: Final = {
     "track_functions": "../oracle/corpus/218_table_statistics.sql",
+    "default_table_access_method": "../oracle/corpus/243_access_methods.sql",
     "nodedb.columns": "test_columns.py",
     "wal_sender_timeout": "test_replication_protocol.py",
     **dict.fromkeys(
