@@ -48,13 +48,7 @@ class ListBuilds(_Question, frozen=True, tag=5):
     """Answer: the rows of ``pg_stat_progress_create_index``."""
 
 
-class SessionsIn(_Question, frozen=True, tag=6):
-    """Answer: the process ids of a database's sessions. Needs cluster version 9."""
-
-    database_id: int
-
-
-CatalogQuestion = ProposeCommand | IsDeciding | WhoWrites | CountSessions | SessionsIn | ListBuilds
+CatalogQuestion = ProposeCommand | IsDeciding | WhoWrites | CountSessions | ListBuilds
 questions: Final[msgspec.msgpack.Decoder[CatalogQuestion]] = msgspec.msgpack.Decoder(
     CatalogQuestion
 )

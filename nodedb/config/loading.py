@@ -8,7 +8,6 @@ not read as its type is a fault, and all faults are reported together.
 
 from __future__ import annotations
 
-import tomllib
 from ipaddress import ip_network
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -127,6 +126,8 @@ def _parse(name: str, type_name: str, value: Any) -> Any:
 def _toml_source(path: str | None, faults: list[str]) -> list[tuple[str, Any, str]]:
     if path is None:
         return []
+    import tomllib  # noqa: PLC0415  most nodes start without a file
+
     try:
         with open(path, "rb") as file:
             table = tomllib.load(file)

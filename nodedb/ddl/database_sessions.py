@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from itertools import chain
 from typing import TYPE_CHECKING, Final
 
-from nodedb.book.questions import CountSessions, SessionsIn
-from nodedb.catalog.ddl.newer import TOOLS_VERSION
-from nodedb.context.cluster_version import has_version
+import msgspec
+
+from nodedb.book.questions import CountSessions
+from nodedb.context.reports import SessionsReport
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
@@ -30,14 +30,9 @@ async def sessions_staying(session: SessionContext, database_id: int) -> int:
 
 async def end_sessions(session: SessionContext, database_id: int) -> None:
     """Do as pg_terminate_backend for all of them. Raises InsufficientPrivilege (42501)."""
-    manager = session.node.transactions
-    found = _here(session, database_id)
-    if manager.has_lives and has_version(session.node, TOOLS_VERSION):
-        question = SessionsIn(database_id)
-        answers = await manager.table_locks.ask_everybody(question, list[int], session.interrupts)
-        found = list(chain.from_iterable(answers))
+    found = await _others(session, database_id)
     notice_count = len(session.notices)
-    for process_id in found:
+    for process_id in sorted(found):
         await session.services.terminate_backend(process_id, 0)
     del session.notices[notice_count:]  # Of those that have left by themselves.
 
@@ -45,7 +40,7 @@ async def end_sessions(session: SessionContext, database_id: int) -> None:
 async def _count(session: SessionContext, database_id: int) -> int:
     manager = session.node.transactions
     if not manager.has_lives:
-        return len(_here(session, database_id))
+        return len(await _others(session, database_id))
     answers = await manager.table_locks.ask_everybody(
         CountSessions(), dict[int, int], session.interrupts
     )
@@ -53,9 +48,14 @@ async def _count(session: SessionContext, database_id: int) -> int:
     return count - (database_id == session.database_id)
 
 
-def _here(session: SessionContext, database_id: int) -> list[int]:
-    return [
-        other.process_id
-        for other in session.node.all_sessions()
-        if other.database_id == database_id and other.process_id != session.process_id
-    ]
+async def _others(session: SessionContext, database_id: int) -> set[int]:
+    """Return their process ids. A node that does not answer ends its own after a drop."""
+    node = session.node
+    found: set[int] = set()
+    if node.colleagues is not None:
+        for answer in await node.colleagues.ask("sessions", session.interrupts):
+            if answer.payload is not None:
+                report = msgspec.msgpack.decode(answer.payload, type=SessionsReport)
+                found.update(row.pid for row in report.own if row.datid == database_id)
+    found.update(each.process_id for each in node.all_sessions() if each.database_id == database_id)
+    return found - {session.process_id}

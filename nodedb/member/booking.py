@@ -186,9 +186,6 @@ class Booking:
                 return writers_here(self._transactions.locks, question.table_id)
             case q.CountSessions():
                 return dict(Counter(each.database_id for each in self._sessions.all_sessions()))
-            case q.SessionsIn():
-                sessions = self._sessions.all_sessions()
-                return [s.process_id for s in sessions if s.database_id == question.database_id]
             case q.ListBuilds():
                 return self._sessions.schema_changes.rows()
             case _ as unreachable:

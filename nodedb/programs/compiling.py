@@ -12,7 +12,6 @@ from sql.catalog.routines import PYTHON_LANGUAGE
 from sql.errors import FeatureNotSupported, InternalError, UndefinedFunction
 from sql.functions.long_calls import self_contained
 from sql.functions.programs import RoutineCall, TriggerCall
-from sql.plpgsql import language as plpgsql
 from sql.programs import sql_language
 from sql.programs.result_set import SpooledSet
 from sql.programs.source import routine_source
@@ -69,7 +68,7 @@ class ProgramCache:
         self._current: dict[ProgramCall, CompiledProgram] = {}
         """What is known to be good for that catalog."""
         self._compiled: dict[object, CompiledProgram] = {}
-        self._languages: dict[str, Language] = {"plpgsql": plpgsql}
+        self._languages: dict[str, Language] = {}
         ended: Waiter[bool] = Waiter()
         ended.on_done(self._forget)
         host.session.on_end.append(ended)
@@ -108,6 +107,10 @@ class ProgramCache:
 
     def language(self, name: str) -> Language:
         """Return a procedural language."""
+        if name == "plpgsql" and name not in self._languages:
+            from sql.plpgsql import language as plpgsql  # noqa: PLC0415  not for a node's start
+
+            self._languages[name] = plpgsql
         if name == PYTHON_LANGUAGE and name not in self._languages:
             self._languages[name] = PythonLanguage(self._host.session)
         if name not in self._languages:

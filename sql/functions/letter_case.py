@@ -17,7 +17,7 @@ Change = Callable[[str], str]
 _MARKS: Final = "\u0300-\u036f"
 _IDEOGRAPHS: Final = "\u3040-\u309f\u3400-\u9fff"
 _LETTER: Final = rf"[^\W\d_{_IDEOGRAPHS}]"
-_WORD: Final = re.compile(
+_WORD: Final = (
     rf"(?:[^\W{_IDEOGRAPHS}]|[{_MARKS}]|(?<={_LETTER})[.'\u2019\xb7](?={_LETTER})"
     r"|(?<=\d)[.,;'](?=\d))+"
 )
@@ -75,5 +75,5 @@ def case_functions(case: str) -> dict[str, Change]:
         # The whole word tells whether its last letter is a final one.
         return head + title(word[:1]) + lower(word)[len(lower(word[:1])) :]
 
-    words = _SIMPLE_WORD if is_simple else _WORD
+    words = _SIMPLE_WORD if is_simple else re.compile(_WORD)
     return {"lower": lower, "upper": upper, "initcap": lambda text: words.sub(capitalized, text)}

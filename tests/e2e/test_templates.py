@@ -60,6 +60,9 @@ CREATE POLICY few ON shop.customer TO pg_monitor USING (id < 3);
 GRANT SELECT ON glad TO pg_monitor;
 ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO pg_monitor;
 COMMENT ON TABLE shop.customer IS 'who buys';
+SELECT lo_from_bytea(54321, 'large');
+CREATE PUBLICATION news FOR TABLE shop.customer WHERE (id > 0), TABLES IN SCHEMA public
+    WITH (publish = 'insert');
 """
 ANSWERS = {
     "SELECT id FROM shop.customer WHERE mail = 'M5'": [(5,)],
@@ -72,6 +75,8 @@ ANSWERS = {
         (True, 3, 7)
     ],
     "SELECT count(*), max(twice) FROM glad": [(200, 400)],
+    "SELECT lo_get(54321)": [(b"large",)],
+    "SELECT tablename FROM pg_publication_tables ORDER BY 1": [("customer",), ("log",)],
     "SELECT sum::int FROM total": [(5050,)],
     "SELECT price::int FROM shop.sale WHERE customer_id = 42": [(42,)],
     "SELECT how::text, by::text FROM log WHERE which = 'shop.sale'::regclass": [
@@ -216,3 +221,22 @@ def test_programs_are_copied_without_what_needs_temporary_objects(node: NodeProc
         connection.execute("INSERT INTO item VALUES ('Nut')")
         assert connection.execute("TABLE recent").fetchall() == [(1, "bolt"), (2, "nut")]
     query(node, "DROP DATABASE programs_again")
+
+
+def test_a_dropped_database_gives_its_keys_back(node: NodeProcess) -> None:
+    admin = node.connect()
+
+    def key_count() -> int:
+        admin.execute("VACUUM")
+        return int(admin.execute("SELECT sum(keys) FROM [SHOW RANGES]").fetchall()[0][0])
+
+    before = key_count()
+    admin.execute("CREATE DATABASE roomy")
+    with node.connect(dbname="roomy") as connection:
+        connection.execute("CREATE TABLE t (id serial PRIMARY KEY, a int UNIQUE)")
+        connection.execute("INSERT INTO t (a) SELECT generate_series(1, 500)")
+    admin.execute("CREATE DATABASE roomier TEMPLATE roomy")
+    assert key_count() >= before + 2000
+    admin.execute("DROP DATABASE roomy")
+    admin.execute("DROP DATABASE roomier")
+    assert key_count() <= before

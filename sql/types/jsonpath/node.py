@@ -6,41 +6,36 @@ Nesting is limited by the parser, so code that walks a tree may recurse.
 Source: PostgreSQL docs, "The SQL/JSON Path Language".
 """
 
-from dataclasses import dataclass
 from decimal import Decimal
 
+from msgspec import Struct
 
-@dataclass(frozen=True, slots=True)
-class Literal:
+
+class Literal(Struct, frozen=True):
     """A string, number, ``true``, ``false`` or ``null``."""
 
     value: str | Decimal | bool | None
 
 
-@dataclass(frozen=True, slots=True)
-class PathVariable:
+class PathVariable(Struct, frozen=True):
     """``$name``."""
 
     name: str
 
 
-@dataclass(frozen=True, slots=True)
-class Root:
+class Root(Struct, frozen=True):
     """``$``: the document."""
 
 
-@dataclass(frozen=True, slots=True)
-class Current:
+class Current(Struct, frozen=True):
     """``@``: the item that a filter looks at."""
 
 
-@dataclass(frozen=True, slots=True)
-class Last:
+class Last(Struct, frozen=True):
     """``last``: the highest subscript of the array around."""
 
 
-@dataclass(frozen=True, slots=True)
-class Arithmetic:
+class Arithmetic(Struct, frozen=True):
     """``left operator right`` with one of ``+ - * / %``."""
 
     operator: str
@@ -48,24 +43,21 @@ class Arithmetic:
     right: "Expression"
 
 
-@dataclass(frozen=True, slots=True)
-class Sign:
+class Sign(Struct, frozen=True):
     """``+operand`` or ``-operand``."""
 
     operator: str
     operand: "Expression"
 
 
-@dataclass(frozen=True, slots=True)
-class Chain:
+class Chain(Struct, frozen=True):
     """``start`` followed by at least one step."""
 
     start: "Expression | Predicate"
     steps: "tuple[Step, ...]"
 
 
-@dataclass(frozen=True, slots=True)
-class Comparison:
+class Comparison(Struct, frozen=True):
     """``left operator right`` with one of ``== != < <= > >=``."""
 
     operator: str
@@ -73,53 +65,46 @@ class Comparison:
     right: "Expression"
 
 
-@dataclass(frozen=True, slots=True)
-class Both:
+class Both(Struct, frozen=True):
     """``left && right``."""
 
     left: "Predicate"
     right: "Predicate"
 
 
-@dataclass(frozen=True, slots=True)
-class Either:
+class Either(Struct, frozen=True):
     """``left || right``."""
 
     left: "Predicate"
     right: "Predicate"
 
 
-@dataclass(frozen=True, slots=True)
-class Negation:
+class Negation(Struct, frozen=True):
     """``!(operand)``."""
 
     operand: "Predicate"
 
 
-@dataclass(frozen=True, slots=True)
-class IsUnknown:
+class IsUnknown(Struct, frozen=True):
     """``(operand) is unknown``."""
 
     operand: "Predicate"
 
 
-@dataclass(frozen=True, slots=True)
-class ExistsPredicate:
+class ExistsPredicate(Struct, frozen=True):
     """``exists (operand)``."""
 
     operand: "Expression"
 
 
-@dataclass(frozen=True, slots=True)
-class StartsWith:
+class StartsWith(Struct, frozen=True):
     """``operand starts with prefix``."""
 
     operand: "Expression"
     prefix: Literal | PathVariable
 
 
-@dataclass(frozen=True, slots=True)
-class LikeRegex:
+class LikeRegex(Struct, frozen=True):
     """``operand like_regex "pattern" flag "flags"``; flags in the order ``ismxq``."""
 
     operand: "Expression"
@@ -127,61 +112,52 @@ class LikeRegex:
     flags: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class MemberAccessor:
+class MemberAccessor(Struct, frozen=True):
     """``.key``."""
 
     key: str
 
 
-@dataclass(frozen=True, slots=True)
-class AnyMember:
+class AnyMember(Struct, frozen=True):
     """``.*``."""
 
 
-@dataclass(frozen=True, slots=True)
-class AnyElement:
+class AnyElement(Struct, frozen=True):
     """``[*]``."""
 
 
-@dataclass(frozen=True, slots=True)
-class Subscripts:
+class Subscripts(Struct, frozen=True):
     """``[first, first to last, ...]``; ``last`` is None for a single one."""
 
     ranges: "tuple[tuple[Expression, Expression | None], ...]"
 
 
-@dataclass(frozen=True, slots=True)
-class AnyLevel:
+class AnyLevel(Struct, frozen=True):
     """``.**{first to last}``; None is the deepest level."""
 
     first: int | None = 0
     last: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Filter:
+class Filter(Struct, frozen=True):
     """``? (condition)``."""
 
     condition: "Predicate"
 
 
-@dataclass(frozen=True, slots=True)
-class Method:
+class Method(Struct, frozen=True):
     """``.name()`` without arguments."""
 
     name: str
 
 
-@dataclass(frozen=True, slots=True)
-class Datetime:
+class Datetime(Struct, frozen=True):
     """``.datetime("template")``."""
 
     template: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class JsonPath:
+class JsonPath(Struct, frozen=True):
     """A whole path; ``strict`` reports structural errors, lax adapts to the document."""
 
     root: "Expression | Predicate"
