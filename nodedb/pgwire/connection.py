@@ -454,8 +454,7 @@ class Connection(DirectAnswers):
             self._ready(self.session)
             await self._serve(self.session)
         except Exception as error:  # noqa: BLE001  the last resort: one connection ends, not the node
-            ending = ending_of(error)
-            if not isinstance(error, ConnectionLost):
+            if (ending := ending_of(error)) in ("fatal", "killed"):
                 log_unless_expected(error)
                 asides.append_error(self.out, last_words(error), self.encoding)
         if self._gate is not None:
