@@ -2,7 +2,7 @@
 
 create extension postgres_fdw;
 select extversion from pg_extension where extname = 'postgres_fdw';
-select fdwname, fdwhandler::regproc, fdwvalidator::regproc from pg_foreign_data_wrapper;
+select fdwname, fdwhandler::regproc::text, fdwvalidator::regproc::text from pg_foreign_data_wrapper;
 
 -- Options
 
@@ -14,7 +14,7 @@ alter server s options (set fetch_size '0');
 alter server s options (add batch_size 'many');
 alter server s options (add fdw_startup_cost '-1');
 alter server s options (add fdw_tuple_cost 'high');
-alter server s options (add use_remote_estimate 'on', add keep_connections 'off', add extensions 'plpgsql');
+alter server s options (add use_remote_estimate 'off', add keep_connections 'off', add extensions 'plpgsql');
 alter foreign data wrapper postgres_fdw options (add host 'h');
 create foreign table f (a int options (table_name 't')) server s;
 create foreign table f (a int) server s options (column_name 'c');
