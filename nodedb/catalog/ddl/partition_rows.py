@@ -40,6 +40,8 @@ async def require_rows(
     The message names the table that holds the row, unless a ``name`` is given.
     """
     await env.lock_table(table.id, "access exclusive")
+    if table.foreign is not None:
+        return  # Its bound is taken on trust, as its checks are.
     if await is_implied(env, table, condition):
         text = f'partition constraint for table "{table.name}" is implied by existing constraints'
         env.notice("DEBUG", "00000", text)
