@@ -41,7 +41,11 @@ async def require_rows(
     """
     await env.lock_table(table.id, "access exclusive")
     if table.foreign is not None:
-        return  # Its bound is taken on trust, as its checks are.
+        # Its bound is taken on trust, as its checks are.
+        if name:
+            text = f'"{table.name}" which is a partition of default partition "{name}"'
+            env.notice("WARNING", "23514", f"skipped scanning foreign table {text}")
+        return
     if await is_implied(env, table, condition):
         text = f'partition constraint for table "{table.name}" is implied by existing constraints'
         env.notice("DEBUG", "00000", text)
