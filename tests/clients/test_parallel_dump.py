@@ -17,6 +17,7 @@ from tests.isolation.postgresql import BINARIES, running_postgresql
 
 pytestmark = [
     pytest.mark.slow,
+    pytest.mark.timeout(600),
     pytest.mark.skipif(not (BINARIES / "initdb").exists(), reason="PostgreSQL 15 is not installed"),
 ]
 
