@@ -62,6 +62,7 @@ class Databases:
 
     def _fill_template(self, migrate: Callable[[str], object] | None) -> None:
         run = self._connection.run
+        run("SET statement_timeout = 0; SET idle_session_timeout = 0")  # The tests' may differ.
         run(f"CREATE DATABASE {_TEMPLATE}")
         if migrate is None:
             return

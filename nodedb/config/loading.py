@@ -8,6 +8,7 @@ not read as its type is a fault, and all faults are reported together.
 
 from __future__ import annotations
 
+import re
 from ipaddress import ip_network
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -18,7 +19,7 @@ from nodedb.config.hba import rule_faults
 from nodedb.config.node_config import PROCESSES_MAX, Address, NodeConfig, field_names
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
 
 class ConfigFaults(Exception):
@@ -118,9 +119,18 @@ def _parse(name: str, type_name: str, value: Any) -> Any:
     if name in _AUTOMATIC and value == "auto":
         return 0
     parsed = _PARSERS[type_name](value)
+    if name == "set":
+        return tuple(_with_commas(value))
     if name in _CHOICES and parsed not in _CHOICES[name]:
         raise ValueError(f"expected one of {', '.join(_CHOICES[name])}")
     return parsed
+
+
+def _with_commas(value: str | Sequence[str]) -> Iterator[str]:
+    """Yield each ``name=value``: a comma ends one only before another, as values may be lists."""
+    for text in (value,) if isinstance(value, str) else value:
+        parts = re.split(r",(?=[^,]*=)", text)
+        yield from filter(None, (part.strip().strip(",").strip() for part in parts))
 
 
 def _toml_source(path: str | None, faults: list[str]) -> list[tuple[str, Any, str]]:

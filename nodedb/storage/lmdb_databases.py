@@ -18,7 +18,7 @@ _DROP_PAGES_MAX: Final = 4096
 """A database of at most so many pages is removed in one call: about a millisecond."""
 
 
-class Databases:
+class LmdbDatabases:
     """Handles, opened when they are needed first. Raises lmdb.Error everywhere."""
 
     def __init__(self, env: lmdb.Environment, txn: lmdb.Transaction) -> None:

@@ -33,7 +33,7 @@ import lmdb
 from nodedb.errors import StorageError
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS
 from nodedb.storage.engine_room import EngineRoom, Room
-from nodedb.storage.lmdb_databases import META, PIECES, Databases
+from nodedb.storage.lmdb_databases import META, PIECES, LmdbDatabases
 from nodedb.storage.lmdb_environment import LmdbEnvironment, translated
 from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
@@ -93,7 +93,7 @@ class LmdbEngine:
         )
         try:
             self._txn = self._env.lmdb.begin(write=True)
-            self._databases = Databases(self._env.lmdb, self._txn)
+            self._databases = LmdbDatabases(self._env.lmdb, self._txn)
             self._meta = LmdbSpace(self, META, self._txn, self._databases.open(META), META)
             self._generations = Generations(self._meta)
             self._generations.drop_left_over()
@@ -439,7 +439,7 @@ class LmdbEngine:
             rewrite.take_place()
             self._env, self._rewrite = target, None
             self._txn = target.lmdb.begin(write=True)
-            self._databases = Databases(target.lmdb, self._txn)
+            self._databases = LmdbDatabases(target.lmdb, self._txn)
             for space in (self._meta, *self._spaces.values(), *self._staged.values()):
                 space.move(self._txn, self._databases.open)
             info = target.lmdb.info()

@@ -511,6 +511,10 @@ class AlterDatabase(Node, frozen=True):
     span: Span = NO_SPAN
 
 
+class UpdateDatabase(AlterDatabase, frozen=True):
+    """``UPDATE pg_database SET flag = value WHERE datname = name``, as the options it sets."""
+
+
 class CreateSequence(Node, frozen=True):
     """``CREATE [TEMP] SEQUENCE [IF NOT EXISTS] name [options]``."""
 

@@ -7,7 +7,7 @@ import msgspec
 from msgspec.structs import replace
 
 from sql.ast.ddl import CreateTableAs
-from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation, TypeName
+from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation, TypeName, Update
 from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
@@ -26,6 +26,7 @@ from sql.parser import (
     triggers,
 )
 from sql.parser.cursor import Productions
+from sql.parser.database_flags import as_alter_database
 from sql.parser.lexer import FREED_TOKENS
 from sql.parser.nesting import too_deep
 from sql.parser.null_tests import with_null_tests
@@ -102,7 +103,8 @@ class Parser(
             statement = self.parse_operators_word()
             if statement is not None:
                 return statement
-        return self.as_table_if_into(self.parse_dml(), start)
+        found = self.as_table_if_into(self.parse_dml(), start)
+        return as_alter_database(found) if isinstance(found, Update) else found
 
     def _accept_production(self) -> str:
         """Consume and return the longest key of ``_PRODUCTIONS`` that stands here, or ""."""

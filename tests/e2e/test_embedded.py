@@ -84,13 +84,13 @@ def test_threads_get_databases_of_their_own_and_strangers_none() -> None:
     def use(_number: int) -> tuple[object, ...] | None:
         with databases.clean() as url:
             kept.append(connection := psycopg.connect(url))
-            text = "INSERT INTO t DEFAULT VALUES RETURNING id, current_setting('timezone')"
+            text = "INSERT INTO t DEFAULT VALUES RETURNING id, current_setting('datestyle')"
             return connection.execute(text).fetchone()
 
-    with Databases(migrate, variables={"timezone": "Asia/Tokyo"}) as databases:
+    with Databases(migrate, variables={"datestyle": "ISO, DMY"}) as databases:
         node = databases.node
         with ThreadPoolExecutor(4) as threads:
-            assert list(threads.map(use, range(8))) == [(1, "Asia/Tokyo")] * 8
+            assert list(threads.map(use, range(8))) == [(1, "ISO, DMY")] * 8
         with psycopg.connect(node.url, autocommit=True) as connection:
             left = "SELECT count(*) FROM pg_database WHERE datname ~ '^test_[1-8]$'"
             wait_for(lambda: connection.execute(left).fetchone() == (0,), 20, "all dropped")

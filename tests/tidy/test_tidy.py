@@ -32,8 +32,8 @@ LONG_FILES = {
     "sql/parser/expressions.py",
     "sql/planner/plan.py",
 }
-# Initializers with code of their own.
-INITIALIZERS_WITH_CODE = {"nodedb/catalog/virtual/__init__.py"}
+# Initializers with code of their own. ``nodedb.start`` imports what it needs when it is called.
+INITIALIZERS_WITH_CODE = {"nodedb/__init__.py", "nodedb/catalog/virtual/__init__.py"}
 # Lines of Python above LINE_MAX, by top folder: docstrings and messages that the formatter leaves
 # alone.
 LONG_LINES = {"nodedb": 400, "sql": 60, "cluster": 10, "tests": 130, "bench": 0, "tools": 4}

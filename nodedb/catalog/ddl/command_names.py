@@ -25,6 +25,7 @@ _FIXED: Final[dict[type, str]] = {
     d.CreateSchema: "CREATE SCHEMA",
     d.CreateDatabase: "CREATE DATABASE",
     d.AlterDatabase: "ALTER DATABASE",
+    d.UpdateDatabase: "UPDATE",
     d.CreateSequence: "CREATE SEQUENCE",
     d.AlterSequence: "ALTER SEQUENCE",
     d.CreateView: "CREATE VIEW",

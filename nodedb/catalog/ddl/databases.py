@@ -15,6 +15,7 @@ from nodedb.catalog.ddl.database_locale import require_same_locale, with_locale
 from nodedb.catalog.ddl.database_options import DatabaseOptions
 from nodedb.catalog.ddl.objects import require_owner, skip_missing
 from nodedb.catalog.derived import contents
+from sql.ast.ddl import UpdateDatabase
 from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table
 from sql.errors import (
     ActiveSqlTransaction,
@@ -142,9 +143,14 @@ async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
 
 
 async def alter_database(env: DdlEnvironment, statement: AlterDatabase) -> str:
-    """ALTER DATABASE with options."""
+    """ALTER DATABASE with options, or the UPDATE of pg_database that stands for it."""
     options = DatabaseOptions(statement.options, alter=True)
     database = env.overlay.snapshot.database(statement.name)
+    is_update = isinstance(statement, UpdateDatabase)
+    if is_update and not env.catalog.is_superuser:
+        raise InsufficientPrivilege("permission denied for table pg_database")
+    if is_update and database is None:
+        return "UPDATE 0"
     if database is None:
         raise InvalidCatalogName(f'database "{statement.name}" does not exist')
     require_owner(env, database)
@@ -156,8 +162,8 @@ async def alter_database(env: DdlEnvironment, statement: AlterDatabase) -> str:
         database = replace(database, connection_limit=options.connection_limit)
     if "allow_connections" in options:
         allowed = options.flag("allow_connections", default=True)
-        if not allowed and database.id == env.catalog.database_id:
+        if not (allowed or is_update) and database.id == env.catalog.database_id:
             raise InvalidParameterValue("cannot disallow connections for current database")
         database = replace(database, allow_connections=allowed)
     env.overlay.put(database)
-    return "ALTER DATABASE"
+    return "UPDATE 1" if is_update else "ALTER DATABASE"

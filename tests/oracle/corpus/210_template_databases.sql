@@ -32,6 +32,14 @@ alter database model_210 rename to renamed_210;
 select datistemplate from pg_database where datname = 'renamed_210';
 alter database renamed_210 is_template maybe;
 alter database renamed_210 is_template false;
+-- As pg_dump does before it drops a template.
+update pg_catalog.pg_database set datistemplate = true, datallowconn = true where datname = 'renamed_210';
+select datistemplate, datallowconn from pg_database where datname = 'renamed_210';
+set role copier_210;
+update pg_database set datistemplate = false where datname = 'renamed_210';
+reset role;
+update pg_database set datistemplate = false where datname = 'nosuch_210';
+update pg_database set datistemplate = false where datname = 'renamed_210';
 drop database renamed_210;
 drop database template_210;
 drop database template0;
