@@ -45,18 +45,17 @@ ROWS: Final = f"""
     INSERT INTO seat SELECT g, g FROM generate_series(1, {SEATS}) g;
     CREATE PUBLICATION everything FOR ALL TABLES;
 """
-WATCH: Final = f"""
+WATCH: Final = """
     CREATE TABLE arrival (position bigserial, writer int, number int);
-    CREATE TABLE broken (sum bigint, seats bigint);
+    CREATE TABLE total (sum bigint, seats bigint);
     CREATE FUNCTION arrive() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
         INSERT INTO public.arrival (writer, number) VALUES (NEW.writer, NEW.number);
         RETURN NULL;
     END $$;
     CREATE FUNCTION add_up() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-        INSERT INTO public.broken
+        INSERT INTO public.total
         SELECT * FROM (SELECT sum(balance) FROM public.account) a,
-            (SELECT count(*) FROM public.seat) s
-        WHERE sum <> 0 OR count <> {SEATS};
+            (SELECT count(*) FROM public.seat) s;
         RETURN NULL;
     END $$;
     CREATE TRIGGER arrive AFTER INSERT ON entry FOR EACH ROW EXECUTE FUNCTION arrive();
@@ -215,7 +214,8 @@ def test_postgresql_follows_three_nodes_while_leaders_are_killed(
             )
         arrived = subscriber.execute("SELECT writer, number FROM arrival ORDER BY position")
         _check_order(arrived.fetchall(), writers.spans)
-        assert count("broken") == 0, "part of a transaction was applied by itself"
+        totals = subscriber.execute("SELECT DISTINCT * FROM total").fetchall()
+        assert totals == [(0, SEATS)], "part of a transaction was applied by itself"
         summary = f"{kill_count} kills, {count('arrival')} transactions in order, rows equal"
     with capsys.disabled():
         print(summary)
