@@ -185,7 +185,7 @@ class MetadataState:
         for callback in self.on_cluster_change:
             callback(self.cluster)
 
-    def _apply_catalog(self, payload: bytes, index: int, rows_at: int) -> None:
+    def _apply_catalog(self, payload: bytes, index: int, rows_at: int = TIMESTAMP_MAX) -> None:
         change = decode_change(payload)
         for descriptor_id in change.deletes:
             self._descriptors.delete(_key(descriptor_id))
