@@ -34,7 +34,7 @@ def spki_pin(der: bytes) -> str:
 def is_node_certificate(der: bytes) -> bool:
     """Tell whether a certificate may be a node's."""
     from cryptography import x509  # noqa: PLC0415  slow to import
-    from cryptography.x509.oid import ExtendedKeyUsageOID  # noqa: PLC0415
+    from cryptography.x509 import oid  # noqa: PLC0415
 
     try:
         usage = x509.load_der_x509_certificate(der).extensions.get_extension_for_class(
@@ -42,7 +42,7 @@ def is_node_certificate(der: bytes) -> bool:
         )
     except (x509.ExtensionNotFound, ValueError):
         return False
-    needed = {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
+    needed = {oid.ExtendedKeyUsageOID.SERVER_AUTH, oid.ExtendedKeyUsageOID.CLIENT_AUTH}
     return needed <= set(usage.value)
 
 

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from nodedb.context.forwarding import Forwarding
     from nodedb.context.node_services import FrontEnd
     from nodedb.context.prepared import NestedUtility, OpenedPlan
-    from nodedb.context.reports import SenderProgress
+    from nodedb.context.replication_progress import SenderProgress
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.tracing import TraceSpan

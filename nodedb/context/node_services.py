@@ -49,7 +49,8 @@ if TYPE_CHECKING:
     from nodedb.columns.pool import ColumnWorkers
     from nodedb.context.client import ClientIdentity
     from nodedb.context.cluster_view import ClusterView
-    from nodedb.context.reports import Colleagues, DecodedCounts, LogCounts
+    from nodedb.context.replication_progress import DecodedCounts
+    from nodedb.context.reports import Colleagues, LogCounts
     from nodedb.fibers import BackgroundRoutines
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.signals import Signals

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
+from nodedb.context.replication_progress import DecodedCounts, SenderProgress
 from nodedb.txn.exported import SnapshotFacts
 from nodedb.txn.relocation import RelocationStatus
 from nodedb.txn.written_rows import Written
@@ -170,26 +171,6 @@ class StatementsHistory(NamedTuple):
 
     shrink_count: int
     since_us: int
-
-
-class SenderProgress(msgspec.Struct, array_like=True):
-    """How far a replication connection is; 0 and None stand for what is not known."""
-
-    state: str = "startup"
-    sent_lsn: int = 0
-    reached: tuple[int, ...] = (0, 0, 0)
-    """What the subscriber has written, flushed and applied."""
-    lags: tuple[int | None, ...] = (None, None, None)
-    """The microseconds from a commit until each of these."""
-    replied_at: int = 0
-
-
-class DecodedCounts(msgspec.Struct, array_like=True):
-    """What a node has read of a slot, and the bytes that the plugin has made of it."""
-
-    transactions: int = 0
-    byte_count: int = 0
-    reset_at: int = 0
 
 
 class ReplicationReport(msgspec.Struct, frozen=True, array_like=True):

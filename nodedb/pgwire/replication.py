@@ -16,7 +16,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.context.api import FrontEndSession, Result
-from nodedb.context.reports import SenderProgress
+from nodedb.context.replication_progress import SenderProgress
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError

@@ -8,14 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.context.api import Result, ResultColumn
+from nodedb.context.system_identifier import system_identifier
 from nodedb.execution.as_of import forbid_writes
 from nodedb.feed.lsn import lsn_of
 from nodedb.replication.commands import IdentifySystem, SlotToCreate, SlotToDrop
-from nodedb.replication.decoding import refuse_two_phase, require_plugin
+from nodedb.replication.decoding import refuse_two_phase, require_no_writes, require_plugin
 from nodedb.replication.plugin import option_flag
-from nodedb.replication.slot_functions import require_no_writes
 from nodedb.transaction_control.snapshots import export_timestamp
-from nodedb.views.control_rows import system_identifier
 from sql.errors import InternalError, InvalidParameterValue, SqlSyntaxError
 from sql.types.catalog import INT4, TEXT
 from sql.types.scalar_text import pg_lsn_out

@@ -5,11 +5,13 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.context.reports import DecodedCounts
+from nodedb.context.replication_progress import DecodedCounts
+from nodedb.context.transaction_id import has_transaction_id
 from nodedb.feed.events import FeedBegin, FeedCommit
 from nodedb.replication.pgoutput import PgOutput
 from nodedb.replication.readable import ReadableOutput
 from sql.errors import (
+    ActiveSqlTransaction,
     FeatureNotSupported,
     InsufficientPrivilege,
     SqlError,
@@ -44,6 +46,14 @@ def require_replication(session: SessionContext) -> None:
     if role is None or not (role.superuser or role.replication):
         raise InsufficientPrivilege(
             "must be superuser or replication role to use replication slots"
+        )
+
+
+def require_no_writes(session: SessionContext) -> None:
+    """Raise 25001 in a transaction that has written, as PostgreSQL does."""
+    if has_transaction_id(session):
+        raise ActiveSqlTransaction(
+            "cannot create logical replication slot in transaction that has performed writes"
         )
 
 

@@ -11,12 +11,11 @@ from nodedb.feed.lsn import lsn_of
 from nodedb.replication.decoding import (
     open_slot,
     refuse_two_phase,
+    require_no_writes,
     require_plugin,
     require_replication,
 )
-from nodedb.views.lock_rows import has_transaction_id
 from nodedb.views.replication_rows import reset_decoded
-from sql.errors import ActiveSqlTransaction
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -109,14 +108,6 @@ class SessionSlots:
         self._before_effect()
         session.block.note_other_effects()
         return session
-
-
-def require_no_writes(session: SessionContext) -> None:
-    """Raise 25001 in a transaction that has written, as PostgreSQL does."""
-    if has_transaction_id(session):
-        raise ActiveSqlTransaction(
-            "cannot create logical replication slot in transaction that has performed writes"
-        )
 
 
 async def _collect(

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from nodedb.admin import backends
 from nodedb.admin.alter_system import reload_conf
 from nodedb.context.assignment import assign, check_examine
+from nodedb.context.transaction_id import has_transaction_id
 from nodedb.ddl.ddl import open_sequence
 from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
@@ -21,7 +22,6 @@ from nodedb.transaction_control import snapshots
 from nodedb.vectors.search import GraphSearch
 from nodedb.views import activity_rows, statement_rows, system_rows
 from nodedb.views.database_rows import reset_everywhere
-from nodedb.views.lock_rows import has_transaction_id
 from nodedb.views.sizes import stored_bytes
 from nodedb.waiter import Waiter
 from sql.catalog.descriptor import Sequence

@@ -21,9 +21,10 @@ from typing import TYPE_CHECKING, Final
 from nodedb.admin.gathering import let_others_run, reports
 from nodedb.catalog import acl
 from nodedb.context.reports import SESSIONS_MAX, SLICE_SESSIONS, ActivityRow, SessionsReport
+from nodedb.context.transaction_id import has_transaction_id
 from nodedb.kv.lock_waits import wait_of
 from nodedb.statement_text import without_passwords
-from nodedb.views.lock_rows import has_transaction_id, waits_of
+from nodedb.views.lock_rows import waits_of
 from sql.catalog.descriptor import Database, Role
 from sql.types.network import socket_inet
 

@@ -6,11 +6,11 @@ What only PostgreSQL's files have is NULL.
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import os
 from typing import TYPE_CHECKING, Final
 
 from nodedb.clock import sql_timestamp
+from nodedb.context.system_identifier import system_identifier
 from nodedb.feed.lsn import lsn_of
 from nodedb.storage.long_values import CHUNK_BYTES
 from nodedb.storage.wal_format import BLOCK_BYTES as LOG_BLOCK_BYTES
@@ -55,12 +55,6 @@ def _checkpoint(session: SessionContext) -> list[Row]:
     # No multixact was ever made, and nothing waits to be frozen: as in pg_database.
     numbers = None, None, 1, 0, 0, None, None, 1, None, None, None
     return [(*place, *numbers, _checkpoint_time(session))]
-
-
-def system_identifier(session: SessionContext) -> int:
-    """Return a positive int8 that all nodes of a cluster share."""
-    digest = hashlib.sha256(session.node.cluster.cluster_id.encode()).digest()
-    return int.from_bytes(digest[:8], "big") >> 1
 
 
 def _system(session: SessionContext) -> list[Row]:

@@ -18,6 +18,7 @@ from nodedb.admin.gathering import reports
 from nodedb.book.proxies import StandIn
 from nodedb.catalog.derived import derived
 from nodedb.clock import sql_timestamp
+from nodedb.context.transaction_id import has_transaction_id
 from nodedb.kv.keys import PREFIX
 from nodedb.kv.lock_waits import LOCKTYPES, advisory_place, blockers_of, tuple_place, wait_of
 from nodedb.kv.locks import MODE_NAMES, CatalogResource
@@ -79,30 +80,6 @@ class SessionLockNames:
 
 def _tables_by_storage(snapshot: CatalogSnapshot) -> dict[int, Table]:
     return {table.storage_id: table for table in snapshot.all(Table)}
-
-
-def has_transaction_id(session: SessionContext) -> bool:
-    """Tell whether PostgreSQL would have given the session's transaction an id.
-
-    It does with the first row that is written or locked, or awaited for that, and with the first
-    change of a catalog.
-    """
-    block = session.block
-    transaction = block.transaction
-    if transaction is None or not transaction.is_active:
-        # One whose commit is under way still has its id.
-        return transaction is not None and bool(transaction.writes or transaction.encoded)
-    return bool(
-        transaction.writes
-        or transaction.cleared
-        or session.numbered_transaction == transaction.id
-        or (block.overlay is not None and block.overlay.is_changed)
-        or (
-            transaction.waiting is not None and isinstance(transaction.waiting.lock.resource, bytes)
-        )
-        or (transaction.part is not None and transaction.part.wait is not None)
-        or any(isinstance(resource, bytes) for resource in transaction.held)
-    )
 
 
 def virtual_transaction(session: SessionContext) -> str:

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 
 from nodedb.admin.gathering import reports
 from nodedb.catalog.ddl.newer import TOOLS_VERSION
-from nodedb.context.reports import DecodedCounts, ReplicationReport
+from nodedb.context.replication_progress import DecodedCounts
+from nodedb.context.reports import ReplicationReport
 from nodedb.feed.lsn import lsn_of
 from nodedb.views.activity_rows import INSUFFICIENT, activity_rows
 from sql.errors import InvalidParameterValue

@@ -28,6 +28,7 @@ ObjectKind = Literal[
     "large object",
     "statistics",
     "policy",
+    "access method",
     "aggregate",
     "cast",
     "collation",
@@ -55,7 +56,6 @@ TEXT_SEARCH_KINDS: Final[dict[str, ObjectKind]] = {
     "template": "text search template",
 }
 ForeignKind = Literal[
-    "access method",
     "conversion",
     "operator family",
     "subscription",

@@ -32,7 +32,8 @@ of errors and notices, which do not count.
 Beyond PostgreSQL: `AS OF SYSTEM TIME` on SELECT, BEGIN and SET TRANSACTION, and for a session;
 `SET nodedb.read_consistency = ...` ([reading from any node, and in the past](consistency.md#reading-from-any-node-and-in-the-past)).
 
-Rows that ORDER BY, DISTINCT ON or a window finds equal come as in PostgreSQL in a sort of up to 64 rows without LIMIT, and otherwise in the order in which they were read.
+Rows that ORDER BY, DISTINCT ON or a window finds equal come as in PostgreSQL in a sort of up to
+64 rows without LIMIT, and otherwise in the order in which they were read.
 
 This page is written by `tests/oracle/compat.py`; a test checks that it is up to date.
 """

@@ -1,0 +1,15 @@
+"""The number by which monitors and subscribers tell one cluster from another."""
+
+from __future__ import annotations
+
+import hashlib
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from nodedb.context.context import SessionContext
+
+
+def system_identifier(session: SessionContext) -> int:
+    """Return a positive int8 that all nodes of a cluster share."""
+    digest = hashlib.sha256(session.node.cluster.cluster_id.encode()).digest()
+    return int.from_bytes(digest[:8], "big") >> 1
