@@ -11,7 +11,7 @@ import msgspec
 
 from nodedb.context.replication_progress import DecodedCounts, SenderProgress
 from nodedb.txn.exported import SnapshotFacts
-from nodedb.txn.relocation import RelocationStatus
+from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.txn.written_rows import Written
 
 if TYPE_CHECKING:

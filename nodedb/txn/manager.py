@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
     from nodedb.txn.part import Part
-    from nodedb.txn.relocation import RelocationStatus
+    from nodedb.txn.relocation_status import RelocationStatus
     from nodedb.txn.router import Router
     from nodedb.txn.table_codec import TableCodec, Values
     from nodedb.waiter import Interrupts, Waiter

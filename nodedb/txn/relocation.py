@@ -43,6 +43,7 @@ from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
 from nodedb.txn.large_buffer import VSHARD
 from nodedb.txn.part import TAKEN_AT_ONCE, Part
+from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError
@@ -88,15 +89,6 @@ class VshardMove(NamedTuple):
     vshards: tuple[int, ...]
     source: int
     target: int
-
-
-class RelocationStatus(NamedTuple):
-    """The vshards that are being moved; ``refusal``: why the last try came to nothing."""
-
-    vshards: frozenset[int]
-    phase: str
-    seconds: float
-    refusal: str
 
 
 class Relocation:

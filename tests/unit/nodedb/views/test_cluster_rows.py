@@ -14,7 +14,7 @@ from nodedb.context.vshard_load import VshardCounters
 from nodedb.kv.group import DataGroup
 from nodedb.latency import Latency
 from nodedb.storage.memory_engine import MemoryEngine
-from nodedb.txn.relocation import RelocationStatus
+from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.views import cluster_rows
 from sql.ast.utility import ShowCluster
 from sql.errors import InsufficientPrivilege, SqlSyntaxError, UndefinedObject
