@@ -11,6 +11,7 @@ import json
 from typing import Any, Final
 
 from limits_table import LIMITS
+from regression_table import REGRESSION
 from statements import HERE, RECORDED, corpus_files, read_statements
 from without_effect_table import OPTIONS
 
@@ -119,7 +120,7 @@ def render_page() -> str:
         defects=defects,
     )
     differences = "".join(sections) if sections else "\nThere are none.\n"
-    return head + differences + LIMITS + _settings_section() + OPTIONS
+    return head + REGRESSION + differences + LIMITS + _settings_section() + OPTIONS
 
 
 def main() -> None:

@@ -175,7 +175,8 @@ def _check_boolean(name: str, text: str) -> None:
 
 
 def _check_enum(name: str, text: str, known: tuple[str, ...]) -> None:
-    if text.lower() not in known:
+    is_synonym = "on" in known and text.lower() in ("true", "false", "yes", "no", "1", "0")
+    if text.lower() not in known and not is_synonym:
         shown = [f'"{value}"' for value in known]
         raise InvalidParameterValue(
             f'invalid value for enum option "{name}": {text}',

@@ -79,3 +79,7 @@ select table_name, column_name, dependent_column from information_schema.column_
 create type spot as (x int, y int);
 create index stock_spot on stock ((row(part, part)::spot));
 alter type spot alter attribute y type bigint;
+create table cleaned (a int) with (vacuum_index_cleanup = true);
+alter table cleaned set (vacuum_index_cleanup = tru);
+select reloptions from pg_class where oid = 'cleaned'::regclass;
+alter table cleaned set (toast.vacuum_index_cleanup = no);
