@@ -22,6 +22,8 @@ def change(data: ClusterData, command: ChangeSlot, index: int) -> Outcome:
     old, new = data.slots.get(command.name), command.slot
     if command.version != (0 if old is None else old.version):
         return CommandRefused(f'replication slot "{command.name}" has changed', "conflict")
+    if new is not None and new.name != command.name:
+        return CommandRefused("a replication slot keeps its name", "invalid")
     if new is None:
         data.slots.pop(command.name, None)
     else:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import datetime as dt
 import os
 import random
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
@@ -19,7 +21,6 @@ from tests.e2e.cluster_process import query, running_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
     import psycopg
 
@@ -154,19 +155,26 @@ IMPORTED = [
 ]
 
 
-def test_a_folder_is_imported_with_its_types(db: psycopg.Connection, tmp_path: Path) -> None:
+@pytest.fixture
+def folder() -> Iterator[Path]:
+    """One whose path is short enough for a name."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as name:
+        yield Path(name)
+
+
+def test_a_folder_is_imported_with_its_types(db: psycopg.Connection, folder: Path) -> None:
     columns = {
         f"C {n}": pa.array([None, value], kind) for n, (kind, value, *_) in enumerate(IMPORTED)
     }
-    pq.write_table(pa.table(columns), tmp_path / "kinds.parquet")
-    (tmp_path / "broken.parquet").write_text("no")
-    db.execute(f'IMPORT FOREIGN SCHEMA "{tmp_path}" EXCEPT (broken) FROM SERVER files INTO public')
+    pq.write_table(pa.table(columns), folder / "kinds.parquet")
+    (folder / "broken.parquet").write_text("no")
+    db.execute(f'IMPORT FOREIGN SCHEMA "{folder}" EXCEPT (broken) FROM SERVER files INTO public')
     for name, (*_, type_name, text) in zip(columns, IMPORTED, strict=True):
         found = rows(db, f'SELECT pg_typeof("{name}")::text, "{name}"::text FROM kinds')
         assert found == [(type_name.partition("(")[0], each) for each in (None, text)]
     with pytest.raises(BAD_FILE, match=r"broken\.parquet"):
         db.execute(
-            f'IMPORT FOREIGN SCHEMA "{tmp_path}" LIMIT TO (broken) FROM SERVER files INTO public'
+            f'IMPORT FOREIGN SCHEMA "{folder}" LIMIT TO (broken) FROM SERVER files INTO public'
         )
 
 

@@ -14,7 +14,7 @@ create database copy_210 template template_210;
 create database copy_210 template model_210;
 create database copy_210 template model_210;
 alter database model_210 is_template false;
-select datistemplate, datallowconn, datconnlimit, datacl, datdba::regrole, shobj_description(oid, 'pg_database') from pg_database where datname = 'copy_210';
+select datistemplate, datallowconn, datconnlimit, datacl, datdba::regrole::text, shobj_description(oid, 'pg_database') from pg_database where datname = 'copy_210';
 select count(*) from pg_db_role_setting s join pg_database d on d.oid = setdatabase where datname = 'copy_210';
 alter database copy_210 is_template true;
 drop database copy_210;

@@ -40,7 +40,7 @@ create publication bad with (speed = 1);
 select pubname, puballtables, pubinsert, pubupdate, pubdelete, pubtruncate, pubviaroot from pg_publication order by 1;
 select * from pg_publication_tables order by 1, 2, 3;
 select prrelid::regclass::text, prattrs, pg_get_expr(prqual, prrelid) from pg_publication_rel order by 1, 3;
-select pnnspid::regnamespace from pg_publication_namespace;
+select pnnspid::regnamespace::text from pg_publication_namespace;
 select relid::regclass::text, attrs, pg_get_expr(qual, relid) from pg_get_publication_tables('roots');
 select relid::regclass::text from pg_get_publication_tables('leaves') order by 1;
 select * from pg_get_publication_tables('nosuch');

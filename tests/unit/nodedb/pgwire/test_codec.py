@@ -51,7 +51,10 @@ messages = st.one_of(
             (FLUSH, m.Flush()),
             (TERMINATE, m.Terminate()),
             (COPY_DONE, m.CopyDone()),
-            (frame("F", b"any"), m.FunctionCallMessage()),
+            (
+                frame("F", bytes.fromhex("000003b8 0001 0001 0002 00000001 07 ffffffff 0001")),
+                m.FunctionCallMessage(952, (1,), [b"\x07", None], 1),
+            ),
         ]
     ),
 )

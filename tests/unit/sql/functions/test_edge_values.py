@@ -59,7 +59,7 @@ STAND_INS: Final = {
 }  # fmt: skip
 ENDLESS: Final = frozenset(("repeat", "lpad", "rpad", "array_fill", "generate_series", "factorial"))
 NEED_A_SESSION: Final = (
-    *("pg_", "has_", "to_reg", "txid", "set_config", "current_", "row_security"),
+    *("pg_", "has_", "to_reg", "txid", "set_config", "current_", "row_security", "lo_"),
     *("ts_stat", "ts_rewrite", "query_to_xml", "database_to_xml"),  # They run queries.
 )
 CALLS: Final = 12
