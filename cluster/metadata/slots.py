@@ -23,7 +23,7 @@ def change(data: ClusterData, command: ChangeSlot, index: int) -> Outcome:
     if command.version != (0 if old is None else old.version):
         return CommandRefused(f'replication slot "{command.name}" has changed', "conflict")
     if new is not None and new.name != command.name:
-        return CommandRefused("a replication slot keeps its name", "invalid")
+        return CommandRefused("a replication slot keeps its name", "conflict")
     if new is None:
         data.slots.pop(command.name, None)
     else:

@@ -204,7 +204,7 @@ def test_every_message_class_has_a_decoder_and_a_handler() -> None:
     # handled in the loop itself.
     classes = set(m.FrontendMessage.__args__)
     assert len(classes) == len(_DECODERS) + 2
-    inline = {m.Bind, m.Execute, m.DescribePortal, m.Sync, m.Query, m.Flush}
+    inline = {m.Bind, m.Execute, m.DescribePortal, m.Sync, m.Query, m.Flush, m.FunctionCallMessage}
     assert classes - inline | {m.LongBind} == set(HANDLERS)
 
 
