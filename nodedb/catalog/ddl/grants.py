@@ -62,6 +62,7 @@ Items = tuple[AclItem, ...]
 async def grant(env: DdlEnvironment, statement: Grant) -> str:
     """GRANT and REVOKE on objects."""
     tag = "GRANT" if statement.is_grant else "REVOKE"
+    require_grantor(env, statement)
     targets = _targets(env, statement)
     grantees = checked_grantees(env, statement)
     for target in targets:
@@ -69,11 +70,15 @@ async def grant(env: DdlEnvironment, statement: Grant) -> str:
     return tag
 
 
-def checked_grantees(env: DdlEnvironment, statement: Grant) -> list[int]:
-    """Return the roles that a statement grants to, or revokes from."""
+def require_grantor(env: DdlEnvironment, statement: Grant) -> None:
+    """Refuse GRANTED BY of another role; PostgreSQL does so before it looks for the objects."""
     grantor = statement.granted_by
     if grantor is not None and role_id(env, grantor) != env.catalog.user_id:
         raise FeatureNotSupported("grantor must be current user")
+
+
+def checked_grantees(env: DdlEnvironment, statement: Grant) -> list[int]:
+    """Return the roles that a statement grants to, or revokes from."""
     grantees = [_grantee(env, spec) for spec in statement.grantees]
     if statement.grant_option and statement.is_grant and acl.PUBLIC in grantees:
         raise InvalidGrantOperation("grant options can only be granted to roles")

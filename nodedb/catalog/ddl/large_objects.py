@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.catalog import acl
-from nodedb.catalog.ddl.grants import changed_acl, checked_grantees
+from nodedb.catalog.ddl.grants import changed_acl, checked_grantees, require_grantor
 from nodedb.catalog.ddl.objects import role_id
 from nodedb.catalog.ddl.owner import handed_over
 from nodedb.catalog.large_objects import ObjectRow, undefined_object
@@ -74,6 +74,7 @@ async def _find(
 
 
 async def _grant(env: DdlEnvironment, statement: Grant) -> None:
+    require_grantor(env, statement)
     for name in statement.names:
         await _find(env, name, None)
     grantees = checked_grantees(env, statement)
