@@ -86,7 +86,6 @@ KNOWN: Final = (
         "error",
         "the tablespace is looked for first: there is but one",
     ),
-    Known("ALTER TYPE s.mood SET SCHEMA public", "text", "ownership is asked for first"),
 )
 
 
