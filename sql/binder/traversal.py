@@ -45,6 +45,7 @@ from sql.ast.query import (
 from sql.errors import DuplicateColumn, FeatureNotSupported, SqlSyntaxError
 
 if TYPE_CHECKING:
+    from sql.ast.query import Query
     from sql.binder.scope import Scope
     from sql.binder.state import BindState
     from sql.span import Span
@@ -79,10 +80,25 @@ def expand_traversal(state: BindState, table: CommonTable, scope: Scope) -> Comm
             "with a SEARCH or CYCLE clause, the recursive reference to WITH query "
             f'"{table.name}" must be at the top level of its right-hand SELECT'
         )
-    found = [c.name for c in state.bind_query(state, node.left, scope).columns]
+    found = [c.name for c in state.bind_query(state, _first_term(state, node), scope).columns]
     names = (*table.columns, *found[len(table.columns) :])
     _check_columns(table, names)
     return _Rewrite(table, node, names, alias).result()
+
+
+def _first_term(state: BindState, node: SetOperation) -> Query:
+    """Return a union's left side as a query of its own, with the WITH that both sides share."""
+    if node.with_clause is None:
+        return node.left
+    query = Select(
+        (Target(Star((), node.span), span=node.span),),
+        (SubqueryRef(node.left, Alias(_START), span=node.span),),
+        with_clause=node.with_clause,
+        span=node.span,
+    )
+    if state.recorder is not None:
+        state.recorder.rewritten.append(query)
+    return query
 
 
 def _alias_in(item: FromItem, name: str) -> str:

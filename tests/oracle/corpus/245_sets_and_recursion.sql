@@ -23,3 +23,6 @@ create table arc (f int, t int, label text);
 insert into arc values (1, 2, 'a'), (2, 1, 'b');
 create view walked as with recursive w (f, t, label) as (select * from arc g union all select g.* from arc g, w where g.f = w.t) cycle f, t set seen to 'Y' default 'N' using path select f, t, label, seen from w;
 select * from walked order by 1, 4;
+with recursive t (j) as (with s as (select 1 as i) select i from s union all select j + 1 from t where j < 3) search depth first by j set o select j from t order by o;
+create view stepped as with recursive t (j) as (with s as (select min(f) as i from arc) select i from s union all select j % 2 + i from t, s) cycle j set c using p select j, c from t;
+select * from stepped;
