@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster.metadata.command import ReplicationSlot as ReplicationSlot  # noqa: PLC0414
 from cluster.metadata.outcome import APPLIED, CommandRefused, Outcome
 
 if TYPE_CHECKING:

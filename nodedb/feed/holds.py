@@ -24,8 +24,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from cluster.metadata.command import Command
-    from cluster.metadata.slots import ReplicationSlot
+    from cluster.metadata.command import Command, ReplicationSlot
     from cluster.metadata.state import ClusterState
     from nodedb.feed.source import JournalSource
 

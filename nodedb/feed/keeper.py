@@ -22,7 +22,7 @@ from nodedb.lives.calls import in_background
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from cluster.metadata.slots import ReplicationSlot
+    from cluster.metadata.command import ReplicationSlot
     from cluster.metadata.state import ClusterState
     from nodedb.feed.holds import SlotHolds
     from nodedb.feed.source import JournalSource

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster.metadata.slots import ReplicationSlot
+from cluster.metadata.command import ReplicationSlot
 from nodedb.catalog.ddl.newer import TOOLS_VERSION
 from nodedb.feed.definitions import PastDefinitions
 from nodedb.feed.holds import SlotHolds, lost_slot, missing_slot, slot_in_use

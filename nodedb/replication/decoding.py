@@ -20,7 +20,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from cluster.metadata.slots import ReplicationSlot
+    from cluster.metadata.command import ReplicationSlot
     from nodedb.context.context import SessionContext
     from nodedb.feed.reading import ChangeFeed
     from nodedb.replication.commands import Options
