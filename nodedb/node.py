@@ -33,7 +33,7 @@ from cluster.transport.methods import EXECUTE
 from nodedb import preemption, stack
 from nodedb.admin.leaving import go_or_stay
 from nodedb.catalog.virtual import virtual_tables
-from nodedb.client_port import listen_to_clients, port_settings, read_client_tls
+from nodedb.client_port import listen_to_clients, port_settings
 from nodedb.clock import (
     Clock,
     FaultClock,
@@ -73,8 +73,7 @@ from nodedb.pgwire.buffers import ClientBuffers
 from nodedb.pgwire.driver import PgWireServer
 from nodedb.pgwire.executor import FAULT_FORWARD, ExecutorHost, forward_to_itself
 from nodedb.pgwire.outbox import ClientOutbox
-from nodedb.pgwire.tls import TlsOffer
-from nodedb.reload import Reloads
+from nodedb.reload import Reloads, file_stamps
 from nodedb.session.manager import SessionManager
 from nodedb.storage.engine_room import DirectoryBeside
 from nodedb.storage.lmdb_engine import MAP_RESERVE_BYTES_DEFAULT, LmdbEngine
@@ -94,7 +93,6 @@ from sql.functions.text_search.files import read_files_with
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from pathlib import Path
 
     from cluster.membership.catalog import Identity
     from cluster.membership.core import Started
@@ -137,6 +135,7 @@ class NodeServer:
         self._closers: list[Callable[[], None]] = []
         self._phases = StartPhases()
         self._reloads = Reloads()
+        self._certificate_stamps = file_stamps(config.certs_dir)
         self._drain = Drain(drain_settings(config), self, self._clock)
         self._faults = NodeFaults(self._clock) if config.fault_injection else None
         self._member: ClusterMember | None = None
@@ -526,27 +525,14 @@ class NodeServer:
         if self._read_config is not None:
             read_config = self._read_config
             self._reloads.register("settings", lambda: self._take_settings(read_config()))
-        directory = self._config.certs_dir
-        if directory is not None:
-            self._reloads.register("certificates", lambda: self._reload_certificates(directory))
+        if (directory := self._config.certs_dir) is not None:
+            from nodedb.certificate_renewal import CertificateRenewal
 
-    def _reload_certificates(self, directory: Path) -> str:
-        """Take over new certificates for clients and between nodes: all of them, or none."""
-        from nodedb.certificates.client_tls import describe_tls
-        from nodedb.member.key_change import change_key, is_new_key
-
-        tls = read_client_tls(directory, self._config, self._clock, is_running=True)
-        offer, member, between = TlsOffer.of(*tls), self._member, ""
-        if member is not None:
-            credentials = member.transport.read_credentials()
-            if credentials is not None and is_new_key(member, credentials):
-                change = change_key(member, self.metadata, credentials)
-                member.supervisor.start("new key", change)
-                between = "; the cluster is told of this node's new key"
-            else:
-                between = f"; {len(member.transport.use(credentials))} certificates between nodes"
-        self.sql.tls = offer
-        return describe_tls(tls) + between
+            renewal = CertificateRenewal(
+                directory, lambda: self._config, self._clock, self.sessions, self.sql, self._member
+            )
+            self._reloads.register("certificates", renewal.reload)
+            renewal.watch(self._certificate_stamps)
 
     def _take_settings(self, config: NodeConfig) -> str:
         """Take over what may change in a running node; says what did, and what needs a restart."""

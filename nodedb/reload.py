@@ -8,13 +8,16 @@ file must not take a node down.
 from __future__ import annotations
 
 import logging
+import os
 from typing import TYPE_CHECKING, Final
 
 from cluster.transport.credentials.driver import CredentialsError
+from nodedb.config.cluster_checks import CERTIFICATE_FILES
 from nodedb.errors import CertificateError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from pathlib import Path
 
 _LOGGER: Final = logging.getLogger("nodedb.reload")
 
@@ -53,3 +56,19 @@ class Reloads:
                 _LOGGER.info("reloaded %s: %s", name, changed or "unchanged")
         self.failure_count += len(failures)
         return failures
+
+
+FileStamps = tuple[tuple[int, ...], ...]
+
+
+def file_stamps(certs_dir: Path | None) -> FileStamps:
+    """Return what changes with the content, the mode or the owner of any certificate or key."""
+    return tuple(_stamp(certs_dir / name) for name in CERTIFICATE_FILES) if certs_dir else ()
+
+
+def _stamp(path: Path) -> tuple[int, ...]:
+    try:
+        found = os.stat(path)
+    except OSError:
+        return ()
+    return (found.st_dev, found.st_ino, found.st_size, found.st_mtime_ns, found.st_ctime_ns)

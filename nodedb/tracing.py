@@ -81,7 +81,7 @@ class Tracer:
             )
         except ImportError as error:
             raise TracingUnavailable(
-                "--otlp-endpoint needs packages that are not installed: pip install 'nodedb[otel]'"
+                "--otlp-endpoint needs packages that are not installed: pip install '.[otel]'"
             ) from error
         release = release_number()
         resource = Resource.create(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 from typing import TYPE_CHECKING
 
@@ -13,12 +14,18 @@ if TYPE_CHECKING:
 _HASH_LABEL = b"nodedb cluster secret\0"
 
 
+@functools.lru_cache(maxsize=1)
 def secret_hash(secret: bytes) -> str:
     """Return 16 hex digits that tell secrets apart and do not give them away; "" without one.
 
-    The label keeps it from being a value that anything else derives from the secret.
+    A secret may be a phrase that somebody has thought of, and the hash gets pasted into tickets. So
+    it is scrypt's, which makes each guess cost 16 MiB and some 40 ms. The label keeps it from being
+    a value that anything else derives from the secret; a salt of the cluster's own would keep a
+    node that cannot join from comparing.
     """
-    return hashlib.sha256(_HASH_LABEL + secret).hexdigest()[:16] if secret else ""
+    if not secret:
+        return ""
+    return hashlib.scrypt(secret, salt=_HASH_LABEL, n=1 << 14, r=8, p=1, dklen=8).hex()
 
 
 def node_info(

@@ -36,6 +36,8 @@ _TAG: Final = "ALTER CLUSTER"
 PAUSE_SECONDS: Final = 0.1
 GROUPS_SECONDS: Final = 60.0
 """How long the groups may take to let go of a lost node."""
+NEWCOMER_SECONDS: Final = 8.0
+"""Less than commands wait for an answer over HTTP."""
 
 
 async def move_node(
@@ -71,6 +73,8 @@ async def go_or_stay(node: NodeContext, statement: MoveNode) -> str:
     if statement.word == "recommission":
         await _order(node, [Recommission(each) for each in meant])
         return ""
+    await _await_newcomers(node, node_id)
+    cluster = node.metadata.cluster
     if not statement.is_dry_run:
         await _order(node, [StartDecommission(each) for each in meant])
         return ""
@@ -79,6 +83,30 @@ async def go_or_stay(node: NodeContext, statement: MoveNode) -> str:
         raise ObjectNotInPrerequisiteState(refused.reason)
     names = ", ".join(str(group_id) for group_id in _groups_of(cluster, node_id))
     return f"node {node_id} can go: it has replicas of groups {names or 'none'}"
+
+
+async def _await_newcomers(node: NodeContext, node_id: int) -> None:
+    """Wait for nodes that have just joined, if without them too few would be left.
+
+    A node serves clients a moment before it has caught up and counts for the groups. Whoever has
+    seen its ready line is not to be told to add one.
+    """
+    deadline = node.clock.monotonic() + NEWCOMER_SECONDS
+    while refused := check_decommission(node.metadata.cluster, StartDecommission(node_id)):
+        newcomers = [
+            each.node_id
+            for each in node.cluster.nodes()
+            if each.state == "learner" and each.liveness not in _GONE
+            if each.role != "replica" and node_id not in (each.node_id, each.machine_id)
+        ]
+        if refused.code != "replicas" or not newcomers:
+            return
+        if node.clock.monotonic() > deadline:
+            raise ObjectNotInPrerequisiteState(
+                f"node {node_id} is needed until node {newcomers[0]} has caught up",
+                hint="Try again when SHOW NODES shows that one as active.",
+            )
+        await node.transactions.pause(PAUSE_SECONDS)
 
 
 async def _forget(session: SessionContext, node_id: int) -> None:

@@ -12,7 +12,6 @@ from nodedb.certificates.files import (
     key_file_problem,
     list_certificates,
     read_secret,
-    secret_hash,
 )
 from nodedb.errors import CertificateError
 
@@ -29,5 +28,4 @@ __all__ = [
     "key_file_problem",
     "list_certificates",
     "read_secret",
-    "secret_hash",
 ]

@@ -20,12 +20,10 @@ from __future__ import annotations
 
 import contextlib
 import datetime
-import hashlib
 import ipaddress
 import os
 import re
 import secrets
-import stat
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cryptography import x509
@@ -40,6 +38,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from cluster.transport.credentials.driver import key_mode_problem
 from nodedb.errors import CertificateError
 
 if TYPE_CHECKING:
@@ -222,20 +221,9 @@ def read_secret(path: Path) -> bytes:
     return secret
 
 
-def secret_hash(secret: bytes) -> str:
-    """Return what operators may compare between nodes without seeing the secret."""
-    return hashlib.sha256(b"nodedb cluster secret: " + secret).hexdigest()[:16]
-
-
 def key_file_problem(path: Path) -> str:
     """Return why a key file cannot be used, "" if it can."""
-    try:
-        mode = path.stat().st_mode
-    except OSError as error:
-        return f"{path}: {error.strerror}"
-    if mode & (stat.S_IRWXG | stat.S_IRWXO):
-        return f"{path} has mode {stat.S_IMODE(mode):04o}; it must be 0600"
-    return ""
+    return key_mode_problem(str(path))
 
 
 def _create_leaf(

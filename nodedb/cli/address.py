@@ -1,7 +1,8 @@
 """Where a command finds its node: ``--url``, ``NODEDB_URL``, or the node on this machine.
 
 ``postgresql://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]...][/DATABASE][?sslmode=...]`` for SQL,
-``http://HOST[:PORT]`` for the HTTP port. Several hosts are tried in order.
+``http://HOST[:PORT]`` for the HTTP port. Several hosts are tried in order. The node on this machine
+is where ``NODEDB_SQL_ADDR``, ``NODEDB_HTTP_ADDR`` or the file ``NODEDB_CONFIG`` has it listen.
 """
 
 from __future__ import annotations
@@ -48,8 +49,13 @@ def add_url(parser: argparse.ArgumentParser, *, what: str = "postgresql://... of
 
 
 def url_of(arguments: argparse.Namespace, default: str) -> str:
-    """Return the address that was given, or the default."""
-    return arguments.url or os.environ.get("NODEDB_URL") or default
+    """Return the address that was given, or else that of the node on this machine."""
+    given = arguments.url or os.environ.get("NODEDB_URL")
+    if given:
+        return given
+    if default == SQL_URL_DEFAULT:
+        return local_sql_url(os.environ)
+    return local_http_url(os.environ) if default == HTTP_URL_DEFAULT else default
 
 
 def is_http(url: str) -> bool:
@@ -93,10 +99,37 @@ def _host(text: str, url: str) -> tuple[str, int]:
 
 def local_http_url(environment: Mapping[str, str]) -> str:
     """Return the URL of the node on this machine, as its own settings say where it listens."""
-    address = environment.get("NODEDB_HTTP_ADDR", "")
+    address = _own_address(environment, "http_addr")
+    return f"http://{address}" if address else HTTP_URL_DEFAULT
+
+
+def local_sql_url(environment: Mapping[str, str]) -> str:
+    """Return the same for SQL."""
+    address = _own_address(environment, "sql_addr")
+    return f"postgresql://nodedb@{address}/nodedb" if address else SQL_URL_DEFAULT
+
+
+def _own_address(environment: Mapping[str, str], setting: str) -> str:
+    """Return where a node would listen that is started in this environment; "" if nothing says."""
+    address = environment.get(f"NODEDB_{setting.upper()}") or _in_file(environment, setting)
     host, _, port = address.rpartition(":")
-    if not port.isdigit():
-        return HTTP_URL_DEFAULT
+    if not (port.isascii() and port.isdigit() and int(port)):
+        return ""
     # Listening everywhere includes loopback, and only loopback is let in without a token.
     host = {"0.0.0.0": "127.0.0.1", "[::]": "[::1]"}.get(host, host or "127.0.0.1")  # noqa: S104
-    return f"http://{host}:{port}"
+    return f"{host}:{port}"
+
+
+def _in_file(environment: Mapping[str, str], setting: str) -> str:
+    path = environment.get("NODEDB_CONFIG")
+    if not path:
+        return ""
+    import tomllib  # noqa: PLC0415  most commands run without a file
+
+    try:
+        with open(path, "rb") as file:
+            table = tomllib.load(file)
+    except (OSError, ValueError) as error:
+        # The default address might be another node's.
+        raise BadUrl(f"NODEDB_CONFIG does not say where the node is: {error}") from None
+    return str(table.get(setting) or table.get(setting.replace("_", "-"), ""))

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.cli.address import HTTP_URL_DEFAULT, add_url, is_http, url_of
+from nodedb.cli.address import HTTP_URL_DEFAULT, add_url, is_http, local_http_url, url_of
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.node import add_identity, identity
 
@@ -44,6 +45,8 @@ def run(arguments: argparse.Namespace) -> int:
     from nodedb.cli.http_client import ask  # noqa: PLC0415  only this command
 
     url = url_of(arguments, HTTP_URL_DEFAULT)
+    if not is_http(url) and not arguments.url and "NODEDB_HTTP_ADDR" in os.environ:
+        url = local_http_url(os.environ)  # NODEDB_URL is there for the commands that speak SQL.
     if not is_http(url):
         raise CommandFailed("tokens are made over HTTP: --url http://HOST:PORT of any node")
     if arguments.for_node < 0:

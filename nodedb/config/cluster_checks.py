@@ -9,13 +9,13 @@ and not, later, the node.
 from __future__ import annotations
 
 import os
-import stat
 from typing import TYPE_CHECKING, Final
 
 from cluster.membership.address import MalformedAddress, is_loopback, parse_advertised
 from cluster.membership.seeds import SEEDS_MAX, parse_seed, parse_seeds
 from cluster.membership.tokens import TokenFault, hash_of
 from cluster.transport.config import SECRET_BYTES_MIN
+from cluster.transport.key_modes import is_exposed
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -149,11 +149,7 @@ def _secret_faults(path: Path) -> list[str]:
     faults = []
     if len(content.strip()) < SECRET_BYTES_MIN:
         faults.append(f"{flag}: a secret has at least {SECRET_BYTES_MIN} bytes")
-    # As PostgreSQL does with keys: nobody else's, but a file of root's may be its group's, which is
-    # how orchestrators hand secrets out.
-    is_roots = information.st_uid == 0 and os.geteuid() != 0
-    forbidden = stat.S_IRWXO | (stat.S_IWGRP | stat.S_IXGRP if is_roots else stat.S_IRWXG)
-    if information.st_mode & forbidden:
+    if is_exposed(information.st_mode, owner=information.st_uid, reader=os.geteuid()):
         faults.append(f"{flag}: others may read it; its mode should be 0600")
     return faults
 

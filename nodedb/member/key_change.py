@@ -43,7 +43,7 @@ async def change_key(
     except (TransportError, SqlError) as error:
         refusal = str(error)
     if refusal:
-        _LOGGER.error("this node keeps its old key until the next SIGHUP: %s", refusal)
+        _LOGGER.error("this node keeps its old key, and will try again: %s", refusal)
         return
     member.transport.use(credentials)
     member.transport.reintroduce()

@@ -7,6 +7,7 @@ and the one that others trust.
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import os
 import ssl
@@ -14,6 +15,7 @@ import stat
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from cluster.transport.certificate import CertificateInfo, describe, is_node_certificate
+from cluster.transport.key_modes import is_exposed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -21,6 +23,8 @@ if TYPE_CHECKING:
     from cluster.transport.config import TlsFiles
 
 _MISMATCHES: Final = ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH")
+_FLIGHTS: Final = 3
+"""Of each side in a handshake of TLS 1.3, at most."""
 
 
 class CredentialsError(Exception):
@@ -43,7 +47,7 @@ def load_credentials(files: TlsFiles) -> Credentials:
     server.verify_mode = ssl.CERT_REQUIRED
     server.num_tickets = 0  # each connection proves itself anew
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if problem := _mode_problem(files.key):
+    if problem := key_mode_problem(files.key):
         raise CredentialsError(problem)
     der = load_key_pair((server, client), files.certificate, files.key)
     for context in (server, client):
@@ -97,13 +101,34 @@ def load_authorities(context: ssl.SSLContext, file: str) -> None:
         raise CredentialsError(f"{file}: none of its certificates is that of an authority")
 
 
-def _mode_problem(file: str) -> str:
+def refusal_by_peers(credentials: Credentials, address: str) -> str:
+    """Return why nodes with the same authorities would refuse them at an address; "" if not.
+
+    It is a handshake with oneself, in memory, so OpenSSL judges as it will then.
+    """
+    there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
+    host = address.rpartition(":")[0].strip("[]")
+    client = credentials.client.wrap_bio(back, there, server_hostname=host)
+    server = credentials.server.wrap_bio(there, back, server_side=True)
     try:
-        mode = os.stat(file).st_mode
+        for side in (client, server) * _FLIGHTS:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                side.do_handshake()
+    except ssl.SSLCertVerificationError as error:
+        return f"other nodes would not accept it: {error.verify_message.rstrip('.')}"
+    except ssl.SSLError as error:
+        return f"other nodes would not accept it: {error.reason}"
+    return ""
+
+
+def key_mode_problem(file: str) -> str:
+    """Return why a file may not hold a key or a secret, "" if it may."""
+    try:
+        found = os.stat(file)
     except OSError as error:
         return f"{file}: {error.strerror}"
-    if mode & (stat.S_IRWXG | stat.S_IRWXO):
-        return f"{file} has mode {stat.S_IMODE(mode):04o}; it must be 0600"
+    if is_exposed(found.st_mode, owner=found.st_uid, reader=os.geteuid()):
+        return f"{file} has mode {stat.S_IMODE(found.st_mode):04o}; it must be 0600"
     return ""
 
 

@@ -19,7 +19,6 @@ from nodedb.certificates import (
     create_secret,
     list_certificates,
     read_secret,
-    secret_hash,
 )
 
 NOW = datetime.datetime(2026, 5, 1, 12, tzinfo=datetime.UTC)
@@ -239,8 +238,6 @@ def test_secrets(tmp_path: Path) -> None:
     secret = read_secret(one)
     assert len(secret) == 64
     assert secret != read_secret(two)
-    assert secret_hash(secret) != secret_hash(read_secret(two))
-    assert secret_hash(secret) not in secret.decode()
     one.chmod(0o644)
     with pytest.raises(CertificateError, match="has mode 0644; it must be 0600"):
         read_secret(one)

@@ -13,7 +13,8 @@ SECRET = b"a secret of the cluster"
 
 
 def test_the_hash_tells_secrets_apart_and_gives_nothing_away() -> None:
-    assert secret_hash(SECRET) == "803e5194c83300ac"
+    slow = hashlib.scrypt(SECRET, salt=b"nodedb cluster secret\0", n=16384, r=8, p=1)
+    assert secret_hash(SECRET) == slow.hex()[:16]
     assert secret_hash(SECRET) not in hashlib.sha256(SECRET).hexdigest()
     assert secret_hash(SECRET) != secret_hash(SECRET + b"x")
     assert secret_hash(b"") == ""
