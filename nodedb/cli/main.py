@@ -23,7 +23,7 @@ from nodedb.cli.address import BadUrl
 from nodedb.cli.failure import CommandFailed
 from nodedb.config import ConfigFaults, NodeConfig, load_config
 from nodedb.config.cluster_checks import idle_flags
-from nodedb.config.node_config import field_names
+from nodedb.config.node_config import described_settings, field_names
 from nodedb.config.node_facts import idle_variables
 from nodedb.errors import StorageError
 from nodedb.machine import layout
@@ -69,16 +69,26 @@ def _parser(only: str = "") -> argparse.ArgumentParser:
 
 
 def _add_start(commands: Any) -> None:
-    start = commands.add_parser("start", help="start a node", description="Start a node.")
-    start.add_argument("--config", metavar="FILE", help="TOML file with settings")
+    start = commands.add_parser(
+        "start",
+        help="start a node",
+        description="Start a node. Each setting is a flag (--sql-addr), a variable "
+        "(NODEDB_SQL_ADDR) or a key of the TOML file (sql_addr); flags win over variables, and "
+        "those over the file. Lists are separated by commas.",
+    )
+    start.add_argument("--config", metavar="FILE", help="TOML file of settings (or NODEDB_CONFIG)")
+    described = described_settings()
     for name, type_name in field_names():
         flag = "--" + name.replace("_", "-")
+        default, meaning = described[name]
+        said = meaning.replace("`", "").replace("%", "%%")
+        said += f" (default: {default})" if default else ""
         if type_name == "bool":
-            start.add_argument(flag, action="store_const", const=True, default=None)
+            start.add_argument(flag, action="store_const", const=True, default=None, help=said)
         elif name in _REPEATED:
-            start.add_argument(flag, action="append", metavar="VALUE", default=None)
+            start.add_argument(flag, action="append", metavar="VALUE", default=None, help=said)
         else:
-            start.add_argument(flag, metavar="VALUE", default=None)
+            start.add_argument(flag, metavar="VALUE", default=None, help=said)
 
 
 def _check_variables(config: NodeConfig) -> None:

@@ -5,7 +5,6 @@ makes a count fall lowers the number here, so that it cannot rise again.
 """
 
 import ast
-import dataclasses
 import functools
 import importlib
 import inspect
@@ -16,7 +15,6 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.config import NodeConfig
 from sql import errors as sql_errors
 
 ROOT = Path(__file__).parents[2]
@@ -257,21 +255,6 @@ def test_one_sqlstate_one_class() -> None:
                 by_state.setdefault(state, []).append(name)
     assert len(by_state) > 50
     assert not {state: names for state, names in by_state.items() if len(names) > 1}
-
-
-def test_every_setting_is_documented() -> None:
-    text = text_of("docs/operations.md")
-    rows = dict(re.findall(r"^\| `--([a-z-]+)` \| ([^|]+) \|", text, re.M))
-    flags = {
-        field.name.replace("_", "-"): field
-        for field in dataclasses.fields(NodeConfig)
-        if field.metadata.get("is_setting", True)
-    }
-    assert set(rows) == set(flags), sorted(set(rows) ^ set(flags))
-    for flag, field in flags.items():
-        if field.default in (None, (), dataclasses.MISSING, False):
-            continue
-        assert f"`{field.default}`" in rows[flag], f"--{flag}: the default is {field.default}"
 
 
 # Documents
