@@ -35,6 +35,11 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).parents[2]
 PRELUDES = ROOT / "tests/manual/pages"
+# Pages that a program writes, each with the test that fails when it is not current.
+GENERATED = {
+    "docs/commands.md": "tests/manual/test_reference.py",
+    "docs/settings.md": "tests/manual/test_reference.py",
+}
 RUN_KINDS = ("sh", "console", "sql", "psql", "python")
 MARKS = ("file", "test", "before", "fails", "retry")
 FENCE = re.compile(r"^( *)```([^\n`]*)\n(.*?)^\1```$", re.M | re.S)
@@ -92,7 +97,9 @@ def _shell_steps(text: str, *, has_prompts: bool) -> list[Step]:
 def _unquoted(command: str) -> str:
     """Return the command with what is quoted blotted out."""
     quoted = r"""(?<!\S)#.*|'[^']*'|"(?:[^"\\]|\\.)*\""""
-    return re.sub(quoted, lambda found: ("#" if found[0][0] == "#" else "_") * len(found[0]), command)
+    return re.sub(
+        quoted, lambda found: ("#" if found[0][0] == "#" else "_") * len(found[0]), command
+    )
 
 
 def _without_comment(command: str) -> str:
@@ -112,11 +119,6 @@ def _is_unfinished(command: str) -> bool:
 @functools.cache
 def text_of(page: str) -> str:
     return (ROOT / page).read_text(encoding="utf-8")
-
-
-def is_generated(page: str) -> bool:
-    """Tell whether a page says that a program writes it."""
-    return bool(re.search(r"\b(?:[Gg]enerated|[Ww]ritten|[Mm]ade) by `?\w+[/.]", text_of(page)[:600]))
 
 
 def pages() -> list[str]:

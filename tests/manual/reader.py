@@ -150,7 +150,9 @@ class Reader:
         if status and "fails" not in block.marks:
             return f"ended with status {status}:\n{printed}"
         if block.kind == "sql":
-            errors = re.findall(r"^(?:psql:\S+ )?(?:ERROR: |error: |invalid command).*", printed, re.M)
+            errors = re.findall(
+                r"^(?:psql:\S+ )?(?:ERROR: |error: |invalid command).*", printed, re.M
+            )
             expected = EXPECTED_ERROR.findall(step.typed)
             if len(errors) != len(expected) or not all(map(str.__contains__, errors, expected)):
                 return f"was to have the errors {expected}, but printed:\n{printed}"
@@ -216,7 +218,8 @@ class Reader:
 
     def _ends_of_logs(self) -> str:
         return "\n".join(
-            f"--- {command}\n{log.read_text(errors='replace')[-1500:]}" for command, log in self._logs
+            f"--- {command}\n{log.read_text(errors='replace')[-1500:]}"
+            for command, log in self._logs
         )
 
     def close(self) -> None:

@@ -20,7 +20,10 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     [
         ("sh", "a='x # y'   # it's kept\nfor n in 1 2; do\n  test \"$a\" = \\\n 'x # y'\ndone\n"),
         ("sh", "cat >f <<EOF\nit's\nEOF\ngrep -q it f\n"),
-        ("console", "$ nodedb sql -c 'SELECT 6 * 7 AS n' --format csv\nn\n42\n$ echo a b c\na ...\n"),
+        (
+            "console",
+            "$ nodedb sql -c 'SELECT 6 * 7 AS n' --format csv\nn\n42\n$ echo a b c\na ...\n",
+        ),
         ("sql", "SELECT 1 / 0;  -- ERROR: division by zero\nSELECT 1;\n"),
         ("psql", "nodedb=# SELECT\nnodedb-# 1 AS n;\n n\n---\n 1\n(1 row)\n"),
         ("python", "import socket\nsocket.create_connection(('127.0.0.1', 6432)).close()\n"),
