@@ -17,7 +17,7 @@ from nodedb.cli.visible import visible
 if TYPE_CHECKING:
     import argparse
 
-    from nodedb.cli.backup_files import BackupManifest
+    from nodedb.backup.manifest import BackupManifest
     from nodedb.cli.sql_client import SqlClient
 
 _SETTINGS: Final = (

@@ -22,20 +22,13 @@ from typing import IO, TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster.metadata.oracle import physical_ms
+from nodedb.backup.errors import BackupFailed
+from nodedb.backup.manifest import BackupManifest
+from nodedb.backup.progress import SILENT, Progress
+from nodedb.backup.receiving import BackupReceiver
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.private_file import make_private_directory, open_private
-from nodedb.copy.backup_message import (
-    FORMAT_VERSION,
-    LENGTH_BYTES,
-    REQUEST_BYTES_MAX,
-    End,
-    Header,
-    TableEnd,
-    TableName,
-    TableRows,
-    row_ends,
-)
+from nodedb.copy.backup_message import FORMAT_VERSION, LENGTH_BYTES, REQUEST_BYTES_MAX, row_ends
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -49,53 +42,6 @@ ROWS: Final = "rows"
 PIECE_BYTES: Final = 4 << 20
 """Rows are read and restored in pieces of this size, or of one row if that is longer."""
 _WRITE_BYTES: Final = 1 << 20
-
-
-class FileEntry(msgspec.Struct, frozen=True):
-    """What a file must be."""
-
-    bytes: int
-    sha256: str
-
-
-class TableEntry(msgspec.Struct, frozen=True):
-    """A table, and what its file must be."""
-
-    id: int
-    database: str
-    schema: str
-    name: str
-    rows: int
-    bytes: int
-    sha256: str
-
-
-class BackupManifest(msgspec.Struct, frozen=True):
-    """What is in a backup. ``taken_at`` is ``timestamp`` for people."""
-
-    format: int
-    release: str
-    taken_at: str
-    timestamp: int
-    schema_version: int
-    databases: list[str]
-    catalog: FileEntry
-    tables: list[TableEntry]
-
-    @property
-    def row_count(self) -> int:
-        """Rows of all tables."""
-        return sum(table.rows for table in self.tables)
-
-    @property
-    def byte_count(self) -> int:
-        """Bytes of all files but the manifest."""
-        return self.catalog.bytes + sum(table.bytes for table in self.tables)
-
-    @property
-    def checksum(self) -> str:
-        """Names the backup, and proves the manifest."""
-        return hashlib.sha256(msgspec.json.encode(self)).hexdigest()
 
 
 class _ManifestFile(msgspec.Struct, frozen=True):
@@ -117,7 +63,7 @@ class _AnyManifestFile(msgspec.Struct, frozen=True):
 class BackupWriter:
     """Writes what a server sends. Either ``finish`` or ``give_up`` ends it."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, progress: Progress = SILENT) -> None:
         """Begin beside ``directory``, which must not exist or be empty. Raises CommandFailed."""
         self._directory = directory
         self._work = directory.with_name(directory.name + ".incomplete")
@@ -126,93 +72,41 @@ class BackupWriter:
         _remove(self._work)  # Of a backup that was killed.
         make_private_directory(self._work)
         make_private_directory(self._work / ROWS)
-        self._header: Header | None = None
-        self._tables: list[TableEntry] = []
-        self._names: Iterator[TableName] = iter(())
-        self._current: TableName | None = None
         self._file: IO[bytes] | None = None
-        self._digest = hashlib.sha256()
-        self._byte_count = 0
-        self._is_ended = False
+        self._receiver = BackupReceiver(self, progress)
 
     def take(self, message: BackupMessage) -> None:
         """Take the next message. Raises CommandFailed for what should not come here, OSError."""
-        match message:
-            case Header():
-                self._begin(message)
-            case TableRows():
-                self._write(message)
-            case TableEnd():
-                self._end_table(message)
-            case End():
-                if self._current is not None or message.table_count != len(self._tables):
-                    raise _out_of_order()
-                self._is_ended = True
+        try:
+            self._receiver.take(message)
+        except BackupFailed as error:
+            raise CommandFailed(str(error)) from error
 
-    def _begin(self, header: Header) -> None:
-        if header.format != FORMAT_VERSION:
-            raise CommandFailed(
-                f"the server is of release {header.release} and writes backups of format "
-                f"{header.format}, this command of format {FORMAT_VERSION}: use the server's"
-            )
-        self._header = header
-        self._names = iter(header.tables)
-        self._current = next(self._names, None)
+    def write_catalog(self, catalog: bytes) -> None:
+        """Write the catalog's file."""
         with open_private(self._work / CATALOG) as file:
-            file.write(header.catalog)
+            file.write(catalog)
             _sync(file)
 
-    def _write(self, message: TableRows) -> None:
-        if self._current is None or message.table_id != self._current.id:
-            raise _out_of_order()
+    def write_rows(self, table_id: int, rows: bytes) -> None:
+        """Add to a table's file."""
         if self._file is None:
-            path = self._work / ROWS / str(message.table_id)
-            self._file = open_private(path, buffering=_WRITE_BYTES)
-        self._file.write(message.rows)
-        self._digest.update(message.rows)
-        self._byte_count += len(message.rows)
+            self._file = open_private(self._work / ROWS / str(table_id), buffering=_WRITE_BYTES)
+        self._file.write(rows)
 
-    def _end_table(self, message: TableEnd) -> None:
-        table = self._current
-        if table is None or message.table_id != table.id:
-            raise _out_of_order()
+    def end_table(self) -> None:
+        """Close the table's file, if it has one."""
         if self._file is not None:
             _sync(self._file)
             self._file.close()
             self._file = None
-        if self._digest.digest() != message.digest:
-            raise CommandFailed(
-                f'the rows of table "{table.name}" did not arrive as they were sent'
-            )
-        self._tables.append(
-            TableEntry(
-                id=table.id,
-                database=table.database,
-                schema=table.schema,
-                name=table.name,
-                rows=message.row_count,
-                bytes=self._byte_count,
-                sha256=message.digest.hex(),
-            )
-        )
-        self._digest, self._byte_count = hashlib.sha256(), 0
-        self._current = next(self._names, None)
 
     def finish(self) -> BackupManifest:
         """Make the backup complete, and durable. Raises CommandFailed if the end is missing."""
-        header = self._header
-        if header is None or not self._is_ended:
-            raise CommandFailed("the server sent no complete backup")
-        manifest = BackupManifest(
-            format=header.format,
-            release=header.release,
-            taken_at=_moment(header.timestamp),
-            timestamp=header.timestamp,
-            schema_version=header.schema_version,
-            databases=list(header.databases),
-            catalog=FileEntry(len(header.catalog), hashlib.sha256(header.catalog).hexdigest()),
-            tables=self._tables,
-        )
+        try:
+            manifest = self._receiver.manifest()
+        except BackupFailed as error:
+            raise CommandFailed(str(error)) from error
         encoded = msgspec.json.encode(_ManifestFile(manifest, manifest.checksum))
         with open_private(self._work / MANIFEST) as file:
             file.write(msgspec.json.format(encoded, indent=1) + b"\n")
@@ -230,18 +124,6 @@ class BackupWriter:
                 self._file.close()
         with contextlib.suppress(OSError):
             _remove(self._work)
-
-
-def _out_of_order() -> CommandFailed:
-    return CommandFailed("the server sent something that does not belong into a backup there")
-
-
-def _moment(timestamp: int) -> str:
-    """Return a packed timestamp as ISO 8601, in UTC."""
-    from datetime import UTC, datetime  # noqa: PLC0415  for this line only
-
-    moment = datetime.fromtimestamp(physical_ms(timestamp) / 1000, UTC)
-    return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def _sync(file: IO[bytes]) -> None:
@@ -274,21 +156,25 @@ def _remove(work: Path) -> None:
 
 
 class BackupReader:
-    """A backup that is there."""
+    """A backup that is there; a ``BackupSource``."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, progress: Progress = SILENT) -> None:
         """Read the manifest. Raises CommandFailed when there is none, or none that can be read."""
         self.directory = directory
+        self.name = str(directory)
+        self._progress = progress
         self.manifest = _read_manifest(directory)
 
     def faults(self) -> list[str]:
         """Read every file; returns a sentence for each that is not what it should be."""
         manifest = self.manifest
+        self._progress.begin("verify", manifest.byte_count - manifest.catalog.bytes)
         found = [self._fault(CATALOG, manifest.catalog.bytes, manifest.catalog.sha256)]
         for table in manifest.tables:
             if table.bytes:
                 fault = self._fault(f"{ROWS}/{table.id}", table.bytes, table.sha256, table.rows)
                 found.append(fault and f'{fault} (table "{table.schema}"."{table.name}")')
+        self._progress.end()
         return [fault for fault in found if fault]
 
     def _fault(self, name: str, size: int, sha256: str, row_count: int | None = None) -> str:
@@ -303,6 +189,7 @@ class BackupReader:
                 digest = hashlib.sha256()
                 for piece in self.pieces(int(path.name)):
                     digest.update(piece)
+                    self._progress.advance(len(piece))
                     row_count -= sum(1 for _ in row_ends(piece))
         except FileNotFoundError:
             return f"{name} is missing"

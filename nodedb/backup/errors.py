@@ -1,0 +1,25 @@
+"""How work on a repository fails. Each message is a sentence for the operator, without secrets."""
+
+
+class BackupFailed(Exception):
+    """A backup could not be taken, read or removed."""
+
+
+class StoreFailed(BackupFailed):
+    """The folder or object store did not do what was asked, however often."""
+
+
+class StoreRefused(StoreFailed):
+    """It answered that we may not: the credentials are wrong, or only good for reading."""
+
+
+class NoRepository(BackupFailed):
+    """There is no repository at the location."""
+
+
+class ObjectMissing(BackupFailed):
+    """An object is not there."""
+
+
+class ObjectDamaged(BackupFailed):
+    """An object is not what was written under its name."""
