@@ -33,11 +33,11 @@ if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
     from nodedb.clock import Clock
     from nodedb.kv.replicator import Replicator
+    from nodedb.member.view import LiveClusterView
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
 JOIN_SECONDS_MAX: Final = 5.0
 POLL_SECONDS: Final = 0.02
-REFUSALS_MAX: Final = 100
 
 
 class Admission:
@@ -53,9 +53,9 @@ class Admission:
         address_of: Callable[[int], str | None],
         propose: Callable[[Command], Coroutine[Any, Any, int]],
         place: Callable[[], None],
-        refusals: list[tuple[str, str]],
+        view: LiveClusterView,
     ) -> None:
-        """``place`` takes the next step of placement, ``refusals`` are those shown to operators."""
+        """``place`` takes the next step of placement, ``view`` shows refusals to operators."""
         self._replicator = replicator
         self._metadata = metadata
         self._clock = clock
@@ -63,7 +63,7 @@ class Admission:
         self._address_of = address_of
         self._propose = propose
         self._place = place
-        self._refusals = refusals
+        self._view = view
 
     async def answer(self, peer: Peer, request: JoinRequest) -> JoinResponse:
         """Take a node in, or say why not."""
@@ -71,12 +71,15 @@ class Admission:
         request = msgspec.structs.replace(request, spki_pin=bytes.fromhex(peer.spki_pin))
         refusal = ""
         for _ in range(2):
-            verdict = decide(request, self._metadata.cluster, self._leader_view())
+            leader = self._leader_view()
+            verdict = decide(request, self._metadata.cluster, leader)
             if isinstance(verdict, Known):
+                self._view.note_join(request.address)
                 return await self._welcome(verdict.node_id)
             if not isinstance(verdict, Admit):
                 sentence = getattr(verdict, "sentence", "")
-                if sentence:
+                # Who does not lead has not judged the node: it only tells it to ask again.
+                if sentence and leader.leader_id == leader.self_id:
                     self._note_refusal(request.address, sentence)
                 return refusal_response(verdict)
             now_ms = self._clock.wall_us() // 1000
@@ -88,16 +91,14 @@ class Admission:
             refusal = self._metadata.refusal(index)
             if not refusal:
                 _LOGGER.info("node %d at %s joins", verdict.node_id, request.address)
+                self._view.note_join(request.address)
                 return await self._welcome(verdict.node_id)
         self._note_refusal(request.address, refusal)
         return JoinResponse(success=False, error=refusal, is_final=False)
 
     def _note_refusal(self, address: str, sentence: str) -> None:
-        told = self._refusals
-        if (address, sentence) not in told:
+        if self._view.note_refused_join(address, sentence):
             _LOGGER.warning("refused the node at %s: %s", address, sentence)
-            told.append((address, sentence))
-            del told[:-REFUSALS_MAX]
 
     def _leader_view(self) -> LeaderView:
         leader = self._replicator.replicas[METADATA_GROUP].core.leader_id

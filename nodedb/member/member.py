@@ -207,7 +207,7 @@ class ClusterMember:
             address_of=self.address_of,
             propose=self._propose_here,
             place=self.placing.step,
-            refusals=self.view.more_refusals,
+            view=self.view,
         )
         monitor = HealthMonitor(
             HealthSettings(),

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from nodedb.kv.replicator import Replicator
 
 REFUSALS_MAX: Final = 100
+REFUSAL_SECONDS: Final = 300.0
+"""A refusal is shown so long after it was last made; the log keeps it."""
 _GONE: Final = ("dead", "left")
 
 
@@ -30,6 +32,9 @@ class PeerSource(Protocol):
 
     def refusals(self) -> list[HandshakeRefusal]:
         """Return the handshakes that ended with a sentence."""
+
+    def now(self) -> float:
+        """Return the time by the clock of those."""
 
 
 class LiveClusterView:
@@ -50,8 +55,8 @@ class LiveClusterView:
     ) -> None:
         self._directory = directory or GroupDirectory(replicator, metadata)
         self.node_id = replicator.node_id
-        self.more_refusals: list[tuple[str, str]] = []
-        """(address, sentence) of joins refused by this node, newest last."""
+        self._refused_joins: dict[tuple[str, str], float] = {}
+        """When this node last refused a join, by address and sentence; newest last."""
         self.leaving: dict[int, int] = {}
         """Nodes that have said that they are being drained, with the incarnation that did."""
         self._replicator = replicator
@@ -137,9 +142,25 @@ class LiveClusterView:
 
     def refusals(self) -> list[tuple[str, str]]:
         """Return who was refused lately and why: (address, sentence), newest last, at most 100."""
+        since = self._peers.now() - REFUSAL_SECONDS
         handshakes = sorted(self._peers.refusals(), key=_when)
-        told = [(refusal.address, refusal.reason) for refusal in handshakes]
-        return [*told, *self.more_refusals][-REFUSALS_MAX:]
+        told = [(refusal.address, refusal.reason) for refusal in handshakes if refusal.at > since]
+        joins = [refusal for refusal, at in self._refused_joins.items() if at > since]
+        return [*told, *joins][-REFUSALS_MAX:]
+
+    def note_refused_join(self, address: str, sentence: str) -> bool:
+        """Show that a node may not join; tells whether that is news."""
+        joins = self._refused_joins
+        is_new = joins.pop((address, sentence), None) is None
+        joins[address, sentence] = self._peers.now()
+        if len(joins) > REFUSALS_MAX:
+            del joins[next(iter(joins))]
+        return is_new
+
+    def note_join(self, address: str) -> None:
+        """Show no more why a node could not join: now it has."""
+        joins = self._refused_joins
+        self._refused_joins = {key: at for key, at in joins.items() if key[0] != address}
 
     def group_of_vshard(self, vshard: int) -> int:
         """Return the group that holds a vshard."""

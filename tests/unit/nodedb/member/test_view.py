@@ -20,7 +20,7 @@ from cluster.metadata.command import (
 from cluster.metadata.data import VshardRange
 from cluster.metadata.settings import LACKS_PROCESSOR
 from cluster.raft.config import RaftConfig
-from nodedb.member.view import REFUSALS_MAX, LiveClusterView
+from nodedb.member.view import REFUSAL_SECONDS, REFUSALS_MAX, LiveClusterView
 from tests.lib.small_cluster import SmallCluster
 
 
@@ -28,6 +28,10 @@ class Peers:
     def __init__(self) -> None:
         self.known: list[Any] = []
         self.refused: list[Any] = []
+        self.time = 3.0
+
+    def now(self) -> float:
+        return self.time
 
     def health(self) -> list[Any]:
         return self.known
@@ -135,10 +139,25 @@ def test_refusals_are_the_newest(cluster: SmallCluster) -> None:
         SimpleNamespace(at=1.0, address="a", reason="first"),
     ]
     view = view_of(cluster.node(1), peers)
-    view.more_refusals.append(("c", "third"))
+    view.note_refused_join("c", "third")
     assert view.refusals() == [("a", "first"), ("b", "second"), ("c", "third")]
-    view.more_refusals += [("d", str(n)) for n in range(2 * REFUSALS_MAX)]
+    for number in range(2 * REFUSALS_MAX):
+        view.note_refused_join("d", str(number))
     assert len(view.refusals()) == REFUSALS_MAX
+
+
+def test_refusals_end_with_the_join_or_when_they_are_not_repeated(cluster: SmallCluster) -> None:
+    peers = Peers()
+    peers.refused = [SimpleNamespace(at=peers.time, address="a", reason="wrong secret")]
+    view = view_of(cluster.node(1), peers)
+    for address in "bcd":
+        assert view.note_refused_join(address, "clock")
+    view.note_join("b")
+    assert [address for address, _ in view.refusals()] == ["a", "c", "d"]
+    peers.time += REFUSAL_SECONDS - 1
+    assert not view.note_refused_join("c", "clock")
+    peers.time += 2
+    assert view.refusals() == [("c", "clock")]
 
 
 def test_where_vshards_and_groups_are(cluster: SmallCluster) -> None:
