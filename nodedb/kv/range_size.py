@@ -5,8 +5,8 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.kv.keys import prefix_range
-from nodedb.kv.sampling import Reservoir, sample_range
+from nodedb.kv.keys import HEADER_BYTES, prefix_range
+from nodedb.kv.sampling import BLOCK_BYTES, Reservoir, sample_range
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 STRATA: Final = 48
 """Of the sample: about a thousand keys are read whole, and a long range takes milliseconds."""
 _MEASURED_KEYS: Final = 16
+_WHOLE_KEYS: Final = 1024
+"""So many are read in one go, which is far quicker than in strata."""
+_GLANCED_KEYS: Final = 4
 _NODE_BYTES: Final = 10
 """What LMDB adds to each key."""
 
@@ -47,6 +50,11 @@ async def range_size(
     first = [len(key) for key, _ in space.scan(start, end, _MEASURED_KEYS)]
     if not first:
         return RangeSize(0, 0)
+    key_bytes = sum(first) / len(first) + _NODE_BYTES
+    values, rest = space.scan_values(start, end, _WHOLE_KEYS, BLOCK_BYTES)
+    if rest is None:
+        lengths = [length for length in map(len, values) if length > HEADER_BYTES]
+        return RangeSize(len(lengths), round(len(lengths) * key_bytes + sum(lengths)))
     chance = Random(0)
     scales = _Scales(chance)
     steps = sample_range(space, start, end, scales, chance, bool, STRATA)
@@ -58,5 +66,12 @@ async def range_size(
             count = ended.value
             break
         await let_others_run()
-    key_bytes = sum(first) / len(first) + _NODE_BYTES
     return RangeSize(round(count), round(count * key_bytes + scales.value_bytes))
+
+
+def first_key_bytes(space: Space, prefix: bytes) -> float:
+    """Return what the first few keys under a prefix take each, with their values; 0 for none."""
+    pairs = space.scan(*prefix_range(prefix), _GLANCED_KEYS)
+    if not pairs:
+        return 0.0
+    return sum([len(key) + len(value) for key, value in pairs]) / len(pairs) + _NODE_BYTES

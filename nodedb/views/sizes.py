@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.admin.gathering import Pacer, reports
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.range_size import range_size
+from nodedb.kv.range_size import first_key_bytes, range_size
 from nodedb.storage.long_values import chunks_prefix
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
 
@@ -31,18 +31,45 @@ async def stored_bytes(
     session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
 ) -> int:
     """Return the bytes of some tables, indexes and sequences together."""
+    sizes = await bytes_of_each(session, relation_ids, with_long_values=with_long_values)
+    return sum(sizes)
+
+
+async def bytes_of_each(
+    session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
+) -> list[int]:
+    """Return the bytes of each of some tables, indexes and sequences."""
     catalog = session.catalog().snapshot
-    total = 0
+    sizes: list[int] = []
+    places: list[int] = []
     prefixes: list[int] = []
-    for oid in relation_ids:
-        total += BLOCK_BYTES * isinstance(catalog.get(oid), Sequence)
-        found = _prefixes(catalog, oid, with_long_values=with_long_values)
-        prefixes += [int.from_bytes(prefix, "big") for prefix in found]
+    for place, oid in enumerate(relation_ids):
+        sizes.append(BLOCK_BYTES * isinstance(catalog.get(oid), Sequence))
+        for prefix in _prefixes(catalog, oid, with_long_values=with_long_values):
+            places.append(place)
+            prefixes.append(int.from_bytes(prefix, "big"))
     for at in range(0, len(prefixes), PREFIXES_MAX):
-        for size in await _sizes(session, tuple(prefixes[at : at + PREFIXES_MAX])):
-            total += -(-size // BLOCK_BYTES) * BLOCK_BYTES
+        found = await _sizes(session, tuple(prefixes[at : at + PREFIXES_MAX]))
+        # None at all where no group's leader has answered.
+        for place, size in zip(places[at : at + PREFIXES_MAX], found, strict=False):
+            sizes[place] += _whole_blocks(size)
         await session.checkpoint()
-    return total
+    return sizes
+
+
+def guessed_bytes(groups: Iterable[DataGroup], prefix: bytes, row_count: int) -> int | None:
+    """Guess the bytes of a table or an index from its first keys, in a few microseconds.
+
+    None if it has rows, but none in these groups.
+    """
+    for group in groups:
+        if each := first_key_bytes(group.rows, prefix):
+            return _whole_blocks(round(each * max(row_count, 1)))
+    return None if row_count else 0
+
+
+def _whole_blocks(byte_count: int) -> int:
+    return -(-byte_count // BLOCK_BYTES) * BLOCK_BYTES
 
 
 def _prefixes(catalog: CatalogSnapshot, oid: int, *, with_long_values: bool) -> Iterator[bytes]:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.admin.gathering import Pacer, reports
 from nodedb.catalog.virtual.catalog_view import catalog_view
@@ -87,6 +87,26 @@ async def _of_cluster(session: SessionContext, *, with_dead: bool) -> _Sums:
         for oid, kind, value in report.latest:
             sums.latest[oid, kind] = max(sums.latest[oid, kind], value)
     return sums
+
+
+class RelationUse(NamedTuple):
+    """What the views of tables and indexes are asked for most."""
+
+    scans: int
+    writes: int
+    growth: int
+    """Rows more than the last ANALYZE has counted."""
+
+
+async def uses(session: SessionContext) -> defaultdict[int, RelationUse]:
+    """Return the use of the database's tables and indexes by OID, without making rows."""
+    found: defaultdict[int, RelationUse] = defaultdict(lambda: RelationUse(0, 0, 0))
+    for oid, own in (await _of_cluster(session, with_dead=False)).counts.items():
+        count = own.get
+        writes = count(c.INSERTED, 0) + count(c.UPDATED, 0) + count(c.DELETED, 0)
+        scans = count(c.SCANS, 0) + count(c.FOUND_KEYS, 0)
+        found[oid] = RelationUse(scans, writes, count(c.GROWTH, 0))
+    return found
 
 
 def _of_transaction(session: SessionContext) -> _Sums:
