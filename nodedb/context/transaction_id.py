@@ -1,4 +1,15 @@
-"""When a transaction counts as one that has written."""
+"""When a transaction counts as one that has written.
+
+Limits and differences: Transaction numbers
+
+* Numbers grow in the order in which transactions begin. A snapshot lists all that are running, also
+  those that only read.
+* ``pg_xact_status`` knows the last 100,000 transactions that have asked for their number since the
+  process started; of others it says NULL.
+* With several data groups each process counts by itself: numbers have no common order,
+  ``pg_current_snapshot()`` is refused (0A000), and so is the status of another process's
+  transaction.
+"""
 
 from __future__ import annotations
 

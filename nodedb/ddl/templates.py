@@ -3,6 +3,15 @@
 PostgreSQL keeps sessions out of a template while it is copied. Here one may come meanwhile:
 definitions and rows are taken in the same turn, with every table locked ACCESS SHARE, as a backup
 takes them (``nodedb.copy.backup``); what that leaves out is left out.
+
+Limits and differences: Template databases
+
+* A copy is one transaction, so it must fit ``max_transaction_bytes``.
+* A copy's objects have new OIDs. Columns of ``regclass`` and the other ``reg`` types follow; those
+  of ``oid``, and fields of composite values, do not. Large objects keep their numbers.
+* An empty template may be copied while it has sessions, and with another locale.
+* ``UPDATE pg_database SET datistemplate = false WHERE datname = 'old'``, as pg_dump writes it, is
+  understood in this form only, also for ``datallowconn``.
 """
 
 from __future__ import annotations

@@ -4,6 +4,18 @@ They are part of the plan, which is kept for one role, catalog and value of ``ro
 a view or rule the role is its owner, for the policies' sub-queries too.
 
 Source: PostgreSQL docs, "CREATE POLICY", "Policies Applied by Command Type".
+
+Limits and differences: Row security
+
+* ``AS OF SYSTEM TIME`` applies today's policies and roles to the rows of that time, also in the
+  tables that the policies look into: who was listed there then reads what was there then.
+* A policy with a sub-query costs a point statement its fast path. Queries under policies are never
+  computed on columns.
+* The WHERE of ``ON CONFLICT DO UPDATE`` is not shown a hidden row unless it is leakproof. The
+  statement fails (42501) where PostgreSQL may skip the row.
+* MERGE always needs SELECT on its table, and always meets the policies for SELECT.
+* A new foreign key is checked for all rows, also those that ``FORCE`` hides from the owner.
+* ``pg_policy.polqual`` and ``polwithcheck`` mean something only to ``pg_get_expr``.
 """
 
 from __future__ import annotations

@@ -3,6 +3,32 @@
 Conditions and orders that name a ``ctid`` become such of the key, which an index serves.
 
 Source: PostgreSQL docs, "System Columns".
+
+Limits and differences: System columns
+
+* Compare ``xmin`` for equality only. It does not grow with time, so it cannot find "rows changed
+  since"; ``age(xid)`` does not exist. Two versions have the same by a chance of less than one in a
+  million.
+* ``xmin`` is the writer's number only if that transaction has read or returned the ``xmin`` of one
+  of its own rows of the table.
+* ``xmin`` may change without a write, when a table is rewritten or restored or its rows move to
+  another group. An optimistic update then finds no row, and is tried again.
+* Savepoints have no numbers of their own.
+* ``xmax`` is 0, but in RETURNING of a row that was deleted, or updated by ON CONFLICT. It shows no
+  locks.
+* ``cmin`` and ``cmax`` count the statements of the own transaction, those that only read too; for
+  others' rows they are 0.
+* Whoever sees a ``ctid`` can work the key out, also through a view that hides that.
+* A ``ctid`` names no page: blocks are not counted from 0, and ``(0,1)`` is no row. Tools that
+  divide a table by ranges of pages find nothing in them.
+* Unless the key is one ``smallint`` or ``integer``, the block is far above 32 bits. Such a value
+  has no binary form (22003): drivers that ask for that need ``ctid::text``.
+* ``ctid = value`` finds its row by the key. So do ``IN`` and ``= ANY`` if the key has one column,
+  and ranges and ORDER BY if it is one integer or the hidden one. Other conditions, and all on a
+  table with partitions or heirs, read the whole table.
+* Views, system catalogs, and ``OLD`` and ``NEW`` of triggers and rules have none of these five
+  columns. RETURNING of a partitioned table has only ``xmin``, and ``xmax`` without ON CONFLICT. A
+  statement that names one is never a point statement, and takes longer. Why: ADR 0076.
 """
 
 from __future__ import annotations

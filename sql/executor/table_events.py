@@ -4,6 +4,34 @@ Events fire row by row, and for each row by the triggers' names. Foreign keys ta
 PostgreSQL's internal triggers have among these.
 
 Source: PostgreSQL docs, "Overview of Trigger Behavior", "CREATE TRIGGER".
+
+Limits and differences: Triggers and rules
+
+* Rows are visited in the order of the primary key or of an index, not in the order of their last
+  change. Row triggers fire in that order, which decides whether a BEFORE trigger that changes other
+  rows of its table meets 27000.
+* A statement computes defaults and takes row locks for up to 1,024 rows before their first BEFORE
+  trigger fires. Use ``NEW.id`` there, not ``currval``.
+* Foreign keys are not triggers: ``pg_trigger`` has no ``RI_ConstraintTrigger`` rows to disable one
+  by one, and errors in a cascade have no context line for its internal statement.
+* A referential action fires the table's triggers, but ignores its rules.
+* A role that has grants on single columns only also needs them for the columns of that relation
+  which its rules read or write.
+* A SELECT among a rule's actions runs, and its rows are dropped. PostgreSQL sends them in the
+  simple query protocol; use RETURNING.
+* ``EXPLAIN`` in JSON, XML and YAML shows the commands of a rewritten statement below one ``Result``
+  node.
+* ``CREATE RULE "_RETURN"`` does not convert a table with serial or identity columns to a view.
+* An AFTER row trigger on a referenced table makes an index on the referencing columns important:
+  without one, each deleted row scans that table. ``EXPLAIN ANALYZE`` shows calls and time of each
+  trigger.
+* Waiting AFTER events and transition tables stay in memory and count against ``query_memory_limit``
+  (53200), about 80 bytes an event plus its rows. So do all deferred events of a transaction
+  together. A ``WHEN`` condition keeps events out of the queue.
+* Only BEFORE row triggers that just compute keep the fast path. Those that run SQL, raise notices
+  or draw from sequences have rows written one by one.
+* ``DISABLE TRIGGER ALL`` and ``session_replication_role = replica`` switch foreign keys off too,
+  and nothing is validated afterwards. Deferrable unique constraints stay enforced.
 """
 
 from __future__ import annotations

@@ -1,1 +1,41 @@
-"""Extensions: each module has a ``MODULE``, which ``sql.catalog.modules`` loads by its name."""
+r"""Extensions: each module has a ``MODULE``, which ``sql.catalog.modules`` loads by its name.
+
+Limits and differences: Extensions
+
+* ``ALTER EXTENSION ... UPDATE`` changes only the number: an earlier version has the objects of the
+  newest. ``pg_cron`` and ``plpython3u`` ignore ``SCHEMA`` and ``VERSION``. A base type cannot leave
+  its extension.
+* A superuser, or for a trusted extension anybody with ``CREATE`` on the database. That role then
+  owns the extension and may drop it; the members belong to the first superuser. If the script would
+  replace or refer to an object that somebody has put into the schema before, the statement fails
+  (42710, 42723 or 55000).
+* Variables such as ``pg_trgm.similarity_threshold`` and ``hnsw.ef_search`` exist in every session,
+  with or without their extension. ``SET`` checks their values at once.
+* An extension cannot be put into ``pg_catalog`` or a temporary schema (0A000).
+* Support functions of operator classes, their storage types (``ghstore``) and
+  ``hstore_version_diag`` are not in the catalogs, so ``\dx+`` is shorter. Most functions have the
+  language ``c``, and ``probin`` and ``prosrc`` name nodedb's modules.
+* ``ORDER BY h USING #<#`` is refused: only ``<`` and ``>`` may follow ``USING``.
+* In a ``BEGIN ATOMIC`` body, ``JOIN ... USING``, ``NULLIF`` and ``IS DISTINCT FROM`` find an
+  extension's ``=`` along the caller's search path.
+* ``pg_extension_config_dump`` and ``DEPENDS ON EXTENSION`` are refused.
+* Values of extensions' types stay inside their rows however long they are. Queries that read such a
+  column are not computed on columns, and conditions on it are tested by the node that runs the
+  statement.
+* ``isn_weak(true)`` fails with 0A000.
+
+To add an extension:
+
+1. ``sql/catalog/extensions.py``: its version, comment, whether it is trusted, what it requires. Its
+   variables go into ``sql/catalog/extension_variables.py``.
+2. A module or package of that name in ``sql/extensions/``, with a ``MODULE``
+   (``sql.catalog.modules.Module``). ``uuid_ossp.py`` is the shortest, ``hstore/`` has everything.
+3. Types: ``MODULE.types[name]``, a ``sql.types.methods.TypeMethods``; ``MODULE.comparisons(name)``
+   if it has an order. Its functions for input and output are made for it.
+4. ``@MODULE.function(...)``, ``MODULE.operator(...)``, ``MODULE.operator_classes``; any other DDL
+   in ``MODULE.script``. Declarations, stored forms, key bytes and tokens are formats on disk: never
+   change what is there.
+5. Tests: a corpus file recorded from PostgreSQL. ``tests/unit/nodedb/ddl/test_extensions.py``
+   creates, moves and drops every extension.
+6. Its name in ``docs/sql/search.md``.
+"""

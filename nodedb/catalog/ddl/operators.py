@@ -1,6 +1,17 @@
 """CREATE and ALTER OPERATOR.
 
 Source: PostgreSQL docs, "CREATE OPERATOR", "Operator Optimization Information".
+
+Limits and differences: Operators, casts and aggregates
+
+* An operator serves no index, hash join or ``ORDER BY USING`` unless it is inlined to a built-in
+  comparison. It cannot return a set.
+* Views and constraints do not depend on users' casts, nor on a user's ``=`` that ``CASE``,
+  ``NULLIF``, ``USING`` or ``IS DISTINCT FROM`` imply. They fail when used after one is dropped.
+* An aggregate with a state of type ``internal`` must be made of one built-in aggregate's functions.
+  Combine functions are not used, and aggregates share no states.
+* An aggregate does not pass its input's collation on to its functions.
+* There are no user-defined window functions.
 """
 
 from __future__ import annotations

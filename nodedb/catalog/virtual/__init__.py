@@ -1,4 +1,26 @@
-"""System tables and views computed from a catalog snapshot."""
+r"""System tables and views computed from a catalog snapshot.
+
+Limits and differences: Programs in the catalogs
+
+* OIDs: A row type has the OID of its relation, its array type 2^30 more. Arrays of system tables'
+  rows are not in ``pg_type``.
+* Array types: The name is always ``_name``, also where another type has that name.
+* ``pg_node_tree`` columns: They hold SQL text with OIDs for names; ``ev_action`` holds nothing. Use
+  ``pg_get_expr`` and the ``pg_get_*def`` functions.
+* Shown definitions: Implicit casts are not spelled out in grouped or DISTINCT queries, arguments of
+  aggregates, sort keys, and operations on constants. The meaning is the same.
+* ON CONFLICT in a rule or body: The collation and operator class of a key are not kept.
+* ``pg_trigger``: The four internal triggers of a foreign key are listed, and show whether it is
+  disabled. Deferrable unique constraints have none.
+* ``pg_language``: ``plpython3u`` is there without its extension, and has no handler: ``\dL`` lists
+  it only by name or as ``\dLS``. Run ``CREATE EXTENSION plpython3u`` for a dump that PostgreSQL can
+  restore.
+* Multiranges: Their constructors are in the multirange's schema, not in the range's.
+* Built-in objects: Functions show no defaults; functions, operators and types have no comments;
+  system views have no definitions or rules.
+* ``pg_get_object_address``: It is missing; ``pg_describe_object``, ``pg_identify_object`` and
+  ``pg_identify_object_as_address`` are there.
+"""
 
 from __future__ import annotations
 
