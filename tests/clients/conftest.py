@@ -35,7 +35,7 @@ Drivers that run against a node unmodified, and what was tried with each. Writte
 (`CLIENT_MATRIX=write make test ARGS=tests/clients`). An empty cell: the driver has no such
 feature, or it was not tried. SQLAlchemy's ORM runs over psycopg and over asyncpg, Django over
 psycopg with a project of its own (`tests/clients/django_project`). How the drivers' own test suites
-fare is in [drivers' own tests](tools/drivers.md).
+fare is in [drivers' own tests](testing.md#drivers-own-tests).
 
 """
 

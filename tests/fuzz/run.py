@@ -3,6 +3,11 @@
 Bounded by ``--seconds`` and ``--count``; prints its ``--seed`` first. Ends with 1 when something
 was found; differences of SQL go to ``--findings``. The SQL generator compares with a PostgreSQL 15
 that it starts itself, or that NODEDB_FUZZ_POSTGRES names.
+
+A difference is reduced to the fewest words that still show it; ``sql_known`` lists those that are
+expected. Where a second PostgreSQL database with the same rows stored the other way round answers
+differently too, SQL leaves the answer open. ``--force`` has the node use other plans than it would
+choose (``tests.lib.forced_plans``).
 """
 
 import argparse

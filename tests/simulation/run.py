@@ -4,9 +4,8 @@
 that join and leave, ``--world moves`` both, and vshards that move between the groups;
 ``--world lone`` the same on a single node.
 
-A failure is printed with its log and the command that repeats it, and ends with exit status 1. With
-``--ledger DATE`` a line is added to the table in ``docs/testing.md``. Interrupted (Control-C) it
-ends with the present seed.
+A failure is printed with its log and the command that repeats it, and ends with exit status 1.
+Interrupted (Control-C) it ends with the present seed.
 """
 
 from __future__ import annotations
@@ -22,7 +21,6 @@ import traceback
 from functools import partial
 from typing import Final, NamedTuple
 
-from tests.simulation import ledger
 from tests.simulation.living import LivingWorld
 from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.moves import LoneWorld, MovingWorld
@@ -99,7 +97,6 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--world", choices=WORLDS, default="groups")
     parser.add_argument("--seed", type=int, help="this one alone")
     parser.add_argument("--jobs", type=int, default=1)
-    parser.add_argument("--ledger", metavar="DATE", help="add a line to docs/testing.md")
     parser.add_argument("-v", "--verbose", action="store_true")
     options = parser.parse_args(arguments)
     if options.seed is not None:
@@ -122,15 +119,8 @@ def main(arguments: list[str] | None = None) -> int:
             if interrupts:
                 break  # What has run until then counts.
         seeds = seeds[: len(outcomes)]
-    line = summary(outcomes, seeds, time.monotonic() - began, options.ledger or "now")
-    if options.world != "groups":
-        line = line._replace(seeds=f"{options.world} {line.seeds}")
-    print(ledger.HEADER)
-    print(line.text())
-    if options.ledger:
-        page = ledger.PAGE.read_text(encoding="utf-8")
-        ledger.PAGE.write_text(ledger.with_line(page, line), encoding="utf-8")
-    return 1 if line.failures else 0
+    print(summary(outcomes, options.world, seeds, time.monotonic() - began))
+    return 1 if any(outcome.failure for outcome in outcomes) else 0
 
 
 def tell(outcome: Outcome, world: str = "groups", *, is_verbose: bool) -> None:
@@ -146,18 +136,14 @@ def tell(outcome: Outcome, world: str = "groups", *, is_verbose: bool) -> None:
         )
 
 
-def summary(outcomes: list[Outcome], seeds: range, real: float, date: str) -> ledger.Line:
-    """Return the line for the ledger."""
-    return ledger.Line(
-        date,
-        commit_name(),
-        f"{seeds[0]} to {seeds[-1]}",
-        len(outcomes),
-        sum(outcome.faults for outcome in outcomes),
-        sum(outcome.operations for outcome in outcomes),
-        round(sum(outcome.virtual_seconds for outcome in outcomes)),
-        round(real),
-        sum(bool(outcome.failure) for outcome in outcomes),
+def summary(outcomes: list[Outcome], world: str, seeds: range, real: float) -> str:
+    """Say what was run, and on which commit."""
+    return (
+        f"{world} {seeds[0]} to {seeds[-1]} on {commit_name()}: {len(outcomes):,} runs, "
+        f"{sum(outcome.faults for outcome in outcomes):,} faults, "
+        f"{sum(outcome.operations for outcome in outcomes):,} operations, "
+        f"{sum(outcome.virtual_seconds for outcome in outcomes):,.0f} virtual seconds "
+        f"in {real:,.0f}, {sum(bool(outcome.failure) for outcome in outcomes)} failures"
     )
 
 

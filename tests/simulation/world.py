@@ -6,6 +6,12 @@ and all replicas must be equal. What is checked all along: one leader per term, 
 equal applied prefixes (by checksum), no acknowledged entry lost, nothing applied that was refused
 as surely not applied, at most one node that may serve, and whoever may serve, by lease or by
 ReadIndex, has applied all that was acknowledged before.
+
+One process, no threads, no real time. Nodes have the product's own log, replicator, Raft cores and
+snapshots, down to two seams: a simulated disk, and the storage engine in memory, which the property
+tests hold equal to LMDB. Their clocks start anywhere and run up to 3 % fast or slow. The files in
+which a node receives a snapshot do not survive a crash here: ``tests/fault/test_kill_snapshot.py``
+resumes after a restart.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""``docs/raft_claims.md``: every claim has a test and a function that exist, and its line is right.
+"""``claims.md``: every claim has a test and a function that exist, and its line is right.
 
 ``GOLDEN_REWRITE=1`` renews the lines.
 """
@@ -10,8 +10,7 @@ import os
 import re
 from pathlib import Path
 
-ROOT = Path(__file__).parents[4]
-PAGE = ROOT / "docs" / "raft_claims.md"
+PAGE = Path(__file__).with_name("claims.md")
 ROW = re.compile(r"^\| ([\d., fig]+) \| (.+) \| `(test_\w+)` \| `([\w.]+)` \| (\S+) \|$", re.M)
 
 

@@ -1,5 +1,5 @@
 """One test per claim of the Raft paper's sections 5 to 8 ("In Search of an Understandable Consensus
-Algorithm", extended version). ``docs/raft_claims.md`` lists the claims with the lines that keep them.
+Algorithm", extended version). ``claims.md`` lists the claims with the lines that keep them.
 
 Where we differ on purpose, the docstring says so.
 """
