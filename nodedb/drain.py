@@ -13,7 +13,7 @@
 
 Each phase ends as soon as nothing is left for it, and at the latest after its wait
 (``DrainSettings``). SIGTERM, ``POST /health/drain`` and ``nodedb node drain`` begin the same drain;
-beginning it again is harmless. Source: ARCHITECTURE section 8, "Drain".
+beginning it again is harmless.
 """
 
 from __future__ import annotations

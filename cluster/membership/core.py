@@ -34,7 +34,7 @@ What it costs: if most of the seeds were never started, and those that were cann
 smallest seed with a lost disk founds a second cluster. The two refuse each other when they meet.
 
 The driver (``driver``) carries out ``effects``, reports results, wakes the core at ``due_at``, and
-stops at a ``decision``. Sources: the join protocol of the user's document 004; BEHAVIOUR 5.
+stops at a ``decision``. Reasons: docs/adr/0018.
 """
 
 from __future__ import annotations

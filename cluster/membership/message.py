@@ -5,8 +5,8 @@ tag. A newer release may add members at the end, which are skipped here; another
 anything that does not read as its type, is a ``MalformedMessage`` and changes nothing. The bytes
 are fixed by ``tests/unit/cluster/membership/test_message.py``.
 
-``JoinRequest`` and ``JoinResponse`` have the fields of the reference (BEHAVIOUR 5.3) and what this
-system needs beside them: client addresses, locality, role, store, incarnation, key pin, token.
+``JoinRequest`` and ``JoinResponse`` carry, beside who joins and where it is reached, its
+client addresses, locality, role, store, incarnation, key pin, token.
 """
 
 from __future__ import annotations

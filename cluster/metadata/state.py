@@ -6,8 +6,8 @@ time comes in the commands (``cluster.metadata.command``). A refused command, a 
 member included, changes nothing but ``applied_index``.
 
 Idempotence is by index and at the door: an entry at or below ``applied_index`` does nothing. The
-members of a batch share their entry's index and come in behind the door, so all of them apply. (The
-reference system checked the index per member and lost every member but the first: mistake M1.)
+members of a batch share their entry's index and come in behind the door, so all of them apply.
+Checking the index for each member would lose all but the first (mistake M1).
 
 ``topology_version`` is the index of the last change of the members, never a count of them (mistake
 M8); replicas with the same version have the same topology.

@@ -16,8 +16,8 @@ messages of the old term that have not left are dropped, for the log may change 
 `_vote`. Leader append-only: `propose` and `_begin_leading` append behind the last entry, nothing
 else of a leader writes. Log matching: `_on_append_request` takes entries behind a match only.
 Leader completeness: `_on_vote_request` compares last entries, `_maybe_commit` counts entries of its
-own term only. State machine safety follows. ``docs/raft_claims.md`` lists the paper's claims with
-their tests and places.
+own term only. State machine safety follows. ``tests/unit/cluster/raft/claims.md`` lists the paper's
+claims with their tests and places.
 
 **Authority.** A leader serves strong reads under a lease, else by ReadIndex: ``authority``.
 A voter that heard a leader helps nobody else for the shortest election timeout, and for one longest

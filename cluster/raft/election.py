@@ -2,7 +2,7 @@
 
 A replica that hears from no leader first asks whether it would be elected (pre-vote, thesis §9.6),
 which changes nothing at anybody; so one that was cut off does not disturb the others with a high
-term when it comes back (BEHAVIOUR 16.1 R5). Whoever has heard a leader within the shortest election
+term when it comes back (mistake R5). Whoever has heard a leader within the shortest election
 timeout answers neither pre-vote nor vote (§6, last paragraph): the leader's lease stands on that.
 Only a leader may lift it, by TimeoutNow, and it has no lease from then on.
 

@@ -1,7 +1,7 @@
 """A follower and its leader: appends taken, acknowledgements, quiescence, raft snapshots.
 
 An acknowledgement names what has matched: ``prev_index`` and the entries behind it, never the
-follower's own last index, which may be a stale tail of another term (BEHAVIOUR 16.1 R2). It leaves
+follower's own last index, which may be a stale tail of another term (mistake R2). It leaves
 in ``ready``, after the flush, once for all appends of a turn.
 """
 

@@ -2,8 +2,8 @@
 
 Appends carry only what is durable here: what is not may still be taken back by the driver (a full
 disk). They leave without waiting for the answer to the one before, up to the window of
-``progress``. An answer names what has matched, never what the follower happens to have (BEHAVIOUR
-16.1 R2). Entries of earlier terms are never committed by counting (§5.4.2).
+``progress``. An answer names what has matched, never what the follower happens to have (mistake
+R2). Entries of earlier terms are never committed by counting (§5.4.2).
 """
 
 from cluster.errors import ConfChangeInFlight, ConfChangeRefused, NotLeader, TransferInProgress
@@ -50,7 +50,7 @@ class Replication(Authority):
         """Append an entry; it is sent by ``on_flushed``, once it is durable here.
 
         Raises NotLeader, or TransferInProgress; nothing was appended then. Whoever waits for the
-        entry waits for this id: another term at the index is another entry (BEHAVIOUR 16.1 R9).
+        entry waits for this id: another term at the index is another entry (mistake R9).
         """
         if self.role is not LEADER:
             raise NotLeader(self.leader_id)
@@ -102,7 +102,7 @@ class Replication(Authority):
     def is_caught_up(self, peer: int) -> bool:
         """Tell whether a learner is near enough to the log's end to become a voter.
 
-        It holds all that was committed before this term, has answered in it (BEHAVIOUR 16.1 R7: an
+        It holds all that was committed before this term, has answered in it (mistake R7: an
         empty log is not near to a commit index of 0), and lacks less than one window.
         """
         progress = self.progress.get(peer)

@@ -203,7 +203,7 @@ class ReplicaState:
     def _become_follower(self, leader_id: int, now: float) -> None:
         """Follow a leader, or nobody yet; whatever a leader or candidate kept is forgotten.
 
-        The vote stays (BEHAVIOUR 16.1 R4): a candidate that meets its own term's leader has voted.
+        The vote stays (mistake R4): a candidate that meets its own term's leader has voted.
         """
         if self.role is LEADER:
             self._on_leadership_lost()

@@ -1,6 +1,6 @@
 """What the health endpoints answer, from what is known of the node: (status, JSON body).
 
-Bodies are those of BEHAVIOUR section 11. Liveness says only that the process answers; a restart
+Liveness says only that the process answers; a restart
 heals nothing that readiness complains of.
 """
 

@@ -18,7 +18,7 @@ A session has two owners, its transaction and itself (session-level advisory loc
 same ``deadlock_name``, never conflict with each other, and are one node of the waits-for graph:
 what one holds the other may wait behind.
 
-Losing this table costs aborts, never correctness: commit validates (ARCHITECTURE section 7).
+Losing this table costs aborts, never correctness: commit validates.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence

@@ -2,7 +2,7 @@
 
 Committed versions at a timestamp, with the transaction's earlier writes merged in.
 
-No engine cursor outlives a batch: each batch re-seeks by key (STYLE section 3). Batches grow from
+No engine cursor outlives a batch: each batch re-seeks by key. Batches grow from
 the limit's size to ``BATCH_ROWS``, so ``LIMIT 1`` reads little and a full scan reads much at a
 time.
 """

@@ -10,7 +10,7 @@ key's values
 A unique entry with a NULL in its key (and NULLs distinct) takes the second form, for it conflicts
 with nothing. So do the entries of a deferrable unique constraint, which two rows may share until it
 is checked (``nodedb.txn.deferred``). Unique entries are distributed by their own key, as are those
-of a deferrable constraint; the others live with their row (ARCHITECTURE section 4). Those of
+of a deferrable constraint; the others live with their row. Those of
 inverted indexes: ``nodedb.txn.token_entries``.
 """
 

@@ -30,7 +30,7 @@ class UnsyncedStore(CheckedStore):
 
 
 class ForgetfulStore(CheckedStore):
-    """Forgets at a restart for whom it voted (BEHAVIOUR 16.1 R1)."""
+    """Forgets at a restart for whom it voted (mistake R1)."""
 
     def crash(self) -> None:
         super().crash()

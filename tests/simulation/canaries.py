@@ -38,7 +38,7 @@ class NoSync:
 
 
 class ForgetfulWal(Wal):
-    """Opens with the terms it had, and no votes (BEHAVIOUR 16.1 R1)."""
+    """Opens with the terms it had, and no votes (mistake R1)."""
 
     def __init__(self, *positional: Any, **keywords: Any) -> None:
         super().__init__(*positional, **keywords)

@@ -112,7 +112,7 @@ def test_the_metadata_group_grows(
 def test_a_data_group_honours_its_replication_factor(
     count: int, factor: int, voters: tuple[int, ...], learners: tuple[int, ...]
 ) -> None:
-    """Mistake M6: in the reference every node voted in every group."""
+    """Mistake M6: every node votes in every group."""
     _, end = settle(view((1,), group_id=1, factor=factor), nodes_up_to(count))
     assert end.configuration == Configuration(voters, learners)
 

@@ -86,7 +86,7 @@ def three_nodes() -> Log:
 
 
 def test_every_member_of_a_batch_applies() -> None:
-    """M1: the reference system applied the outer entry and lost its members."""
+    """Mistake M1: the outer entry is applied, and its members are lost."""
     log = Log(
         Batch(
             (

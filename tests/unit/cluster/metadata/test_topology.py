@@ -1,4 +1,4 @@
-"""Members of the cluster: who may join under which id, and how they leave (BEHAVIOUR 5.4, 7.1)."""
+"""Members of the cluster: who may join under which id, and how they leave."""
 
 import pytest
 
@@ -134,7 +134,7 @@ def test_a_restarted_node_tells_where_it_is_now() -> None:
 
 
 def test_only_an_operator_makes_a_draining_node_active() -> None:
-    """M7: in the reference system any sign of life ended a decommission."""
+    """Mistake M7: any sign of life ends a decommission."""
     members = Members(4)
     assert members.apply(StartDecommission(3)) == APPLIED
     assert members.apply(StartDecommission(3)) == APPLIED

@@ -270,7 +270,7 @@ def test_5_2_a_candidate_recognises_a_leader_of_its_term() -> None:
     assert core.role is RaftRole.CANDIDATE
     core.step(append(2, (1, 1)), READY)
     assert (core.role, core.leader_id, core.term) == (RaftRole.FOLLOWER, 2, 2)
-    # BEHAVIOUR 16.1 R4: it has voted, for itself; nobody else gets that vote.
+    # Mistake R4: it has voted, for itself; nobody else gets that vote.
     assert core.voted_for == 1
 
 
@@ -852,7 +852,7 @@ def test_8_a_lease_ends_before_anybody_else_can_be_elected() -> None:
 def test_8_an_entry_is_known_by_term_and_index() -> None:
     """§8: a command is executed once: whoever waits for it knows it by term and index.
 
-    Serial numbers of clients are the transactions' matter (PROTOCOL rule 17). BEHAVIOUR 16.1 R9.
+    Serial numbers of clients are the transactions' matter (PROTOCOL rule 17). Mistake R9.
     """
     cluster = RaftCluster([1, 2, 3], config=CONFIG)
     elected(cluster)

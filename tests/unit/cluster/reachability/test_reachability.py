@@ -1,4 +1,4 @@
-"""Open breakers recover without user traffic (BEHAVIOUR 7.3): core, driver, and a real transport."""
+"""Open breakers recover without user traffic: core, driver, and a real transport."""
 
 import asyncio
 import math

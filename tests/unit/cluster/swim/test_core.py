@@ -126,7 +126,7 @@ def test_an_ack_in_time_ends_the_round() -> None:
 
 
 def test_one_round_in_full() -> None:
-    """Ping, wait, PingReq to k helpers, wait once more, Suspect (BEHAVIOUR 1.3)."""
+    """Ping, wait, PingReq to k helpers, wait once more, Suspect."""
     bench = Bench(2, 3, 4, 5, 6)
     (probe,) = probes(bench.advance(1.0))
     target = probe.recipient

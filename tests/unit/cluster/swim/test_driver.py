@@ -124,7 +124,7 @@ def run(
 
 @pytest.mark.parametrize("loop", LOOPS, ids=["asyncio", "uvloop"])
 def test_three_nodes_with_default_settings(loop: Callable[[], asyncio.AbstractEventLoop]) -> None:
-    """BEHAVIOUR 1.6: converged within 5 s; a silent node is Suspect or Dead within 5 s."""
+    """Converged within 5 s; a silent node is Suspect or Dead within 5 s."""
 
     async def body(cluster: Cluster) -> None:
         await cluster.mesh(3)

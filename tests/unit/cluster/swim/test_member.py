@@ -1,4 +1,4 @@
-"""The merge table, row by row (BEHAVIOUR 1.2), and that the order of arrival does not matter."""
+"""The merge table, row by row, and that the order of arrival does not matter."""
 
 from itertools import permutations
 

@@ -58,7 +58,7 @@ def test_a_killed_node_is_dead_to_all_others_within_the_bound(seed: int, count: 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_in_three_nodes_the_silent_one_is_suspect_within_five_seconds(seed: int) -> None:
-    """BEHAVIOUR 1.6, conformance; Dead follows 6.3 s later."""
+    """Dead follows 6.3 s later."""
     world = World(seed)
     world.start(3)
     world.run(3.0)

@@ -60,7 +60,7 @@ def founded(engine: Engine) -> MetadataState:
 
 
 def test_a_committed_change_takes_effect_on_the_running_node() -> None:
-    """M2: in the reference system committed topology changes did nothing to running nodes."""
+    """Mistake M2: committed topology changes do nothing to running nodes."""
     state = founded(MemoryEngine())
     seen: list[tuple[int, str]] = []
 

@@ -1,7 +1,7 @@
 """Three replicators: quorum before acknowledgement, fates of entries, disks, restarts, snapshots.
 
 The network, the disks and time are simulated, and nothing fails by chance (``small_cluster``). The
-simulation's checkers watch each test too. Mistakes R1, R2, R3, R6 and R9 of BEHAVIOUR 16.1 are
+simulation's checkers watch each test too. Mistakes R1, R2, R3, R6 and R9 are
 named where a test would catch them.
 """
 

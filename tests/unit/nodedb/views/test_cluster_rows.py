@@ -1,4 +1,4 @@
-"""Rows of SHOW on a cluster of three, seen by node 1 (the columns of BEHAVIOUR 4.5)."""
+"""Rows of SHOW on a cluster of three, seen by node 1."""
 
 from functools import partial
 from types import SimpleNamespace
