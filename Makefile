@@ -17,13 +17,12 @@ SECONDS ?= 10
 ARGS    ?=
 
 # Passed to `make sim`: how many seeds, from which, on how many cores; or one seed alone. WORLD=transactions
-# runs those over several groups, =placement nodes that come and go, =moves both; LEDGER=date adds a line to docs/testing.md.
+# runs those over several groups, =placement nodes that come and go, =moves both.
 RUNS    ?= 100
 FROM    ?= 1
 JOBS    ?= 1
 SEED    ?=
 WORLD   ?= groups
-LEDGER  ?=
 
 # Where `make compiled` installs the compiled wheel, and what `make test-compiled` runs against it.
 COMPILED ?= build/compiled
@@ -92,7 +91,7 @@ bench-scaling: setup ## More nodes and processes against fewer, as root; ARGS="-
 
 sim: setup ## Simulated clusters; RUNS=100 FROM=1 JOBS=1, or SEED=42; WORLD=transactions
 	$(BIN)/python -m tests.simulation.run --world $(WORLD) $(if $(SEED),--seed $(SEED) -v,--runs $(RUNS) --from $(FROM)) \
-		--jobs $(JOBS) $(if $(LEDGER),--ledger $(LEDGER))
+		--jobs $(JOBS)
 
 golden: setup ## Record the golden scripts again, then show what changed
 	GOLDEN_REWRITE=1 $(PYTEST) tests/golden tests/unit/sql || true
