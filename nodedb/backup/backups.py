@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 import msgspec
 
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
-from nodedb.backup.manifest import BackupManifest, moment_of
+from nodedb.backup.manifest import BackupManifest, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.pieces import PIECES, Piece, read_piece
 from nodedb.copy.backup_message import FORMAT_VERSION
@@ -56,6 +56,8 @@ class RepositoryManifest(msgspec.Struct, frozen=True):
     contents: BackupManifest
     catalog: Piece
     tables: dict[int, list[Piece]]
+    settings: tuple[str, ...] = ()
+    """The statements that would set the cluster's settings as they were; no restore runs them."""
 
     def all_pieces(self, table_ids: Iterable[int] | None = None) -> Iterator[Piece]:
         """Yield the catalog's piece and those of the tables, or of all tables."""
@@ -129,6 +131,11 @@ def id_start(timestamp: int) -> str:
     return moment_of(timestamp).translate(str.maketrans("T", "-", "-:Z"))
 
 
+def table_in_words(table: TableEntry) -> str:
+    """Return what messages call a table."""
+    return f'table "{table.database}"."{table.schema}"."{table.name}"'
+
+
 class StoredBackup:
     """A backup in a repository; a ``BackupSource``. Hold a lease while you read it."""
 
@@ -149,16 +156,8 @@ class StoredBackup:
         """Tell of objects that are missing or cut, by a listing. The rest is proven when read."""
         listed = self.repository.list(f"{PIECES}{self.summary.series}/")
         sizes = {each.name: each.size for each in listed}
-        wanted = None if table_ids is None else set(table_ids)
-        parts = {"the catalog": [self.stored.catalog]} | {
-            f'table "{table.database}"."{table.schema}"."{table.name}"': self.stored.tables[
-                table.id
-            ]
-            for table in self.manifest.tables
-            if table.bytes and (wanted is None or table.id in wanted)
-        }
         faults = {}
-        for part, pieces in parts.items():
+        for part, pieces in self.parts(table_ids):
             for each in (each for piece in pieces for each in piece.objects):
                 size = sizes.get(each.name)
                 if size is None:
@@ -168,6 +167,14 @@ class StoredBackup:
                         f"{each.name} has {size} bytes instead of {each.stored_bytes} ({part})"
                     )
         return list(faults.values())
+
+    def parts(self, table_ids: Iterable[int] | None = None) -> Iterator[tuple[str, list[Piece]]]:
+        """Yield the catalog and the tables, or all tables: what messages call each, its pieces."""
+        wanted = None if table_ids is None else set(table_ids)
+        yield "the catalog", [self.stored.catalog]
+        for table in self.manifest.tables:
+            if wanted is None or table.id in wanted:
+                yield table_in_words(table), self.stored.tables.get(table.id, [])
 
     def catalog(self) -> bytes:
         """Return the catalog."""

@@ -2,7 +2,8 @@
 
 Everybody first writes a lease, then lists the others'. So of two who overlap, one at least sees the
 other: a pruner spares what the leases that it sees hold, and who sees a pruner's lease waits until
-it is gone before relying on anything. A pruner never waits.
+it is gone before relying on anything. Who only reads waits until the pruner has removed the
+summaries of the backups that go: those that still have one are safe. A pruner never waits.
 
 A lease is written anew every ``RENEW_SECONDS`` and counts for ``EXPIRY_SECONDS``, both ends read
 from the store's clock. Its holder trusts it for two thirds of that, by its own.
@@ -19,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.backup.backups import backup_ids
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing, StoreRefused
 from nodedb.backup.parallel import in_background
 from nodedb.backup.progress import SILENT, Progress
@@ -30,8 +32,8 @@ if TYPE_CHECKING:
     from nodedb.backup.repository import Repository
 
 LEASES: Final = "leases/"
-RENEW_SECONDS: Final = 30.0
-EXPIRY_SECONDS: Final = 600.0
+RENEW_SECONDS: Final = 20.0
+EXPIRY_SECONDS: Final = 300.0
 WAIT_SECONDS_MAX: Final = 1800.0
 _POLL_SECONDS: Final = 0.5
 _RELEASE_SECONDS: Final = 5.0
@@ -45,6 +47,7 @@ class LeaseRecord(msgspec.Struct, frozen=True):
     series: str = ""
     backup_id: str = ""
     host: str = ""
+    has_chosen: bool = False
 
 
 class RepositoryLease:
@@ -92,6 +95,12 @@ class RepositoryLease:
                 f"{self._repository.location} for minutes, and has stopped: run it again"
             )
 
+    def let_readers_in(self) -> None:
+        """Tell, as a pruner, that no more summaries are removed."""
+        with self._writing:
+            self._record = msgspec.structs.replace(self._record, has_chosen=True)
+            self._repository.put_record(self._name, self._record)
+
     def others(self) -> list[LeaseRecord]:
         """Return the others' leases that count. One that cannot be read raises BackupFailed."""
         listed = {each.name: each.modified for each in self._repository.list(LEASES)}
@@ -111,7 +120,7 @@ class RepositoryLease:
     def _wait_for_pruners(self) -> None:
         deadline = boot_seconds() + WAIT_SECONDS_MAX
         is_told = False
-        while pruner := next((each for each in self.others() if each.purpose == PRUNE), None):
+        while pruner := next(filter(self._is_in_the_way, self.others()), None):
             state = f"{self._repository.location} is being pruned from {pruner.host}"
             if boot_seconds() > deadline:
                 raise BackupFailed(f"{state}: try again when that has ended")
@@ -120,6 +129,9 @@ class RepositoryLease:
                 self._progress.note(f"{state}: waiting ({minutes:.0f} minutes if it was killed)")
                 is_told = True
             time.sleep(_POLL_SECONDS)
+
+    def _is_in_the_way(self, other: LeaseRecord) -> bool:
+        return other.purpose == PRUNE and not (other.has_chosen and self._record.backup_id)
 
     def _has_lapsed(self) -> bool:
         return boot_seconds() - self._renewed > EXPIRY_SECONDS * 2 / 3
@@ -153,4 +165,6 @@ def reading(
             stack.enter_context(RepositoryLease(repository, record, progress))
         except (StoreRefused, ObjectDamaged) as error:
             progress.note(f"{error}; going on, but nothing keeps this backup from being pruned")
+        if backup_id not in backup_ids(repository):
+            raise BackupFailed(f"backup {backup_id} in {repository.location} was pruned just now")
         yield

@@ -1,0 +1,179 @@
+"""Removing old backups, and whatever no backup that stays needs.
+
+Summaries go first, so a backup is never listed while it lacks something, and a pruning that is cut
+short leaves only garbage, which the next one takes. What others hold by a lease stays.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, NamedTuple
+
+from cluster.metadata.oracle import physical_ms
+from nodedb.backup.backups import (
+    BACKUPS,
+    MANIFESTS,
+    BackupSummary,
+    RepositoryManifest,
+    id_start,
+    list_backups,
+)
+from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
+from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, LeaseRecord, RepositoryLease
+from nodedb.backup.parallel import map_ahead
+from nodedb.backup.pieces import PIECES
+from nodedb.backup.progress import SILENT, Progress
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.backup.object_store import StoredObject
+    from nodedb.backup.repository import Repository
+
+
+@dataclass(frozen=True, slots=True)
+class Retention:
+    """What stays: all that one of the rules keeps, and the newest backup in any case.
+
+    ``keep_seconds``: what it takes to restore any moment of that span, so also the last backup
+    before it. ``keep_count``: so many of the newest. One that lacks an object counts for neither.
+    With ``remove_ids`` there are no rules: just those backups go.
+    """
+
+    keep_seconds: float = 0
+    keep_count: int = 1
+    remove_ids: tuple[str, ...] = ()
+
+
+class Pruned(NamedTuple):
+    """The ids of the backups that went, that stay, and of those that stay for a lease only."""
+
+    removed: list[str]
+    kept: list[str]
+    held: list[str]
+    object_count: int
+    byte_count: int
+
+
+def prune(
+    repository: Repository,
+    retention: Retention,
+    *,
+    is_dry_run: bool = False,
+    progress: Progress = SILENT,
+) -> Pruned:
+    """Remove what the retention does not keep, or tell what that is. Raises BackupFailed."""
+    record = LeaseRecord("dry run" if is_dry_run else PRUNE)
+    with RepositoryLease(repository, record, progress) as lease:
+        return _Pruning(repository, lease, progress, is_dry_run=is_dry_run).run(retention)
+
+
+class _Pruning:
+    def __init__(
+        self,
+        repository: Repository,
+        lease: RepositoryLease,
+        progress: Progress,
+        *,
+        is_dry_run: bool,
+    ) -> None:
+        self._repository = repository
+        self._lease = lease
+        self._progress = progress
+        self._is_dry_run = is_dry_run
+        # Leases before backups: one that ends in between has its summary before its lease goes.
+        self._others = lease.others()
+        if pruner := next((each for each in self._others if each.purpose == PRUNE), None):
+            raise BackupFailed(f"{repository.location} is being pruned from {pruner.host} already")
+        listing = list_backups(repository)
+        self._summaries = {each.id: each for each in listing.backups}
+        self._ids = sorted([*self._summaries, *listing.damaged])
+        self._pieces = {each.name: each for each in repository.list(PIECES)}
+        self._needed: set[str] = set()
+        self._spared_folders = {f"{PIECES}{each.series}/" for each in self._others if each.series}
+        self._is_whole: dict[str, bool] = {}
+        self._object_count = self._byte_count = 0
+
+    def run(self, retention: Retention) -> Pruned:
+        wanted = self._wanted(retention)
+        held = {each.backup_id for each in self._others}.intersection(self._ids) - wanted
+        kept = wanted | held
+        for backup_id in sorted(kept):
+            self._keep(backup_id)
+        removed = [each for each in self._ids if each not in kept]
+        names = {BACKUPS + each for each in removed}
+        self._remove(each for each in self._repository.list(BACKUPS) if each.name in names)
+        if not self._is_dry_run:
+            self._lease.let_readers_in()
+        # A backup that runs may have written its manifest, and not yet its summary.
+        is_backing_up = any(each.series for each in self._others)
+        self._remove(
+            each
+            for each in self._repository.list(MANIFESTS)
+            if (backup_id := each.name.removeprefix(MANIFESTS)) not in kept
+            and (backup_id in removed or not is_backing_up)
+        )
+        spared = tuple(self._spared_folders)
+        self._remove(
+            each
+            for name, each in self._pieces.items()
+            if name not in self._needed and not name.startswith(spared)
+        )
+        if not self._is_dry_run:
+            for name in self._lease.expired:
+                self._repository.delete(name)
+            self._repository.store.sweep(self._lease.store_time - EXPIRY_SECONDS)
+        return Pruned(removed, sorted(kept), sorted(held), self._object_count, self._byte_count)
+
+    def _wanted(self, retention: Retention) -> set[str]:
+        if retention.remove_ids:
+            if unknown := sorted(set(retention.remove_ids).difference(self._ids)):
+                raise BackupFailed(f"{self._repository.location} has no backup {unknown[0]}")
+            return set(self._ids).difference(retention.remove_ids)
+        start_ms = (self._lease.store_time - retention.keep_seconds) * 1000
+        count = 0
+        for summary in reversed(self._summaries.values()):
+            if not self._keep(summary.id):
+                continue
+            count += 1
+            is_far_enough = not retention.keep_seconds or physical_ms(summary.timestamp) <= start_ms
+            if count >= retention.keep_count and is_far_enough:
+                damaged = set(self._ids).difference(self._summaries)
+                oldest = id_start(summary.timestamp)
+                return {*self._is_whole, *(each for each in damaged if each >= oldest)}
+        return set(self._ids)
+
+    def _keep(self, backup_id: str) -> bool:
+        """Note what a backup needs; tells whether all of it is there."""
+        if backup_id not in self._is_whole:
+            self._is_whole[backup_id] = self._note_needs(backup_id, self._summaries.get(backup_id))
+        return self._is_whole[backup_id]
+
+    def _note_needs(self, backup_id: str, summary: BackupSummary | None) -> bool:
+        try:
+            manifest = self._repository.get_record(MANIFESTS + backup_id, RepositoryManifest)
+        except (ObjectMissing, ObjectDamaged) as error:
+            # Somebody may have a copy of the manifest; nobody can bring back the pieces.
+            self._spared_folders.add(PIECES if summary is None else f"{PIECES}{summary.series}/")
+            self._progress.note(f"{error}: all pieces stay that backup {backup_id} may need")
+            return False
+        objects = manifest.objects()
+        self._needed.update(objects)
+        is_whole = summary is not None and all(
+            name in self._pieces and self._pieces[name].size == size
+            for name, size in objects.items()
+        )
+        if not is_whole:
+            self._progress.note(f"backup {backup_id} is damaged: see nodedb backup verify")
+        return is_whole
+
+    def _remove(self, objects: Iterable[StoredObject]) -> None:
+        def remove(each: StoredObject) -> int:
+            if not self._is_dry_run:
+                self._lease.require_held()
+                self._repository.delete(each.name)
+            return each.size
+
+        for size in map_ahead(remove, list(objects)):
+            self._object_count += 1
+            self._byte_count += size
