@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import getpass
 import os
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -55,7 +57,7 @@ def require_location(arguments: argparse.Namespace) -> str:
     return location
 
 
-def secret_of(arguments: argparse.Namespace) -> BackupSecret | None:
+def secret_of(arguments: argparse.Namespace, *, is_new: bool = False) -> BackupSecret | None:
     """Read the key or passphrase that was given; a flag goes before both variables."""
     files = arguments.key_file, arguments.passphrase_file
     if files == (None, None):
@@ -63,22 +65,27 @@ def secret_of(arguments: argparse.Namespace) -> BackupSecret | None:
         files = os.environ.get(names[0]) or None, os.environ.get(names[1]) or None
         if all(files):
             raise CommandFailed(f"{' and '.join(names)} are both set: a repository has one of them")
-    return read_secret(*files)
+    return read_secret(*files, is_new=is_new)
 
 
-def read_secret(key_file: str | None, passphrase_file: str | None) -> BackupSecret | None:
-    """Read the one of them that is given. Raises BackupFailed."""
+def read_secret(key_file: str | None, passphrase_file: str | None, *, is_new: bool = False) -> BackupSecret | None:
+    """Read the one of them that is given. A passphrase that may be new is asked for twice."""
     from nodedb.backup import keys  # noqa: PLC0415  only these commands
 
     if key_file is not None:
         return keys.read_key_file(Path(key_file))
     if passphrase_file == _ASK:
-        import getpass  # noqa: PLC0415
-        import sys  # noqa: PLC0415
-
-        text = getpass.getpass("Passphrase: ") if sys.stdin.isatty() else sys.stdin.readline()
-        return keys.passphrase(text.rstrip("\r\n"))
+        return keys.passphrase(_ask(is_new=is_new))
     return None if passphrase_file is None else keys.read_passphrase_file(Path(passphrase_file))
+
+
+def _ask(*, is_new: bool) -> str:
+    if not sys.stdin.isatty():
+        return sys.stdin.readline().rstrip("\r\n")
+    text = getpass.getpass("Passphrase: ")
+    if is_new and getpass.getpass("Again: ") != text:
+        raise CommandFailed("the passphrases differ")
+    return text
 
 
 def open_repository(arguments: argparse.Namespace) -> Repository:
