@@ -115,7 +115,9 @@ def run(arguments: argparse.Namespace) -> int:
             "say where to: nodedb backup DIR, nodedb backup verify DIR, or --repository LOCATION"
         )
     if places and arguments.repository:
-        raise CommandFailed(f"{places[0]} is no action ({', '.join(_ACTIONS)}), or one place too many")
+        raise CommandFailed(
+            f"{places[0]} is no action ({', '.join(_ACTIONS)}), or one place too many"
+        )
     if action is None and places and "://" not in places[0]:
         return _into_directory(arguments, places[0])
     if places:

@@ -68,7 +68,9 @@ def secret_of(arguments: argparse.Namespace, *, is_new: bool = False) -> BackupS
     return read_secret(*files, is_new=is_new)
 
 
-def read_secret(key_file: str | None, passphrase_file: str | None, *, is_new: bool = False) -> BackupSecret | None:
+def read_secret(
+    key_file: str | None, passphrase_file: str | None, *, is_new: bool = False
+) -> BackupSecret | None:
     """Read the one of them that is given. A passphrase that may be new is asked for twice."""
     from nodedb.backup import keys  # noqa: PLC0415  only these commands
 

@@ -268,10 +268,12 @@ def _sentence(error: Exception) -> str:
 
 def _operator_errors() -> tuple[type[Exception], ...]:
     """Return what commands raise for the operator. Asked only when something was raised."""
+    from nodedb.backup.errors import BackupFailed  # noqa: PLC0415
     from nodedb.cli.http_client import Unreachable  # noqa: PLC0415
     from nodedb.cli.sql_client import ConnectionFailed, SqlFailed  # noqa: PLC0415
 
-    return (CommandFailed, Unreachable, ConnectionFailed, SqlFailed, OSError, ValueError)
+    failures = CommandFailed, BackupFailed, Unreachable, ConnectionFailed, SqlFailed
+    return (*failures, OSError, ValueError)
 
 
 if __name__ == "__main__":
