@@ -33,6 +33,7 @@ from sql.errors import (
     ObjectNotInPrerequisiteState,
     TooManyConnections,
 )
+from sql.functions.system_acl import PG_MONITOR
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -53,6 +54,8 @@ if TYPE_CHECKING:
 _NOT_SETTINGS: Final = ("user", "database", "replication")
 SUPERUSER_SESSIONS: Final = 8
 """Room for the console, whose sessions have no connection, when the SQL port is full."""
+MONITOR_SESSIONS: Final = 4
+"""So many of them are for members of pg_monitor too."""
 
 
 class SessionManager(NodeServices[SessionContext]):
@@ -143,6 +146,7 @@ class SessionManager(NodeServices[SessionContext]):
         peer: str,
         tls: bool,
         server_address: str = "",
+        is_console: bool = False,
     ) -> Session:
         """Make a session. Errors.
 
@@ -157,7 +161,7 @@ class SessionManager(NodeServices[SessionContext]):
             raise InvalidAuthorizationSpecification(f'role "{user}" does not exist')
         if "replication" in parameters and not (role.superuser or role.replication):
             raise InsufficientPrivilege("must be superuser or replication role to start walsender")
-        self._check_role_limits(role)
+        self._check_role_limits(role, is_console=is_console)
         found = snapshot.database(database or user)
         if found is None:
             raise InvalidCatalogName(f'database "{database or user}" does not exist')
@@ -229,7 +233,7 @@ class SessionManager(NodeServices[SessionContext]):
         )
         return Session(context)
 
-    def _check_role_limits(self, role: Role) -> None:
+    def _check_role_limits(self, role: Role, *, is_console: bool) -> None:
         total = len(self.sessions) + self.census.sessions_elsewhere()
         if role.superuser:
             if total >= self._connections_max + SUPERUSER_SESSIONS:
@@ -240,7 +244,10 @@ class SessionManager(NodeServices[SessionContext]):
             count += self.census.sessions_elsewhere(role_id=role.id)
             if count >= role.connection_limit:
                 raise TooManyConnections(f'too many connections for role "{role.name}"')
-        if total >= self._connections_max - self._connections_reserved:
+        room = self._connections_max - self._connections_reserved
+        if is_console and PG_MONITOR in acl.roles_of(self.metadata.catalog, role.id, 0):
+            room = self._connections_max + MONITOR_SESSIONS
+        if total >= room:
             raise TooManyConnections(
                 "remaining connection slots are reserved for non-replication superuser connections"
             )
