@@ -18,6 +18,11 @@ from tests.manual.page import ROOT, Block, Step, blocks_of, prelude_of
 # PostgreSQL, pools and balancers; nodes' SQL, HTTP and RPC; an object store; MySQL.
 PORTS = re.compile(r"(?<![\w.,-])(?:543\d|64[38]\d|94[0-3]\d|9000|3306)(?![\w]|[.,]\d)")
 STARTS_NODE = re.compile(r"^(?:\w+=\S* +)*(?:\S*/)?nodedb start\b(?!.*--help)", re.M)
+# Where a command or a statement would connect to.
+HOSTS = re.compile(
+    r"(?:\bhost(?:addr)?(?:=| +')|--host[= ]|(?<!\S)-h +|\b(?:postgres(?:ql)?|mysql)://(?:[^\s/@]*@)?"
+    r"|\bcurl\b.*?https?://)['\"]?([a-z0-9][\w.-]*)"
+)
 EXPECTED_ERROR = re.compile(r"-- ERROR: +(.+)")
 WAIT_SECONDS = 120
 # Below the ports that the kernel hands out, so that no client takes one between two uses.
@@ -115,6 +120,7 @@ class Reader:
         prelude = prelude_of(page)
         if not any("nodedb start" in text for text in (prelude, *(b.text for b in blocks))):
             self.type(f"nodedb start --store {self._notes}/store --insecure")
+        self._await_nodes()
         self.type(prelude, may_start=False)
         for block in blocks:
             self.do(block)
@@ -122,6 +128,8 @@ class Reader:
     def do(self, block: Block) -> None:
         """Do what a block says. Raises NotAsWritten."""
         try:
+            if others := set(HOSTS.findall(block.text)) - {"127.0.0.1", "localhost"}:
+                raise NotAsWritten(f"names other hosts than this one: {sorted(others)}")
             if "before" in block.marks:
                 self.type(block.marks["before"])
             if "file" in block.marks:
@@ -187,7 +195,7 @@ class Reader:
         has_ended = self._await(lambda: bool(status.read_text()) or self._shell.poll() is not None)
         text = printed.read_text(errors="replace")
         if not has_ended or not status.read_text():
-            raise NotAsWritten(f"{command}\ndoes not end, or has ended the shell:\n{text}")
+            raise NotAsWritten(f"{command}\ndoes not end, or has ended the shell:\n{text[-2000:]}")
         return int(status.read_text()), text
 
     def _await_nodes(self) -> None:

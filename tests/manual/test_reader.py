@@ -41,6 +41,8 @@ def test_a_right_block_passes(reader: Reader, kind: str, text: str) -> None:
         ("sh", "false\ntrue\n", "status 1"),
         ("sh", "false | cat\n", "status 1"),
         ("sh", "nodedb start --no-such-flag &\n", "does not become ready"),
+        ("sh", "echo psql -h db1\n", "other hosts"),
+        ("sh", "echo postgresql://ada@db1/shop\n", "other hosts"),
         ("console", "$ echo a b\na\n", "was to print"),
         ("console", "$ echo a\n", "was to print"),
         ("sql", "SELECT 1;\nSELECT 1 / 0;\n", "was to have the errors"),
