@@ -218,6 +218,10 @@ class RoomKeeper:
         """The level, for metrics."""
         return self.level.value
 
+    def store_bytes(self) -> int:
+        """Return what the engine's file and the log take together."""
+        return self.room.file_bytes + self._wal.disk_bytes()
+
     def describe(self) -> str:
         """Return a few words for operators."""
         return f"{self.level.value}, {max(self.room.left_bytes, 0) >> 20} MiB left"

@@ -46,6 +46,11 @@ class Latency:
         """The sum of all durations."""
         return self._total_seconds + sum(self.recent)
 
+    def counts(self) -> list[int]:
+        """Return how many durations each bucket has."""
+        self.fold()
+        return self._counts.copy()
+
     def cumulative(self) -> tuple[list[tuple[str, float]], float]:
         """Return Prometheus' cumulative buckets and the sum."""
         self.fold()

@@ -27,6 +27,7 @@ import resource
 from operator import sub
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
+from weakref import WeakSet
 
 from sql.errors import OutOfMemory
 
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.schedule import Schedule
+    from sql.functions.context import MemoryBudget
 
 PERIOD_SECONDS: Final = 1.0
 PERIOD_SECONDS_MAX: Final = 64.0
@@ -171,6 +173,7 @@ class NodeMemory:
         self.free_bytes = STEP_BYTES
         self.refused_count = 0
         self._limits = limits
+        self._queries: WeakSet[MemoryBudget] = WeakSet()
         self._usage = usage
         self._release = release
         self._released_at = 0
@@ -183,6 +186,18 @@ class NodeMemory:
         self.transaction_bytes = min(self.limit_bytes // TRANSACTION_SHARE, TRANSACTION_BYTES_MAX)
         """What one transaction may write, unless somebody says otherwise."""
         self._reserves = Usage(*(min(n // RESERVE_SHARE, RESERVE_BYTES_MAX) for n in limits))
+
+    def used_bytes(self) -> int:
+        """Measure what the process holds of its own."""
+        return self._usage().resident
+
+    def note_query(self, budget: MemoryBudget) -> None:
+        """Count a query's memory for as long as the query is there."""
+        self._queries.add(budget)
+
+    def query_bytes(self) -> int:
+        """Return what queries hold, but for those that never had to ask."""
+        return sum(max(budget.used_bytes, 0) for budget in self._queries)
 
     def room_bytes(self) -> int:
         """Measure how much more may be taken, the reserve left alone; negative within it."""

@@ -49,6 +49,7 @@ from nodedb.drain import Drain, DrainSettings, drain_settings
 from nodedb.errors import CertificateError, StorageError, StorageFull
 from nodedb.faults import NodeFaults
 from nodedb.founding import first_command, needs_founding, standalone_identity
+from nodedb.http.health import why_not_ready
 from nodedb.http.phases import StartPhases
 from nodedb.http.services import HttpServices, MoveRefused
 from nodedb.http.tokens import TokenIssuer
@@ -65,6 +66,8 @@ from nodedb.memory import (
     private_bytes,
 )
 from nodedb.metrics import MetricsRegistry
+from nodedb.monitoring.measuring import VitalsMeter
+from nodedb.monitoring.monitor import NodeMonitor
 from nodedb.node_data import NodeData
 from nodedb.node_http import NodeHttp
 from nodedb.node_workers import attach_workers
@@ -244,6 +247,7 @@ class NodeServer:
         if release is not None:
             MemoryReturn(schedule, private_bytes, self.data.group.kept.idle_first(release)).run()
         self._register_reloads()
+        self._start_monitor()
         if config.has_http:
             self._add_collectors()
         self._phases.finish()
@@ -261,8 +265,21 @@ class NodeServer:
             processor=self._processor,
             sql=self.sql,
             member=self._member,
-            certs_dir=self._config.certs_dir,
+            files=self._monitor.meter.certificates,
         )
+
+    def _start_monitor(self) -> None:
+        meter = VitalsMeter(
+            self.sessions,
+            self._config,
+            room=self.room,
+            processor=self._processor,
+            descriptors=self._descriptors,
+            sql=self.sql,
+            why_not_ready=lambda: why_not_ready(self._services),
+        )
+        self._monitor = NodeMonitor(self.sessions, self._config.store, meter)
+        self._monitor.run(has_joined=self._started is not None and self._started.kind == "join")
 
     def _answering_http(self) -> contextlib.AbstractContextManager[None]:
         return self._http.answering_early()
@@ -637,6 +654,7 @@ class NodeServer:
 
     async def _stop(self) -> None:
         """Everything that still has to be said, after the drain."""
+        self._monitor.stop(self._drain.progress().reason, self._fatal or self._exit_reason)
         self.sessions.auto_analyze.stop()
         self._scheduler.stop()
         if self._fatal is None:

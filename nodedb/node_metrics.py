@@ -8,6 +8,7 @@ from nodedb.metrics import cluster
 from nodedb.metrics.columns import collect_columns
 from nodedb.metrics.logins import collect_logins
 from nodedb.metrics.memory import collect_memory
+from nodedb.metrics.process import collect_process, collect_vitals
 from nodedb.metrics.processor import collect_processor
 from nodedb.metrics.schedules import collect_schedules
 from nodedb.metrics.sql import collect_sql
@@ -15,14 +16,13 @@ from nodedb.metrics.storage import collect_storage, collect_wal
 from nodedb.metrics.vectors import collect_vectors
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from nodedb.columns.pool import ColumnWorkers
     from nodedb.cron.scheduler import Scheduler
     from nodedb.disk_room import RoomKeeper
     from nodedb.member.member import ClusterMember
     from nodedb.member.processor import ProcessorWatch
     from nodedb.metrics import MetricsRegistry
+    from nodedb.metrics.certificates import CertificateFiles
     from nodedb.pgwire.driver import PgWireServer
     from nodedb.session.manager import SessionManager
     from nodedb.storage.wal import Wal
@@ -40,10 +40,12 @@ def add_collectors(
     processor: ProcessorWatch,
     sql: PgWireServer,
     member: ClusterMember | None,
-    certs_dir: Path | None,
+    files: CertificateFiles | None,
 ) -> None:
     """Put in those of a node that has started."""
     columns, graphs = workers
+    metrics.add("process", collect_process)
+    metrics.add("vitals", lambda: collect_vitals(sessions.vitals(), sessions.alerts))
     metrics.add("columns", lambda: collect_columns(columns))
     metrics.add("vectors", lambda: collect_vectors(graphs))
     metrics.add("schedules", lambda: collect_schedules(scheduler))
@@ -61,8 +63,7 @@ def add_collectors(
             "swim", lambda: cluster.collect_swim(swim.counters, lambda: swim.awareness_score)
         )
     metrics.add("logins", lambda: collect_logins(sql.login_failures.counts))
-    if certs_dir is not None:
+    if files is not None:
         from nodedb.metrics import certificates  # noqa: PLC0415  it imports cryptography
 
-        files = certificates.CertificateFiles(certs_dir)
         metrics.add("certificates", lambda: certificates.collect_certificates(files.expiries))

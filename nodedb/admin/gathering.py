@@ -7,13 +7,14 @@ names it: looking at the cluster must work best when the cluster does not.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from nodedb.context.reports import Subject, type_of
+from nodedb.context.reports import PeerAnswer, Subject, type_of
 from nodedb.context.time_slice import SLICE_SECONDS
 from nodedb.waiter import Waiter
+from sql.functions.system_acl import PG_MONITOR
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -37,7 +38,18 @@ _MISSING: Final[dict[Subject, str]] = {
     "progress": "its sessions are not shown",
     "reset": "its statistics are not reset",
     "sizes": "the rows of groups that it leads may be missing",
+    "health": "its figures and alerts are not shown",
+    "history": "its history is not shown",
+    "events": "what only it has recorded is not shown",
+    "waits": "waits for its locks are not shown",
+    "texts": "its statements are not included",
 }
+
+
+def may_monitor(session: SessionContext) -> bool:
+    """Tell whether a session may look at all of the cluster; that gives no right to act."""
+    catalog = session.catalog()
+    return catalog.is_superuser or PG_MONITOR in catalog.roles_of(session.user_id)
 
 
 async def reports(
@@ -53,20 +65,55 @@ async def reports(
     if colleagues is None:
         return found
     for answer in await colleagues.ask(subject, session.interrupts, arguments):
-        reason = answer.reason
-        if answer.payload is not None:
-            try:
-                found.append(msgspec.msgpack.decode(answer.payload, type=type_of(subject)))
-                continue
-            except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-                reason = f"its report cannot be read: {error}"
-        session.notice(
-            "WARNING",
-            "01000",
-            f"node {answer.node_id} at {answer.address} does not answer: {_MISSING[subject]}",
-            detail=f"{reason}.",
-        )
+        report, read = _read(subject, answer)
+        if read.payload is None:
+            _warn(session, subject, read)
+        else:
+            found.append(report)
     return found
+
+
+async def quick_reports(
+    session: SessionContext,
+    subject: Subject,
+    own: Callable[[NodeContext], Awaitable[Report]],
+    arguments: tuple[int, ...] = (),
+    *,
+    warns: bool = True,
+) -> list[tuple[Report | None, PeerAnswer]]:
+    """Return each process's report, or None, with how it came; this one's first.
+
+    For what is asked again and again while a node is missing: that one delays only the first time.
+    """
+    node = session.node
+    found: list[tuple[Report | None, PeerAnswer]] = [
+        (await own(node), PeerAnswer(node.node_id, node.rpc_address, b""))
+    ]
+    if node.colleagues is not None:
+        for answer in await node.colleagues.ask_quickly(subject, session.interrupts, arguments):
+            found.append(_read(subject, answer))
+            if warns and found[-1][0] is None:
+                _warn(session, subject, found[-1][1])
+    return found
+
+
+def _read(subject: Subject, answer: PeerAnswer) -> tuple[Any, PeerAnswer]:
+    """Return the report; one that cannot be read makes the answer none."""
+    if answer.payload is None:
+        return None, answer
+    try:
+        return msgspec.msgpack.decode(answer.payload, type=type_of(subject)), answer
+    except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+        return None, answer._replace(payload=None, reason=f"its report cannot be read: {error}")
+
+
+def _warn(session: SessionContext, subject: Subject, answer: PeerAnswer) -> None:
+    session.notice(
+        "WARNING",
+        "01000",
+        f"node {answer.node_id} at {answer.address} does not answer: {_MISSING[subject]}",
+        detail=f"{answer.reason}.",
+    )
 
 
 async def let_others_run(node: NodeContext) -> None:

@@ -23,7 +23,7 @@ from cluster.metadata.data import LIVES_VERSION
 from cluster.metadata.settings import value_of
 from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
 from cluster.rebalance.spread import GroupGoal, goal_for, spread
-from nodedb.admin.gathering import reports
+from nodedb.admin.gathering import may_monitor, reports
 from nodedb.admin.range_rows import report_load, rows_of
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_version import require_version
@@ -179,7 +179,7 @@ async def rebalance(
     """Plan a round from what all nodes measure, and have it carried out unless it is explained."""
     if not statement.is_explained:
         _check(session, "REBALANCE", in_multi_statement=in_multi_statement)
-    elif not session.catalog().is_superuser:
+    elif not may_monitor(session):
         raise InsufficientPrivilege("must be superuser to execute REBALANCE command")
     view = session.node.cluster
     found = _make_plan(session.node, await reports(session, "load", report_load))

@@ -28,6 +28,7 @@ from nodedb.config.node_facts import idle_variables
 from nodedb.errors import StorageError
 from nodedb.machine import layout
 from nodedb.machine.seat import Seat, take_seat
+from nodedb.member.processor import usable_cores
 from nodedb.memory import process_limits
 from nodedb.version import describe_build, release_number
 
@@ -139,9 +140,7 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
     if seat is not None:
         return _run_process(config, read_config, seat)
     logging.getLogger("nodedb").info("starting on %s", describe_build())
-    automatic = layout.automatic_count(
-        layout.usable_cores(), process_limits(config.memory_bytes).resident
-    )
+    automatic = layout.automatic_count(usable_cores(), process_limits(config.memory_bytes).resident)
     count = layout.process_count(config, automatic)
     if config.processes is None and count == 1 < automatic:
         logging.getLogger("nodedb").info(

@@ -29,6 +29,10 @@ from nodedb.gateway.plan_cache import PlanCache
 from nodedb.gateway.process_ids import ProcessIds, node_of
 from nodedb.gateway.signals import Signal
 from nodedb.gateway.stale_reads import StaleReads
+from nodedb.health.alerts import AlertBook
+from nodedb.health.events import EventLog
+from nodedb.health.history import History
+from nodedb.health.vitals import Vitals
 from nodedb.kv.log_room import no_room
 from nodedb.latency import Latency
 from nodedb.schema_change.build import BuildServices
@@ -125,6 +129,7 @@ class NodeServices(Generic[SessionT]):
         "_dropped_count",
         "_process_ids",
         "_room_until",
+        "alerts",
         "allocate_id",
         "clock",
         "cluster",
@@ -133,10 +138,12 @@ class NodeServices(Generic[SessionT]):
         "column_workers",
         "decoded",
         "error_count",
+        "events",
         "executor_leadership",
         "executors",
         "forwarding",
         "front_end",
+        "history",
         "is_draining",
         "latency",
         "leadership",
@@ -168,6 +175,7 @@ class NodeServices(Generic[SessionT]):
         "transactions",
         "vector_graphs",
         "virtual_tables",
+        "vitals",
     )
 
     def __init__(
@@ -244,6 +252,13 @@ class NodeServices(Generic[SessionT]):
         self.load = VshardCounters(self.latency, clock, schedule)
         self.decoded: dict[tuple[str, int], DecodedCounts] = {}
         """What was read here of slots, by their ``name`` and ``created``."""
+        self.events = EventLog(clock, node_id)
+        self.alerts = AlertBook(clock, node_id)
+        self.history = History(node_id)
+        self.vitals: Callable[[], Vitals] = lambda: Vitals(
+            node_id=node_id, at_us=clock.wall_us(), reasons=("the node is starting",)
+        )
+        """Measures the process, once ``nodedb.monitoring`` runs."""
         self.error_count = 0
         self.restart_count = 0
         self.front_end: FrontEnd | None = None

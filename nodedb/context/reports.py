@@ -10,8 +10,13 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 import msgspec
 
 from nodedb.context.replication_progress import DecodedCounts, SenderProgress
+from nodedb.health.alerts import NodeAlert
+from nodedb.health.events import NodeEvent
+from nodedb.health.history import HistorySample
+from nodedb.health.vitals import Vitals
 from nodedb.txn.exported import SnapshotFacts
 from nodedb.txn.relocation_status import RelocationStatus
+from nodedb.txn.wait_graph import WaitReport
 from nodedb.txn.written_rows import Written
 
 if TYPE_CHECKING:
@@ -38,6 +43,11 @@ Subject = Literal[
     "progress",
     "reset",
     "sizes",
+    "health",
+    "history",
+    "events",
+    "waits",
+    "texts",
 ]
 
 
@@ -180,6 +190,45 @@ class ReplicationReport(msgspec.Struct, frozen=True, array_like=True):
     decoded: list[tuple[str, int, DecodedCounts]]
 
 
+class HealthReport(msgspec.Struct, frozen=True):
+    """How a process is, and what it runs."""
+
+    vitals: Vitals
+    alerts: list[NodeAlert]
+    version: str
+    build: str
+
+
+class SessionWait(NamedTuple):
+    """What a session waits for, in the words of pg_locks, and the sessions in its way."""
+
+    process_id: int
+    locktype: str
+    mode: str
+    relation_id: int
+    since_us: int
+    blockers: list[int]
+
+
+class WaitsReport(msgspec.Struct, frozen=True):
+    """Where one process has all locks, its ``waits``; else its ``part`` of the cluster's."""
+
+    waits: list[SessionWait]
+    part: WaitReport | None
+
+
+class CountedText(NamedTuple):
+    """What a node has counted of a statement, with the extension pg_stat_statements or without."""
+
+    user_id: int
+    database_id: int
+    text: str
+    query_id: int
+    times: StatementTimes
+    rows: int
+    p99_ms: float | None
+
+
 class PeerAnswer(NamedTuple):
     """What another node has answered; ``payload`` None: nothing, for the reason given."""
 
@@ -187,6 +236,10 @@ class PeerAnswer(NamedTuple):
     address: str
     payload: bytes | None
     reason: str = ""
+    is_older: bool = False
+    """It has answered, but its release has no such report."""
+    asked_us: int = 0
+    round_trip_us: int = 0
 
 
 class Colleagues(Protocol):
@@ -196,6 +249,11 @@ class Colleagues(Protocol):
         self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
     ) -> list[PeerAnswer]:
         """Ask all of them at once; an answer for each, after ``DEADLINE_SECONDS`` at the latest."""
+
+    async def ask_quickly(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
+        """Do the same, but hardly wait for who is taken for dead or was silent the last time."""
 
 
 def type_of(subject: Subject) -> Any:
@@ -220,4 +278,9 @@ _TYPES: Final[dict[Subject, Any]] = {
     "progress": list[ProgressRow],
     "reset": None,
     "sizes": dict[int, list[int]],
+    "health": HealthReport,
+    "history": list[HistorySample],
+    "events": list[NodeEvent],
+    "waits": WaitsReport,
+    "texts": list[CountedText],
 }

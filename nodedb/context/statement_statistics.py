@@ -172,6 +172,11 @@ class StatementStatistics:
             if entry.query_id and (entry.calls or entry.planning)
         ]
 
+    def called(self) -> list[tuple[Key, StatementCounts]]:
+        """Return the entries of statements that have run."""
+        self._fold()
+        return [(key, entry) for key, entry in self._entries.items() if entry.calls]
+
     def forget(self, user_id: int, database_id: int, query_id: int) -> None:
         """Forget the entries of a role, a database and a shape; 0 stands for any."""
         for key, entry in list(self._entries.items()):

@@ -18,6 +18,8 @@ Body = dict[str, Any]
 _OK: Final = 200
 _UNAVAILABLE: Final = 503
 DECOMMISSIONED: Final = "decommissioned"
+_CONSENSUS: Final = "raft"
+"""The subsystem that is said not to run while there is no quorum."""
 
 
 class HealthAnswer(NamedTuple):
@@ -70,11 +72,14 @@ def live() -> HealthAnswer:
     return HealthAnswer(_OK, {"status": "alive"})
 
 
-def ready(services: HttpServices) -> HealthAnswer:
-    """200 only when the start is over, no drain has begun, all subsystems run and have a quorum."""
+def ready(services: HttpServices, *, needs_quorum: bool = True) -> HealthAnswer:
+    """200 only when the start is over, no drain has begun, all subsystems run and have a quorum.
+
+    Without a quorum a node still answers ``eventual`` reads, and what it knows of the cluster.
+    """
     view = services.cluster
     subsystems = view.subsystems() if view is not None else []
-    reasons = _why_not_ready(services)
+    reasons = why_not_ready(services, needs_quorum=needs_quorum)
     body = {
         "status": "not_ready" if reasons else "ready",
         "node_id": services.node_id(),
@@ -90,7 +95,8 @@ def ready(services: HttpServices) -> HealthAnswer:
     return HealthAnswer(_UNAVAILABLE if reasons else _OK, body)
 
 
-def _why_not_ready(services: HttpServices) -> list[str]:
+def why_not_ready(services: HttpServices, *, needs_quorum: bool = True) -> list[str]:
+    """Return a sentence for each reason."""
     lifecycle = lifecycle_of(services)
     reasons = [] if lifecycle == "ready" else [f"the node is {lifecycle}"]
     view = services.cluster
@@ -99,9 +105,9 @@ def _why_not_ready(services: HttpServices) -> list[str]:
     reasons += [
         f"subsystem {name} does not run" + (f": {detail}" if detail else "")
         for name, is_running, detail in view.subsystems()
-        if not is_running
+        if not is_running and (needs_quorum or name != _CONSENSUS)
     ]
-    if not view.has_quorum():
+    if needs_quorum and not view.has_quorum():
         reasons.append("a group with a replica here has no leader within reach")
     return reasons
 

@@ -197,8 +197,8 @@ class HttpPort:
         return _answer(health.live())
 
     async def _ready(self, request: web.Request) -> web.Response:
-        del request
-        return _answer(health.ready(self._services))
+        needs_quorum = request.query.get("quorum") != "optional"
+        return _answer(health.ready(self._services, needs_quorum=needs_quorum))
 
     async def _drain_progress(self, request: web.Request) -> web.Response:
         del request

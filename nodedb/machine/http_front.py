@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 ANSWER_SECONDS: Final = 3.0
 """How long a process is waited for. Who has signed in to the console is known to one only."""
 _SUMMED_UP: Final = ("/health", "/health/ready", "/metrics")
+_WITHOUT_QUORUM: Final = "quorum=optional"
 _HEAD_BYTES_MAX: Final = 16 * 1024
 _PIECE_SECONDS: Final = 0.02
 _LIMITS: Final = ClientTimeouts()
@@ -113,14 +114,15 @@ class HttpFront:
         headers = {name.title(): value.strip() for name, _, value in fields}
         may_read = is_own_page(headers.get("Host", ""), headers) or is_visit(method, headers)
         if path in _SUMMED_UP and method in ("GET", "HEAD") and may_read:
-            return await self._sum_up(path)
+            return await self._sum_up(path, query)
         is_probe = path in ("/healthz", "/health/live")
         patience = PATIENCE_SECONDS if is_probe else ANSWER_SECONDS
         return Arrival(is_sql=False, patience_seconds=patience)
 
-    async def _sum_up(self, path: str) -> bytes:
+    async def _sum_up(self, path: str, query: str) -> bytes:
         numbers = self._roster.expected
-        bodies = await asyncio.gather(*(self._ask(number, path) for number in numbers))
+        target = f"{path}?{_WITHOUT_QUORUM}" if _WITHOUT_QUORUM in query.split("&") else path
+        bodies = await asyncio.gather(*(self._ask(number, target) for number in numbers))
         answers = dict(zip(numbers, bodies, strict=True))
         if path == "/metrics":
             restarts = {number: post.restart_count for number, post in self._roster.posts.items()}

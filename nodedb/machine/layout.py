@@ -9,20 +9,18 @@
 
 from __future__ import annotations
 
-import math
 import os
 import secrets
 import shutil
-from itertools import product
-from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.memory import CGROUPS, control_groups
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.store import StoreDirectory
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from nodedb.config import NodeConfig
 
 FIRST_PROCESS: Final = 0
@@ -32,7 +30,6 @@ AUTOMATIC_MIN: Final = 4
 PROCESS_BYTES_MIN: Final = 512 << 20
 _FOLDER: Final = "processes"
 _RETIRED: Final = "retired"
-_QUOTA_FILES: Final = (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us"))
 
 
 class StoreFacts(NamedTuple):
@@ -53,19 +50,6 @@ def automatic_count(cores: int, memory_bytes: int) -> int:
     """Return what ``--processes auto`` means."""
     count = min(cores, memory_bytes // PROCESS_BYTES_MIN, AUTOMATIC_MAX)
     return count if count >= AUTOMATIC_MIN else 1
-
-
-def usable_cores(cgroups: Path = CGROUPS, own: Path = Path("/proc/self/cgroup")) -> int:
-    """Return how many cores this process may use, by its affinity and its control groups."""
-    cores = len(os.sched_getaffinity(0))
-    for group, names in product((cgroups, *control_groups("cpu", cgroups, own)), _QUOTA_FILES):
-        try:
-            quota, period = " ".join((group / name).read_text() for name in names).split()
-        except (OSError, ValueError):
-            continue
-        if quota.isdigit():
-            cores = min(cores, math.ceil(int(quota) / int(period)))
-    return cores
 
 
 def needs_supervisor(config: NodeConfig, count: int) -> bool:

@@ -9,6 +9,7 @@ left.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast, get_args
 
 import msgspec
@@ -21,13 +22,18 @@ from nodedb.admin.range_rows import report_load
 from nodedb.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Subject
 from nodedb.gateway.calls import begin_call
 from nodedb.gateway.signals import Signals
+from nodedb.lives.calls import in_background
 from nodedb.views import database_rows
 from nodedb.views.activity_rows import report_sessions
+from nodedb.views.health_rows import report_health
 from nodedb.views.lock_rows import report_locks
+from nodedb.views.past_rows import report_events, report_samples
 from nodedb.views.replication_rows import report_replication, reset_decoded_here
 from nodedb.views.sizes import report_sizes
-from nodedb.views.statement_rows import report_history, report_statements, reset_here
+from nodedb.views.statement_rows import report_history, report_statements, report_texts, reset_here
 from nodedb.views.table_rows import report_objects
+from nodedb.views.wait_rows import report_waits
+from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -37,7 +43,9 @@ if TYPE_CHECKING:
     from nodedb.waiter import Interrupts
 
 DEADLINE_SECONDS: Final = 1.0
+GRACE_SECONDS: Final = 0.05
 TRY_PERIOD_SECONDS: Final = 1.0
+_UNKNOWN_SUBJECT: Final = "0A000"
 _DRAINING: Final = b"draining"
 
 
@@ -59,6 +67,8 @@ class Activity:
         self._transport = transport
         self._address_of = address_of
         self._leaving = leaving
+        self._silent: dict[int, str] = {}
+        """Who has not answered the last quick question, and why."""
         transport.on_call(STATUS, self._on_call)
         node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
         node.colleagues = self
@@ -80,6 +90,46 @@ class Activity:
             except TransportError as error:
                 answers.append(PeerAnswer(node_id, address, None, str(error)))
         return answers
+
+    async def ask_quickly(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
+        """Ask as ``ask`` does, but give the dead and the silent only ``GRACE_SECONDS``.
+
+        Their calls go on, and an answer that comes later gets them the whole deadline again.
+        """
+        payload = ":".join((subject, *map(str, arguments))).encode()
+        dead = {each.node_id for each in self._node.cluster.nodes() if each.liveness == "dead"}
+        waiters = []
+        for node_id, address in self._members():
+            waiter: Waiter[PeerAnswer] = Waiter()
+            waiters.append(waiter)
+            if node_id in self._silent or node_id in dead:
+                reason = self._silent.get(node_id, "it is taken for dead")
+                missing = PeerAnswer(node_id, address, None, reason)
+                self._node.schedule.later(GRACE_SECONDS, partial(_give_up, waiter, missing))
+            in_background(self._ask_one(node_id, address, payload, waiter))
+        return [await interrupts.wait(waiter) for waiter in waiters]
+
+    async def _ask_one(
+        self, node_id: int, address: str, payload: bytes, waiter: Waiter[PeerAnswer]
+    ) -> None:
+        clock = self._node.clock
+        asked_us, began = clock.wall_us(), clock.monotonic()
+        blank = PeerAnswer(node_id, address, None, asked_us=asked_us)
+        try:
+            report = await self._transport.call(address, STATUS, payload, DEADLINE_SECONDS)
+        except RemoteError as error:
+            self._silent.pop(node_id, None)
+            answer = blank._replace(reason=str(error), is_older=error.code == _UNKNOWN_SUBJECT)
+        except TransportError as error:
+            self._silent[node_id] = str(error)
+            answer = blank._replace(reason=str(error))
+        else:
+            self._silent.pop(node_id, None)
+            round_trip_us = int((clock.monotonic() - began) * 1e6)
+            answer = blank._replace(payload=report, round_trip_us=round_trip_us)
+        waiter.set_result(answer)
 
     def _members(self) -> list[tuple[int, str]]:
         """Return id and address of the others, without those that have left in order."""
@@ -124,9 +174,13 @@ class Activity:
         name, *arguments = payload.decode(errors="replace").split(":")
         subject = cast("Subject", name)
         if subject not in get_args(Subject):
-            raise RemoteError("0A000", f"this node has no report about {subject!r}")
+            raise RemoteError(_UNKNOWN_SUBJECT, f"this node has no report about {subject!r}")
         report = _REPORTS[subject](self._node, tuple(map(int, arguments)))
         return msgspec.msgpack.encode(await report)
+
+
+def _give_up(waiter: Waiter[PeerAnswer], missing: PeerAnswer) -> None:
+    waiter.set_result(missing)
 
 
 async def _report_written(node: SessionManager, _arguments: tuple[int, ...]) -> object:
@@ -164,6 +218,11 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "progress": lambda node, _: database_rows.report_progress(node),
     "reset": database_rows.reset_here,
     "sizes": report_sizes,
+    "health": lambda node, _: report_health(node),
+    "history": report_samples,
+    "events": lambda node, _: report_events(node),
+    "waits": lambda node, _: report_waits(node),
+    "texts": lambda node, _: report_texts(node),
     "replication": lambda node, _: report_replication(node),
     "replication's reset": reset_decoded_here,
 }

@@ -9,10 +9,14 @@ hypervisor that runs others shows in that alone.
 from __future__ import annotations
 
 import logging
+import math
 import os
 import resource
+from itertools import product
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
+
+from nodedb.memory import CGROUPS, control_groups
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,6 +33,7 @@ WELL_SHARE: Final = 0.1
 """...until it is so little."""
 REPEAT_SECONDS: Final = 60.0
 """How often the log says it again."""
+_QUOTA_FILES: Final = (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us"))
 
 
 class ProcessorWatch:
@@ -91,7 +96,8 @@ class ProcessorWatch:
         if now - self._told_at >= REPEAT_SECONDS:
             self._told_at = now
             _LOGGER.warning(
-                "this node %s, and its loop was up to %.0f ms late (load %.1f on %d processors%s): "
+                "starved of CPU: this node %s, and its loop was up to %.0f ms late "
+                "(load %.1f on %d processors%s): "
                 "leaders will be lost when that comes near election_timeout_min",
                 self.trouble,
                 self.late_seconds * 1000,
@@ -108,6 +114,19 @@ def run_queue_seconds() -> float | None:
     except (OSError, ValueError):
         return None
     return int(waited_ns) / 1e9
+
+
+def usable_cores(cgroups: Path = CGROUPS, own: Path = Path("/proc/self/cgroup")) -> int:
+    """Return how many cores this process may use, by its affinity and its control groups."""
+    cores = len(os.sched_getaffinity(0))
+    for group, names in product((cgroups, *control_groups("cpu", cgroups, own)), _QUOTA_FILES):
+        try:
+            quota, period = " ".join((group / name).read_text() for name in names).split()
+        except (OSError, ValueError):
+            continue
+        if quota.isdigit():
+            cores = min(cores, math.ceil(int(quota) / int(period)))
+    return cores
 
 
 def involuntary_switches() -> int:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
 
 from cryptography import x509
 from prometheus_client.core import GaugeMetricFamily, Metric
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
-    from pathlib import Path
+
+
+_IN_USE: Final = ("ca.crt", "node.crt")
 
 
 class CertificateFiles:
@@ -18,6 +21,27 @@ class CertificateFiles:
     def __init__(self, directory: Path | None) -> None:
         self._directory = directory
         self._read: dict[str, tuple[int, float]] = {}
+        self._taken: dict[str, tuple[bytes, float]] = {}
+
+    def take_over(self) -> list[str]:
+        """Note that the node uses its files as they are now; returns those that were others.
+
+        A renewed file that it has not taken must not end an alert.
+        """
+        renewed = []
+        for name in _IN_USE if self._directory is not None else ():
+            try:
+                pem = Path(self._directory or "", name).read_bytes()
+                before, self._taken[name] = self._taken.get(name), (pem, _first_expiry(pem))
+            except (OSError, ValueError):
+                continue
+            if before is not None and before[0] != pem:
+                renewed.append(name)
+        return renewed
+
+    def in_use(self) -> dict[str, float]:
+        """Return the expiry of the node's own certificate and of its authorities, by file."""
+        return {name: expiry for name, (_, expiry) in self._taken.items()}
 
     def expiries(self) -> list[tuple[str, float]]:
         """Return (file name, seconds since the Unix epoch) of each ``*.crt``, sorted.
@@ -37,7 +61,7 @@ class CertificateFiles:
                 self._read.pop(path.name, None)
                 continue
             found.append((path.name, self._read[path.name][1]))
-        return found
+        return sorted((dict(found) | self.in_use()).items())
 
 
 def _first_expiry(pem: bytes) -> float:

@@ -184,7 +184,7 @@ class Deadlocks:
                         self._is_searching = False
                 return _encode(self._victim_count)
             case ReportWaits():
-                return _encode(self._report())
+                return _encode(self.report())
             case FailWait():
                 self._fail(question)
                 return b""
@@ -195,7 +195,14 @@ class Deadlocks:
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def _report(self) -> WaitReport:
+    def waited_seconds(self) -> dict[int, float]:
+        """Return for how long this process's sessions have waited for rows, by process id."""
+        now = self._waits.clock.monotonic()
+        waits = ((each.process_id, each.part and each.part.wait) for each in self._running())
+        return {process_id: now - wait.since for process_id, wait in waits if wait}
+
+    def report(self) -> WaitReport:
+        """Return this process's transactions, and the lines in its tables."""
         lines = [reported_line(lock) for table in self._own_tables() for lock in table.contended()]
         for leader in self._led():
             for lock in leader.locks.contended():

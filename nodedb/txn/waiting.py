@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.kv.lock_waits import context_of, described, key_context
-from nodedb.txn.wait_graph import WaitGraph, is_row_key
+from nodedb.txn.wait_graph import WaitGraph, WaitReport, is_row_key
 from sql.errors import LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
@@ -36,6 +36,12 @@ class ClusterWaits(Protocol):
 
     async def graph(self) -> WaitGraph:
         """Return who waits for whom, as far as processes answer."""
+
+    def report(self) -> WaitReport:
+        """Return this process's part of that."""
+
+    def waited_seconds(self) -> dict[int, float]:
+        """Return for how long this process's sessions have waited for rows, by process id."""
 
     async def written(self, lockers: list[tuple[bytes, int, int]]) -> set[bytes]:
         """Return the keys of (key, life, transaction) that may be written, and not only locked."""
@@ -63,6 +69,16 @@ class LockWaits:
         """Note that somebody has begun to wait in a table of this process."""
         if self.cluster is not None:
             self.cluster.note_wait()
+
+    def waited_seconds(self) -> dict[int, float]:
+        """Return for how long sessions have waited, by process id, as far as it is known here."""
+        found = {} if self.cluster is None else self.cluster.waited_seconds()
+        now_us = self.clock.wall_us()
+        for table in (table for tables in self.tables for table in tables()):
+            for request in table.waiting():
+                waited = max(now_us - request.since_us, 0) / 1e6 if request.since_us else 0.0
+                found.setdefault(int(request.owner.deadlock_name), waited)
+        return found
 
     async def who_waits_for(self, process_id: int) -> set[int]:
         """Return the sessions of the cluster that wait for one, directly or behind others."""

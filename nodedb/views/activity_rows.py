@@ -52,6 +52,11 @@ async def activity_rows(session: SessionContext) -> list[ActivityRow]:
     found = merged(told)
     if session.node.transactions.lock_waits.cluster is not None:
         found = await _with_lock_waits(session, found)
+    return as_seen_by(session, found)
+
+
+def as_seen_by(session: SessionContext, found: list[ActivityRow]) -> list[ActivityRow]:
+    """Return rows without what a session may not see of other roles."""
     catalog = session.catalog()
     roles = acl.roles_of(session.node.metadata.catalog, session.user_id, session.database_id)
     if catalog.is_superuser or READ_ALL_STATS in roles:

@@ -4,7 +4,7 @@ Everything but the load of RANGES is asked of the node's ``ClusterView`` in the 
 statement runs, so the figures are live and cost no message; a node by itself is a cluster of one.
 Requests are counted where they are served, so RANGES asks the other nodes
 (``nodedb.context.reports``). Columns stand in ``nodedb.catalog.virtual.cluster_views``. All need a
-superuser but those of ``_FOR_EVERYBODY``. What is unknown is NULL, not zero.
+superuser or pg_monitor but those of ``_FOR_EVERYBODY``. What is unknown is NULL, not zero.
 """
 
 from __future__ import annotations
@@ -14,13 +14,16 @@ from typing import TYPE_CHECKING, Any, Final
 from cluster.ids import METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import lack_of_machines
 from cluster.metadata.settings import SETTINGS, bounds_text
+from nodedb.admin.gathering import may_monitor
 from nodedb.admin.range_rows import range_rows
 from nodedb.admin.rebalancing import moving_rows
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS, PROPERTIES
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_view import machines_of
-from nodedb.views import object_rows
+from nodedb.views import health_rows, object_rows, past_rows
 from nodedb.views.routing_key import vshard_of_key
+from nodedb.views.statement_rows import summed_text_rows
+from nodedb.views.wait_rows import lock_wait_rows
 from sql.ast.utility import INTERNAL_SCHEMA, SHOW_SOURCES
 from sql.errors import (
     InsufficientPrivilege,
@@ -30,7 +33,7 @@ from sql.errors import (
 from sql.types.catalog import TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable
 
     from nodedb.context.cluster_view import ClusterView, GroupStatus, NodeStatus
     from nodedb.context.context import SessionContext
@@ -44,6 +47,8 @@ _FOR_EVERYBODY: Final = (
     "schedules",
     "schedule_history",
     "collections",
+    "lock_waits",
+    "statements",
 )
 _NO_REPLICA: Final = "none"
 _COLUMNS: Final = {
@@ -71,11 +76,14 @@ async def show(session: SessionContext, statement: u.ShowCluster) -> Result:
     """
     what = statement.what
     if what in ("node", "raft group"):
-        _require_superuser(session, what)
+        _require_monitor(session, what)
         number = _number(what, statement.args[0])
         rows = _node(session, number) if what == "node" else _raft_group(session, number)
     elif what == "schedule history":
         rows = await object_rows.history_rows(session, *map(str, statement.args))
+    elif what == "node history":
+        _require_monitor(session, what)
+        rows = await past_rows.node_history_rows(session, *map(str, statement.args))
     elif what == "fields" and statement.table is not None:
         rows = object_rows.field_rows(session, statement.table)
     elif statement.table is not None:
@@ -87,23 +95,20 @@ async def show(session: SessionContext, statement: u.ShowCluster) -> Result:
 
 
 async def view_rows(session: SessionContext, view: str, what: str = "") -> list[Row]:
-    """Return the rows of a view of ``nodedb_internal``; 42501 where a superuser is needed."""
+    """Return the rows of a view of ``nodedb_internal``; 42501 where pg_monitor is needed."""
     if view not in _FOR_EVERYBODY:
-        _require_superuser(session, what or view.replace("_", " "))
-    if view == "migrations":
-        return await moving_rows(session)
-    if view == "ranges":
-        return await range_rows(session)
-    if view == "schedules":
-        return await object_rows.schedule_rows(session)
-    if view == "schedule_history":
-        return await object_rows.history_rows(session)
+        _require_monitor(session, what or view.replace("_", " "))
+    if view in _GATHERED:
+        return await _GATHERED[view](session)
     return _ROWS[view](session)
 
 
-def _require_superuser(session: SessionContext, what: str) -> None:
-    if not session.catalog().is_superuser:
-        raise InsufficientPrivilege(f"must be superuser to execute SHOW {what.upper()}")
+def _require_monitor(session: SessionContext, what: str) -> None:
+    if not may_monitor(session):
+        raise InsufficientPrivilege(
+            f"must be superuser to execute SHOW {what.upper()}",
+            hint="Members of pg_monitor may, too.",
+        )
 
 
 def _number(what: str, value: object) -> int:
@@ -396,7 +401,8 @@ def _connections(session: SessionContext) -> list[Row]:
 
 def kill_connection(session: SessionContext, address: str) -> Result:
     """End the sessions of a client of this node. Errors: 42501, 42704."""
-    _require_superuser(session, "connections")
+    if not session.catalog().is_superuser:
+        raise InsufficientPrivilege("must be superuser to execute KILL CONNECTION")
     found = [each for each in session.node.sessions.values() if each.client.peer == address]
     if not found:
         raise UndefinedObject(f'connection "{address}" does not exist')
@@ -416,8 +422,19 @@ _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "settings": _settings,
     "connections": _connections,
 }
-assert {*_ROWS, "migrations", "ranges", "schedules", "schedule_history"} == set(INTERNAL_VIEWS), (
-    "no rows"
-)
+_GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
+    "migrations": moving_rows,
+    "ranges": range_rows,
+    "schedules": object_rows.schedule_rows,
+    "schedule_history": object_rows.history_rows,
+    "node_health": health_rows.node_health_rows,
+    "alerts": health_rows.alert_rows,
+    "node_history": past_rows.node_history_rows,
+    "events": past_rows.event_rows,
+    "lock_waits": lock_wait_rows,
+    "statements": summed_text_rows,
+}
+"""Those for which others are asked."""
+assert {*_ROWS, *_GATHERED} == set(INTERNAL_VIEWS), "no rows"
 SYSTEM_ROWS: Final = tuple((f"{INTERNAL_SCHEMA}.{name}", name) for name in INTERNAL_VIEWS)
 """(name the view asks by, view)."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import cache
 from typing import TYPE_CHECKING
 
+from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
 from nodedb.catalog.virtual.system_columns import system_tables
 
 if TYPE_CHECKING:
@@ -16,6 +17,11 @@ if TYPE_CHECKING:
 def named_row(view: str, values: Mapping[str, Datum]) -> Row:
     """Return the view's row. What it has no column for is left out, what is missing is NULL."""
     return tuple(map(values.get, _columns(view)))
+
+
+def internal_row(view: str, values: Mapping[str, Datum]) -> Row:
+    """Do the same for a view of ``nodedb_internal``."""
+    return tuple(values.get(name) for name, _ in INTERNAL_VIEWS[view])
 
 
 @cache

@@ -1,13 +1,17 @@
-"""The views of the extension pg_stat_statements: the sums of what all nodes have counted."""
+"""The sums of what all nodes have counted of statements.
+
+They are the views of the extension pg_stat_statements, and ``nodedb_internal.statements``.
+"""
 
 from __future__ import annotations
 
-from functools import partial
+from functools import partial, reduce
 from typing import TYPE_CHECKING, Final
+from zlib import crc32
 
-from nodedb.admin.gathering import let_others_run, reports
+from nodedb.admin.gathering import let_others_run, quick_reports, reports
 from nodedb.clock import sql_timestamp
-from nodedb.context.reports import CountedStatement, StatementsHistory, StatementTimes
+from nodedb.context.reports import CountedStatement, CountedText, StatementsHistory, StatementTimes
 from sql.functions.system_acl import PG_READ_ALL_STATS
 
 if TYPE_CHECKING:
@@ -82,6 +86,55 @@ def _columns(times: StatementTimes) -> Row:
     count = max(times.calls, 1)
     mean = times.total_ms / count
     return *times[:4], mean, max(times.sum_of_squares / count - mean * mean, 0.0) ** 0.5
+
+
+async def report_texts(node: NodeContext) -> list[CountedText]:
+    """Return what a node has counted of clients' statements, by shape or by text."""
+    found = []
+    for (user_id, database_id, text), entry in node.statement_statistics.called():
+        figures = entry.query_id, _times(entry), entry.rows, entry.percentile_ms()
+        found.append(CountedText(user_id, database_id, text, *figures))
+        if not len(found) % _SLICE_STATEMENTS:
+            await let_others_run(node)
+    return found
+
+
+async def summed_text_rows(session: SessionContext) -> list[Row]:
+    """Return the rows of ``nodedb_internal.statements``; the percentile is the worst node's."""
+    machine_of = session.node.metadata.cluster.machine_of
+    counted: dict[tuple[int, int, int | str], list[tuple[int, CountedText]]] = {}
+    for report, answer in await quick_reports(session, "texts", report_texts):
+        machine_id = machine_of(answer.node_id)
+        for each in report or ():
+            key = each.user_id, each.database_id, each.query_id or each.text
+            counted.setdefault(key, []).append((machine_id, each))
+        await session.time_slice.checkpoint()
+    catalog = session.catalog()
+    may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
+    rows: list[Row] = []
+    for parts in counted.values():
+        first = parts[0][1]
+        times = reduce(_sum, (each.times for _, each in parts))
+        is_shown = may_see_all or first.user_id == session.user_id
+        owners = catalog.snapshot.get(first.database_id), catalog.snapshot.get(first.user_id)
+        rows.append(
+            (
+                crc32(first.text.encode()) if is_shown else None,
+                *(None if owner is None else owner.name for owner in owners),
+                first.text if is_shown else "<insufficient privilege>",
+                times.calls,
+                sum(each.rows for _, each in parts),
+                times.total_ms,
+                times.total_ms / times.calls,
+                times.min_ms,
+                times.max_ms,
+                len({machine_id for machine_id, _ in parts}),
+                max((each.p99_ms for _, each in parts if each.p99_ms is not None), default=None),
+            )
+        )
+        if not len(rows) % _SLICE_STATEMENTS:
+            await session.time_slice.checkpoint()
+    return rows
 
 
 async def report_history(node: NodeContext) -> StatementsHistory:

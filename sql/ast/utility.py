@@ -28,6 +28,11 @@ SHOW_SOURCES: Final = {
         "schedules",
         "schedule history",
         "collections",
+        "node health",
+        "lock waits",
+        "node history",
+        "events",
+        "alerts",
     )
 }
 """SHOW statements that FROM takes in brackets, and the view of INTERNAL_SCHEMA each stands for."""
@@ -150,7 +155,8 @@ class ShowCluster(Node, frozen=True):
     """nodedb's SHOW statements.
 
     ``what`` is "schema version", "ranges", "routing", "nodes"...; ``args`` are the id of a node or
-    group, or the values of a key of ``table`` (ROUTING FOR TABLE), numbers with a point as text.
+    group, or the values of a key of ``table`` (ROUTING FOR TABLE), numbers with a point as text,
+    or the span and the step of NODE HISTORY, "" where none is given.
     """
 
     what: str

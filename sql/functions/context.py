@@ -236,6 +236,9 @@ class SharedMemory(Protocol):
     def ensure(self, byte_count: int) -> None:
         """Raise OutOfMemory (53200) unless there is room for so many more bytes."""
 
+    def note_query(self, budget: MemoryBudget) -> None:
+        """Learn of a query that holds more than it may without asking."""
+
 
 class TemporaryFile(Protocol):
     """What a query writes for itself; gone when it is closed."""
@@ -261,6 +264,7 @@ class MemoryBudget:
     """
 
     __slots__ = (
+        "__weakref__",
         "_bytes_asked",
         "_shared",
         "discard",
@@ -302,6 +306,7 @@ class MemoryBudget:
             )
         if self._shared is not None:
             self._shared.ensure(self.used_bytes - self._bytes_asked + STEP_BYTES)
+            self._shared.note_query(self)
         self._bytes_asked = min(self.used_bytes + STEP_BYTES, self.limit_bytes)
 
     def is_short_for(self, held_bytes: int) -> bool:

@@ -81,6 +81,10 @@ _SHOW_WITHOUT_ARGUMENTS: Final = frozenset(
         "migrations",
         "peer health",
         "connections",
+        "node health",
+        "lock waits",
+        "events",
+        "alerts",
     )
 )
 _COPY_LEGACY: Final = frozenset(
@@ -388,6 +392,12 @@ class SessionParser(CursorStatementParser):
             self.expect("table")
             table = self.parse_qualified_name()
             args = self._routing_key()
+        elif what == "node history":
+            self.pos = pos
+            span = self.parse_string() if self.accept("for") else ""
+            has_step = self.kinds[self.pos] == "IDENT" and self.values[self.pos] == "step"
+            self.pos += has_step
+            args = (span, self.parse_string() if has_step else "")
         elif what in _SHOW_WITHOUT_ARGUMENTS and kind in (";", "EOF"):
             self.pos = pos
         else:

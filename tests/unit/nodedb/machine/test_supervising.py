@@ -13,6 +13,7 @@ from nodedb.machine.dispatch import HANDED_AT_ONCE, WAITING_MAX, Arrival, Dispat
 from nodedb.machine.layout import StoreFacts
 from nodedb.machine.message import Invitation, Staffing
 from nodedb.machine.roster import FAILED_STARTS_MAX, Roster
+from nodedb.member.processor import usable_cores
 
 
 def dispatcher_of(*loads: int, clients: int = 1) -> Dispatcher[int]:
@@ -145,14 +146,14 @@ def test_auto_goes_by_cores_and_memory(tmp_path: Path) -> None:
     assert [layout.automatic_count(cores, 64 << 30) for cores in (2, 4, 96)] == [1, 4, 8]
     assert layout.automatic_count(96, 1 << 30) == 1
     (tmp_path / "cpu.max").write_text("50000 100000\n")
-    assert layout.usable_cores(tmp_path) == 1
+    assert usable_cores(tmp_path) == 1
 
 
 def test_auto_keeps_to_the_quota_of_an_enclosing_control_group(tmp_path: Path) -> None:
     (tmp_path / "own").write_text("0::/databases/nodedb\n")
     (tmp_path / "databases").mkdir()
     (tmp_path / "databases" / "cpu.max").write_text("50000 100000\n")
-    assert layout.usable_cores(tmp_path, tmp_path / "own") == 1
+    assert usable_cores(tmp_path, tmp_path / "own") == 1
 
 
 def test_a_store_keeps_its_number_of_processes_unless_it_is_told(tmp_path: Path) -> None:

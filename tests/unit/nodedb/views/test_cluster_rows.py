@@ -10,14 +10,21 @@ from cluster.ids import VSHARD_COUNT
 from cluster.metadata.command import Setting
 from nodedb.catalog.metadata import MetadataState
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
+from nodedb.context.time_slice import TimeSlice
 from nodedb.context.vshard_load import VshardCounters
+from nodedb.health.alerts import AlertBook
+from nodedb.health.events import EventLog
+from nodedb.health.history import History
+from nodedb.health.vitals import Vitals
 from nodedb.kv.group import DataGroup
 from nodedb.latency import Latency
 from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.views import cluster_rows
+from nodedb.waiter import Interrupts
 from sql.ast.utility import ShowCluster
 from sql.errors import InsufficientPrivilege, SqlSyntaxError, UndefinedObject
+from sql.functions.system_acl import PG_MONITOR
 from tests.lib.fake_cluster import FakeView, group_status, node_status
 from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
 
@@ -36,7 +43,11 @@ class TwoGroupsView(FakeView):
 
 
 def session(
-    view: FakeView, *, is_superuser: bool = True, relocation: RelocationStatus | None = None
+    view: FakeView,
+    *,
+    is_superuser: bool = True,
+    roles: tuple[int, ...] = (),
+    relocation: RelocationStatus | None = None,
 ) -> Any:
     """What the rows ask of a session: its node's parts, and whether it is a superuser's."""
     metadata = MetadataState(MemoryEngine())
@@ -57,9 +68,21 @@ def session(
         load=VshardCounters(Latency(), schedule, schedule),
         colleagues=None,
         sessions={},
+        rpc_address="127.0.0.1:9401",
+        clock=schedule,
+        events=EventLog(schedule, 1),
+        alerts=AlertBook(schedule, 1),
+        history=History(1),
+        vitals=lambda: Vitals(node_id=1, at_us=0),
         room=SimpleNamespace(describe=lambda: "low, 12 MiB left"),
     )
-    return SimpleNamespace(node=node, catalog=lambda: SimpleNamespace(is_superuser=is_superuser))
+    catalog = SimpleNamespace(is_superuser=is_superuser, roles_of=lambda _role_id: roles)
+    return SimpleNamespace(
+        node=node,
+        user_id=10,
+        catalog=lambda: catalog,
+        time_slice=TimeSlice(schedule, schedule, Interrupts()),
+    )
 
 
 def rows_of(session: Any, view: str) -> list[Any]:
@@ -208,7 +231,7 @@ def test_connections_of_this_node() -> None:
 
 
 # These need a catalog and rows: tests/e2e/test_object_views.py asks the same of them.
-OF_OBJECTS = ("schedules", "schedule_history", "collections")
+OF_OBJECTS = ("schedules", "schedule_history", "collections", "lock_waits", "statements")
 CLUSTER_VIEWS = {name: each for name, each in INTERNAL_VIEWS.items() if name not in OF_OBJECTS}
 
 
@@ -223,6 +246,12 @@ def test_who_may_look() -> None:
     for what, args in (("node", (99,)), ("node", ("x",)), ("raft group", (99,))):
         with pytest.raises(InsufficientPrivilege, match="must be superuser"):
             Task(cluster_rows.show(clerk, ShowCluster(what, args))).result()
+
+
+def test_a_monitor_sees_what_a_superuser_sees() -> None:
+    monitor = session(FakeView(), is_superuser=False, roles=(PG_MONITOR,))
+    for view in CLUSTER_VIEWS:
+        assert rows_of(monitor, view) == rows_of(session(FakeView()), view), view
 
 
 def test_views_have_as_many_values_as_columns() -> None:

@@ -99,6 +99,9 @@ class Shared:
         if byte_count > self.room_bytes:
             raise OutOfMemory("out of memory")
 
+    def note_query(self, budget: MemoryBudget) -> None:
+        pass
+
 
 def test_a_query_asks_for_what_all_share_a_step_at_a_time() -> None:
     shared = Shared(10 * STEP_BYTES)
