@@ -138,10 +138,7 @@ class RestoredCatalog:
 
     def staging(self, name: str) -> list[AnyDescriptor]:
         """Return the staging database, its schema and its tables; ``name`` tells its restore."""
-        database = Database(
-            id=self._allocate(), name=STAGING_DATABASE, comment=name, allow_connections=False
-        )
-        schema = Schema(id=self._allocate(), name=_STAGING_SCHEMA, database_id=database.id)
+        database, schema = staging_home(name, self._allocate)
         saved = self._staged_objects()
         for old in saved:
             self.id_of(old.id)  # In this order: a type has a higher id than those it is over.
@@ -154,42 +151,9 @@ class RestoredCatalog:
         return [item for item in found if isinstance(item, (*kinds, Collation))]
 
     def _staged(self, old: AnyDescriptor, schema_id: int) -> AnyDescriptor:
-        match old:
-            case Table():
-                late = self._late_indexes(old)
-                indexes = (index for index in old.indexes if index.index_id not in late)
-                old = _bare(old, map(_without_extensions, indexes), self._allocate())
-            case View():
-                columns = tuple(replace(c, default=None, acl=None) for c in old.columns)
-                old = View(id=old.id, name="", schema_id=0, columns=columns, query=Select(()))
-            case Domain():
-                old = replace(old, default=None, checks=())
-            case Range():
-                old = replace(old, difference_oid=0)
-            case TextSearchConfiguration():
-                old = replace(old, parser_id=DEFAULT_PARSER_ID)
-            case TextSearchDictionary():
-                old = replace(old, template_id=0)
-            case _:
-                pass
-        new = renumbered(replace(old, owner=SUPERUSER_ID, acl=None), self.id_of)
+        late = late_indexes(self._saved, old) if isinstance(old, Table) else set()
+        new = renumbered(staged_form(old, late, self._allocate), self.id_of)
         return replace(new, name=str(old.id), schema_id=schema_id)
-
-    def _late_indexes(self, table: Table) -> set[int]:
-        """Return the ``index_id`` of those that may run a program; stored casts do not say.
-
-        Nor do expressions say whether they need their database's locale, which staging lacks.
-        """
-        has_locale = any(each.locale != PLAIN for each in self._saved.all(Database))
-        has_casts = self._saved.has_any(UserCast)
-        return {
-            index.index_id
-            for index in table.indexes
-            for tree in filter(None, (index.predicate, *(key.expression for key in index.keys)))
-            if has_casts
-            or has_locale
-            or any(not isinstance(self._saved.get(n.on), Enum) for n in tree_needs(tree))
-        }
 
     # The second one
 
@@ -334,6 +298,59 @@ class RestoredCatalog:
         return found
 
 
+def staging_home(name: str, allocate: Callable[[], int]) -> tuple[Database, Schema]:
+    """Return the staging database and its schema; ``name`` tells its restore."""
+    database = Database(id=allocate(), name=STAGING_DATABASE, comment=name, allow_connections=False)
+    return database, Schema(id=allocate(), name=_STAGING_SCHEMA, database_id=database.id)
+
+
+def staged_form(old: AnyDescriptor, late: set[int], allocate: Callable[[], int]) -> AnyDescriptor:
+    """Return an object with no more than rows are stored by; a table without ``late`` indexes."""
+    match old:
+        case Table():
+            indexes = (index for index in old.indexes if index.index_id not in late)
+            old = _bare(old, map(_without_extensions, indexes), allocate())
+        case View():
+            columns = tuple(replace(c, default=None, acl=None) for c in old.columns)
+            old = View(id=old.id, name="", schema_id=0, columns=columns, query=Select(()))
+        case Domain():
+            old = replace(old, default=None, checks=())
+        case Range():
+            old = replace(old, difference_oid=0)
+        case TextSearchConfiguration():
+            old = replace(old, parser_id=DEFAULT_PARSER_ID)
+        case TextSearchDictionary():
+            old = replace(old, template_id=0)
+        case _:
+            pass
+    return replace(old, owner=SUPERUSER_ID, acl=None)
+
+
+def late_indexes(saved: CatalogSnapshot, table: Table, *, is_cautious: bool = False) -> set[int]:
+    """Return the ``index_id`` of those that may run a program; stored casts do not say.
+
+    Nor do expressions say whether they need their database's locale, which staging lacks. Who
+    ``is_cautious`` gets all that have an expression.
+    """
+    has_locale = any(each.locale != PLAIN for each in saved.all(Database))
+    is_cautious = is_cautious or has_locale or saved.has_any(UserCast)
+    return {
+        index.index_id
+        for index in table.indexes
+        for tree in filter(None, (index.predicate, *(key.expression for key in index.keys)))
+        if is_cautious or any(not isinstance(saved.get(n.on), Enum) for n in tree_needs(tree))
+    }
+
+
+def staged_objects(target: CatalogSnapshot) -> dict[str, AnyDescriptor]:
+    """Return all that is in the staging schema, by name."""
+    schema_id = _staging_schema(target)
+    found = (
+        target.get(each.id) for each in target.all(SchemaObject) if each.schema_id == schema_id
+    )
+    return {each.name: each for each in found if each is not None}
+
+
 def staged_tables(target: CatalogSnapshot, name: str) -> dict[int, Table] | None:
     """Return the staging tables by their ids in the backup; None when no restore is under way.
 
@@ -350,6 +367,11 @@ def staged_tables(target: CatalogSnapshot, name: str) -> dict[int, Table] | None
         )
     schema_id = _staging_schema(target)
     return {int(t.name): t for t in target.all(Table) if t.schema_id == schema_id}
+
+
+def not_begun() -> ObjectNotInPrerequisiteState:
+    """Return the error for a request of a restore that was given up, or is finished."""
+    return ObjectNotInPrerequisiteState("no such restore is under way")
 
 
 def _staging_schema(target: CatalogSnapshot) -> int:

@@ -16,7 +16,7 @@ release than its server only has to know these few classes.
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 
@@ -87,11 +87,13 @@ class BeginRestore(_Message, frozen=True):
 
 
 class LoadRows(_Message, frozen=True):
-    """Put rows into a table. Sent again, it changes nothing."""
+    """Put rows into a table. Sent again, it changes nothing. The counts are only shown."""
 
     name: str
     table_id: int
     rows: bytes
+    done_bytes: int = 0
+    total_bytes: int = 0
 
 
 class FinishRestore(_Message, frozen=True):
@@ -102,8 +104,61 @@ class FinishRestore(_Message, frozen=True):
     databases: dict[str, str] | None
 
 
+class TryRestore(_Message, frozen=True):
+    """Refuse what ``BeginRestore`` would refuse, and make nothing."""
+
+    name: str
+    catalog: bytes
+    databases: dict[str, str] | None
+
+
+class KeyName(msgspec.Struct, frozen=True, array_like=True):
+    """A foreign key in the target."""
+
+    database: str
+    schema: str
+    table: str
+    name: str
+
+
+class RestoreTables(_Message, frozen=True):
+    """One step of a restore of tables (``nodedb.copy.restoring_tables``).
+
+    ``tables`` are database, schema, name and new name. ``holding`` are the keys that the check has
+    found to hold. ``is_repeated``: an earlier request may have finished it.
+    """
+
+    step: Literal["try", "begin", "check", "finish"]
+    name: str
+    catalog: bytes
+    tables: tuple[tuple[str, str, str, str], ...]
+    with_dependents: bool = True
+    with_keys: bool = True
+    holding: tuple[KeyName, ...] = ()
+    is_repeated: bool = False
+
+
+class TablesReport(msgspec.Struct):
+    """The answer to a step: JSON in the detail of a notice ``REPORT_NOTICE``.
+
+    ``table_ids`` are the backup's, of those whose rows are needed. ``broken`` are the foreign keys
+    that do not hold, with why. The other lists are for people.
+    """
+
+    table_ids: list[int] = []
+    restored: list[str] = []
+    made: list[str] = []
+    found: list[str] = []
+    brought_back: list[str] = []
+    left_out: list[str] = []
+    warnings: list[str] = []
+    holding: list[KeyName] = []
+    broken: list[tuple[KeyName, str]] = []
+
+
+REPORT_NOTICE: Final = "report of the restore"
 BackupMessage = Header | TableRows | TableEnd | End
-RestoreRequest = BeginRestore | LoadRows | FinishRestore
+RestoreRequest = BeginRestore | LoadRows | FinishRestore | TryRestore | RestoreTables
 encode: Final = msgspec.msgpack.Encoder().encode
 _backup_decoder: Final[msgspec.msgpack.Decoder[BackupMessage]] = msgspec.msgpack.Decoder(
     BackupMessage

@@ -1,44 +1,60 @@
-"""Rows of a backup that name users' text search configurations, which a restore gives new ids."""
+"""Rows of a backup that hold numbers which mean something else in the target.
+
+Those are the ids of users' text search configurations, and the labels of an enum that was made
+anew. The staged copy of such an object tells both numbers: it is called ``OLD`` and has the new id,
+or ``OLD=ID`` when a live one stands in for it. Then an enum's labels are called by the old numbers.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
+from nodedb.catalog.restored_tables.descriptors import moved_form
 from nodedb.storage.row_codec import decode_stored, encode_stored
+from sql.catalog.descriptor import Enum
 from sql.catalog.text_search import TextSearchObject
 from sql.types.catalog import REGCONFIG, REGDICTIONARY
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.catalog.descriptor import Table
+    from sql.catalog.descriptor import Column, Table
     from sql.catalog.snapshot import CatalogSnapshot
 
 
 def with_other_ids(
     snapshot: CatalogSnapshot, staged: Table, rows: Sequence[bytes], *, backwards: bool = False
 ) -> list[bytes]:
-    """Return stored rows whose regconfig and regdictionary columns have the new ids.
+    """Return stored rows with the target's numbers.
 
     ``backwards`` gives them the backup's again, whose digest they must have.
     """
-    positions = {
-        column.position
+    moved = {
+        column.position: {new: old for old, new in pairs} if backwards else dict(pairs)
         for column in staged.visible_columns
-        if (column.type.element or column.type).base in (REGCONFIG, REGDICTIONARY)
+        if (pairs := _pairs(snapshot, staged, column))
     }
-    objects = snapshot.all(TextSearchObject) if positions else ()
-    pairs = [(int(each.name), each.id) for each in objects if each.schema_id == staged.schema_id]
-    if not pairs:
+    if not moved:
         return list(rows)
-    ids = {new: old for old, new in pairs} if backwards else dict(pairs)
-
-    def changed(form: Any) -> Any:
-        if isinstance(form, list):  # An array: its elements, then its shape.
-            return [list(map(changed, form[0])), *form[1:]]
-        return ids.get(form, form)
-
     return [
-        encode_stored(tuple(changed(v) if at in positions else v for at, v in enumerate(row)))
+        encode_stored(
+            tuple(moved_form(v, moved[at]) if at in moved else v for at, v in enumerate(row))
+        )
         for row in map(decode_stored, rows)
     ]
+
+
+def _pairs(snapshot: CatalogSnapshot, staged: Table, column: Column) -> list[tuple[int, int]]:
+    """Return the old and the new numbers of what a column may hold."""
+    base = column.type.base
+    base = (base.element or base).base
+    if base in (REGCONFIG, REGDICTIONARY):
+        own = (
+            each for each in snapshot.all(TextSearchObject) if each.schema_id == staged.schema_id
+        )
+        named = ((*each.name.partition("="), each.id) for each in own)
+        return [(int(old), int(live or new)) for old, _, live, new in named]
+    enum = snapshot.get(base.descriptor_id)
+    if isinstance(enum, Enum) and "=" in enum.name:
+        return [(int(label.name), label.position) for label in enum.labels]
+    return []

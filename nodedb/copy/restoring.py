@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.catalog import restored_catalog
-from nodedb.catalog.restored_catalog import RestoredCatalog, staged_tables
+from nodedb.catalog.restored_catalog import RestoredCatalog, not_begun, staged_tables
 from nodedb.catalog.saved import decode_saved
 from nodedb.context.api import CopyIn, Result
 from nodedb.copy.backup import RESTORE, require_alone
@@ -23,11 +23,14 @@ from nodedb.copy.backup_message import (
     BeginRestore,
     FinishRestore,
     LoadRows,
+    RestoreTables,
+    TryRestore,
     decode_request,
     split_rows,
 )
 from nodedb.copy.restored_objects import renumber_roles
 from nodedb.copy.restored_rows import with_other_ids
+from nodedb.copy.restoring_tables import restore_tables
 from nodedb.ddl.ddl import change_catalog
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_EXCLUSIVE
@@ -38,7 +41,6 @@ from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.row_types import row_type
 from sql.errors import (
     BadCopyFileFormat,
-    ObjectNotInPrerequisiteState,
     ProgramLimitExceeded,
     QueryCanceled,
 )
@@ -90,6 +92,10 @@ class _RequestIn(CopyIn):
         match request:
             case BeginRestore():
                 await change_catalog(session, lambda env: _begin(env, request), in_block=True)
+            case TryRestore():
+                _try(session, request)
+            case RestoreTables():
+                await restore_tables(session, request)
             case LoadRows():
                 await _load(session, request)
             case FinishRestore():
@@ -103,6 +109,13 @@ class _RequestIn(CopyIn):
     def fail(self, message: str) -> None:
         """Take the client's refusal to go on."""
         raise QueryCanceled(f"COPY from stdin failed: {message}")
+
+
+def _try(session: SessionContext, request: TryRestore) -> None:
+    """Raise what ``_begin`` would."""
+    target = session.catalog().snapshot
+    staged_tables(target, request.name)
+    RestoredCatalog(decode_saved(request.catalog).snapshot, target, request.databases, int)
 
 
 async def _begin(env: SessionDdlEnvironment, request: BeginRestore) -> str:
@@ -130,7 +143,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         staged = staged_tables(session.catalog().snapshot, request.name) or {}
         table = staged.get(request.table_id)
         if table is None:
-            raise _not_begun()
+            raise not_begun()
         if manager.locks.holds(transaction, table.id, ACCESS_EXCLUSIVE):
             break
         await manager.table_locks.take(transaction, table.id, ACCESS_EXCLUSIVE)
@@ -160,7 +173,7 @@ async def _finish(
     target = overlay.snapshot
     staged = staged_tables(target, request.name)
     if staged is None:
-        raise _not_begun()
+        raise not_begun()
     saved = decode_saved(request.catalog)
     plan = RestoredCatalog(saved.snapshot, target, request.databases, overlay.allocate_id)
     plan.adopt()
@@ -196,7 +209,3 @@ async def _build_indexes(
         finally:
             session.database_id = own
             env.overlay.put(table)
-
-
-def _not_begun() -> ObjectNotInPrerequisiteState:
-    return ObjectNotInPrerequisiteState("no such restore is under way")

@@ -14,7 +14,7 @@ import psycopg
 import pytest
 
 from nodedb.cli.backup_files import BackupReader
-from nodedb.cli.restore import Restore
+from nodedb.cli.restore_staged import Restore
 from nodedb.copy.backup_message import row_ends
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.node_process import NODEDB, NodeProcess, run_to_end, running
