@@ -373,6 +373,7 @@ class NodeServer:
         self._workers = attach_workers(self.sessions, config, schedule, memory)
         self._closers += [each.close for each in self._workers]
         self._scheduler = Scheduler(self.sessions)
+        self.sessions.store_cluster_id = self.store.manifest.cluster_id
         self._services.cluster = self.sessions.cluster
         self._services.room = self.room.report
 

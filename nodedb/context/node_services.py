@@ -224,6 +224,8 @@ class NodeServices(Generic[SessionT]):
         """Where the figures of pg_stat_wal and its like stood at their last reset."""
         self.node_id = node_id
         self.rpc_address = rpc_address
+        self.store_cluster_id = ""
+        """A node by itself has the id in its store only; it keeps it when it founds a cluster."""
         self.leadership: Leadership = AlwaysLeader()
         """Whether this node serves rows; see ``forward_by``."""
         self.executor_leadership: Leadership = self.leadership

@@ -11,5 +11,6 @@ if TYPE_CHECKING:
 
 def system_identifier(session: SessionContext) -> int:
     """Return a positive int8 that all nodes of a cluster share."""
-    digest = hashlib.sha256(session.node.cluster.cluster_id.encode()).digest()
+    node = session.node
+    digest = hashlib.sha256((node.cluster.cluster_id or node.store_cluster_id).encode()).digest()
     return int.from_bytes(digest[:8], "big") >> 1
