@@ -169,6 +169,7 @@ class NodeServices(Generic[SessionT]):
         "started_us",
         "statement_statistics",
         "statistics",
+        "store_cluster_id",
         "temporary_files",
         "tls_facts",
         "tracer",
