@@ -2,11 +2,14 @@
 
 Each node is known to the others by the key of its certificate, and none lets in another one under
 its id. So the cluster is told of the new key first, over connections that the old one has made, and
-only then the node shows it. Whatever fails before leaves the old key in force.
+only then the node shows it. Whatever fails before leaves the old key in force. Those connections
+stand until the others have heard: one that has not would refuse the node, which may be the only one
+that can tell it.
 """
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from typing import TYPE_CHECKING, Final
 
@@ -23,6 +26,9 @@ if TYPE_CHECKING:
     from nodedb.member.member import ClusterMember
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
+_LOOK_SECONDS: Final = 0.25
+_LOOKS_MAX: Final = 120
+"""A member that is away for longer hears of the key from the others."""
 
 
 def is_new_key(member: ClusterMember, credentials: Credentials) -> bool:
@@ -46,5 +52,10 @@ async def change_key(
         _LOGGER.error("this node keeps its old key, and will try again: %s", refusal)
         return
     member.transport.use(credentials)
+    version = metadata.cluster.topology_version
+    for _ in range(_LOOKS_MAX):
+        if all(peer.topology_version >= version for peer in member.health.monitor.reports()):
+            break
+        await asyncio.sleep(_LOOK_SECONDS)
     member.transport.reintroduce()
     _LOGGER.info("this node has a new key, and the cluster knows it")

@@ -246,10 +246,15 @@ class ClusterMember:
         It does not when this node has just been decommissioned: then its work is done.
         """
         self._topology = topology
+        self._pin_keys(topology)
         self._entrance.file.save_topology(topology)
         own = topology.node(self.node_id)
         if own is not None and own.state == STATE_CODES["decommissioned"]:
             self._on_decommissioned()
+
+    def _pin_keys(self, topology: Topology) -> None:
+        """Go by a pushed topology too: the log cannot tell of a new key that its leader has."""
+        self.transport.set_pins({n.node_id: n.spki_pin.hex() for n in topology.nodes if n.spki_pin})
 
     def _on_cluster_change(self) -> None:
         """Follow the metadata group: topology and pins take effect on the running node."""
@@ -262,13 +267,8 @@ class ClusterMember:
             cluster.topology_version, member_nodes(cluster, self.directory.member_groups())
         )
         self._topology = topology
-        pins = {
-            node_id: record.spki_pin.hex()
-            for node_id, record in cluster.nodes.items()
-            if record.spki_pin
-        }
-        self.transport.set_pins(pins)
         self.health.on_topology(topology)
+        self._pin_keys(max(topology, self.health.monitor.topology, key=lambda t: t.version))
         self._entrance.file.save_topology(topology)
         self._entrance.file.save_routing(
             RoutingSnapshot(
