@@ -29,22 +29,32 @@ COMPILED ?= build/compiled
 TESTS    ?= tests/clients tests/golden tests/oracle tests/fuzz
 
 .DEFAULT_GOAL := help
-.PHONY: help setup run test test-all lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling sim golden clean
+.PHONY: help setup runtime run test test-all lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling sim golden clean
 
 help: ## List the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-setup: $(VENV)/.installed ## Create .venv with the nodedb command; nothing to do if it is up to date
+setup: $(VENV)/.installed ## Create .venv with the nodedb command and the tools of development
 
-# Rebuilt only when pyproject.toml has changed, or when the virtual environment is gone.
-$(VENV)/.installed: pyproject.toml
+runtime: $(VENV)/.runnable ## The same with only what running needs
+
+# Each is redone only when pyproject.toml has changed, or when the virtual environment is gone.
+define install
 	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '$(1)'
 	@$(BIN)/python -m compileall -q nodedb sql cluster
+endef
+
+$(VENV)/.installed: pyproject.toml
+	$(call install,.[dev])
+	@touch $@ $(VENV)/.runnable
+
+$(VENV)/.runnable: pyproject.toml
+	$(call install,.)
 	@touch $@
 
-run: setup ## Start a node in the foreground (data in node-data/, no passwords on loopback)
-	$(BIN)/nodedb start --store node-data --insecure
+run: runtime ## Start a node in the foreground (data in node-data/, no passwords on loopback)
+	$(BIN)/nodedb start --store node-data --insecure $(ARGS)
 
 test: setup ## Unit, golden, property, tidy, oracle, end-to-end and short kill tests
 	$(PYTEST) -m '$(FAST)' -n $(WORKERS) --dist loadfile $(ARGS)

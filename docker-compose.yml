@@ -2,7 +2,9 @@
 #   docker compose exec node1 sh -c 'PGPASSWORD=$(cat /certs/superuser-password) nodedb sql'
 # or any PostgreSQL client on port 6432, 6433 or 6434, as nodedb with the password that
 #   docker compose exec node1 cat /certs/superuser-password
-# prints. Without a registry: make the images by deploy/make-base-image, then set
+# prints. Other ports: SQL_PORT_1 to _3 and HTTP_PORT_1 to _3, in the environment or in .env.
+# New certificates, which the nodes take over as they run: docker compose run --rm -e RENEW=yes certs
+# Without a registry: make the images by deploy/make-base-image, then set
 #   BASE_IMAGE=nodedb-base BUILD_IMAGE=nodedb-base-build
 x-node: &node
   image: nodedb
@@ -24,6 +26,10 @@ x-node: &node
   # Longer than the drain's waits together, so that open transactions may end.
   stop_grace_period: 60s
   restart: unless-stopped
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
 
 services:
   # Makes certificates, the cluster's secret and the first password, once, and ends.
@@ -56,7 +62,9 @@ services:
       NODEDB_ADVERTISE_SQL: node1:6432
       NODEDB_ADVERTISE_HTTP: node1:6480
       NODEDB_ADVERTISE_RPC: node1:9400
-    ports: ["127.0.0.1:6432:6432", "127.0.0.1:6480:6480"]
+    ports:
+      - "127.0.0.1:${SQL_PORT_1:-6432}:6432"
+      - "127.0.0.1:${HTTP_PORT_1:-6480}:6480"
     volumes: ["certs1:/certs:ro", "data1:/var/lib/nodedb"]
 
   node2:
@@ -65,7 +73,9 @@ services:
       NODEDB_ADVERTISE_SQL: node2:6432
       NODEDB_ADVERTISE_HTTP: node2:6480
       NODEDB_ADVERTISE_RPC: node2:9400
-    ports: ["127.0.0.1:6433:6432", "127.0.0.1:6481:6480"]
+    ports:
+      - "127.0.0.1:${SQL_PORT_2:-6433}:6432"
+      - "127.0.0.1:${HTTP_PORT_2:-6481}:6480"
     volumes: ["certs2:/certs:ro", "data2:/var/lib/nodedb"]
 
   node3:
@@ -74,7 +84,9 @@ services:
       NODEDB_ADVERTISE_SQL: node3:6432
       NODEDB_ADVERTISE_HTTP: node3:6480
       NODEDB_ADVERTISE_RPC: node3:9400
-    ports: ["127.0.0.1:6434:6432", "127.0.0.1:6482:6480"]
+    ports:
+      - "127.0.0.1:${SQL_PORT_3:-6434}:6432"
+      - "127.0.0.1:${HTTP_PORT_3:-6482}:6480"
     volumes: ["certs3:/certs:ro", "data3:/var/lib/nodedb"]
 
 volumes:

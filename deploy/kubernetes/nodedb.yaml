@@ -1,8 +1,15 @@
 # Three nodes, each with its own disk. Make what they trust each other by, then apply:
-#   HOSTS='*.nodedb' deploy/make-secrets authority nodes/nodedb-0 nodes/nodedb-1 nodes/nodedb-2
+#   export HOSTS='*.nodedb nodedb-client nodedb-eventual'
+#   deploy/make-secrets authority nodes/nodedb-0 nodes/nodedb-1 nodes/nodedb-2
 #   deploy/kubernetes/create-secrets nodes
 #   kubectl apply -f deploy/kubernetes/nodedb.yaml
 # Keep the directory "authority" elsewhere: who has its ca.key can make nodes.
+#
+# To renew the certificates, while the pods run:
+#   RENEW=yes deploy/make-secrets authority nodes/nodedb-0 nodes/nodedb-1 nodes/nodedb-2
+#   deploy/kubernetes/create-secrets nodes --dry-run=client -o yaml | kubectl replace -f -
+# Whatever else renews them should keep the keys: a node that starts with a key of which it has not
+# told the cluster is refused.
 apiVersion: v1
 kind: Service
 metadata:
@@ -39,6 +46,21 @@ metadata:
   name: nodedb-client
   labels: {app: nodedb}
 spec:
+  selector: {app: nodedb}
+  ports:
+    - {name: sql, port: 6432, targetPort: sql, protocol: TCP}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  # For clients that read with nodedb.read_consistency = 'eventual'. Without a quorum no node is
+  # ready, yet each answers those. The name has the address of every pod, dead ones too, and drivers
+  # try them in turn: give them a short connect_timeout.
+  name: nodedb-eventual
+  labels: {app: nodedb}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
   selector: {app: nodedb}
   ports:
     - {name: sql, port: 6432, targetPort: sql, protocol: TCP}
@@ -80,6 +102,8 @@ spec:
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
+        # Or every start of a pod would open the store's private files to the group.
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
@@ -90,17 +114,18 @@ spec:
                 labelSelector:
                   matchLabels: {app: nodedb}
       initContainers:
-        # Each node gets its own key, readable by nobody else.
+        # Links, not copies: the kubelet renews what is behind them, and the node notices.
         - name: certs
           image: nodedb:0.1.0
           command:
             - sh
             - -ec
             - |
-              umask 077
-              cp /secrets/ca.crt /secrets/cluster-secret /secrets/superuser-password /certs/
-              cp "/secrets/$HOSTNAME.crt" /certs/node.crt
-              cp "/secrets/$HOSTNAME.key" /certs/node.key
+              for name in ca.crt cluster-secret superuser-password; do
+                ln -sf "/secrets/$name" "/certs/$name"
+              done
+              ln -sf "/secrets/$HOSTNAME.crt" /certs/node.crt
+              ln -sf "/secrets/$HOSTNAME.key" /certs/node.key
           resources:
             requests: {cpu: 10m, memory: 32Mi}
           securityContext:
@@ -161,6 +186,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/nodedb}
             - {name: certs, mountPath: /certs, readOnly: true}
+            # As a whole: what is mounted with subPath is never renewed.
+            - {name: secrets, mountPath: /secrets, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - name: secrets
           secret:
@@ -168,6 +196,8 @@ spec:
             defaultMode: 0440
         - name: certs
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        - name: tmp
+          emptyDir: {sizeLimit: 1Gi}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

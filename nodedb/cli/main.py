@@ -16,20 +16,22 @@ import os
 import sys
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 from nodedb import log, stack
 from nodedb.cli.address import BadUrl
 from nodedb.cli.failure import CommandFailed
+from nodedb.cli.start_flags import add_start_flags, check_variables, start_flags_of
 from nodedb.config import ConfigFaults, NodeConfig, load_config
 from nodedb.config.cluster_checks import idle_flags
-from nodedb.config.node_config import described_settings, field_names
 from nodedb.config.node_facts import idle_variables
 from nodedb.errors import StorageError
 from nodedb.machine import layout
 from nodedb.machine.seat import Seat, take_seat
 from nodedb.member.processor import usable_cores
 from nodedb.memory import process_limits
+from nodedb.service_manager import ServiceManager
 from nodedb.version import describe_build, release_number
 
 _MODULES: Final = (
@@ -45,7 +47,6 @@ _MODULES: Final = (
     "reset-password",
 )
 """Each has ``add_parser(commands)`` and ``run(arguments)``, which returns the exit status."""
-_REPEATED: Final = ("set", "locality", "join", "insecure_network", "hba")
 # Young objects of a statement die by reference count; collecting often only costs latency.
 GC_THRESHOLDS: Final = (50_000, 25, 100)
 SWITCH_INTERVAL_SECONDS: Final = 0.0005
@@ -77,39 +78,18 @@ def _add_start(commands: Any) -> None:
         "(NODEDB_SQL_ADDR) or a key of the TOML file (sql_addr); flags win over variables, and "
         "those over the file. Lists are separated by commas.",
     )
-    start.add_argument("--config", metavar="FILE", help="TOML file of settings (or NODEDB_CONFIG)")
-    described = described_settings()
-    for name, type_name in field_names():
-        flag = "--" + name.replace("_", "-")
-        default, meaning = described[name]
-        said = meaning.replace("`", "").replace("%", "%%")
-        said += f" (default: {default})" if default else ""
-        if type_name == "bool":
-            start.add_argument(flag, action="store_const", const=True, default=None, help=said)
-        elif name in _REPEATED:
-            start.add_argument(flag, action="append", metavar="VALUE", default=None, help=said)
-        else:
-            start.add_argument(flag, metavar="VALUE", default=None, help=said)
+    add_start_flags(start)
 
 
-def _check_variables(config: NodeConfig) -> None:
-    """Raise ConfigFaults for ``--set`` of what is no session variable or not one of its values."""
-    from nodedb.variables.settings import Settings  # noqa: PLC0415  not needed to print a usage message
-    from sql.errors import SqlError  # noqa: PLC0415
+def _announcer() -> Callable[[str], None]:
+    """Return what says that the node serves. Made before the node has children."""
+    manager = ServiceManager()
 
-    settings = Settings({}, is_superuser=lambda: True)
-    faults = []
-    for name, value in config.variables.items():
-        try:
-            settings.check_node_default(name, value)
-        except SqlError as error:
-            faults.append(f"--set {name}={value}: {error.message}")
-    if faults:
-        raise ConfigFaults(faults)
+    def announce(line: str) -> None:
+        print(line, flush=True)
+        manager.tell_ready(line)
 
-
-def _announce(line: str) -> None:
-    print(line, flush=True)
+    return announce
 
 
 def start_without_http(flags: Sequence[str]) -> int:
@@ -120,13 +100,11 @@ def start_without_http(flags: Sequence[str]) -> int:
 
 def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: bool = True) -> int:
     seat = take_seat()
-    flags: dict[str, Any] = {
-        name: getattr(arguments, name) for name, _ in field_names() if hasattr(arguments, name)
-    }
+    flags = start_flags_of(arguments)
 
     def read_config() -> NodeConfig:
         config = replace(load_config(flags, os.environ, arguments.config), has_http=has_http)
-        _check_variables(config)
+        check_variables(config)
         return config if seat is None else seat.settings(config)
 
     try:
@@ -163,7 +141,7 @@ def _run_supervisor(config: NodeConfig, count: int, given: Sequence[str]) -> int
     from nodedb.machine.driver import MachineSupervisor  # noqa: PLC0415  one process needs none
 
     async def serve() -> int:
-        return await MachineSupervisor(config, count, given, _announce).run()
+        return await MachineSupervisor(config, count, given, _announcer()).run()
 
     return _run_loop(serve(), (StorageError, ValueError))
 
@@ -199,7 +177,9 @@ def _run_process(
             from nodedb.machine.process import MachineProcess  # noqa: PLC0415
 
             return await MachineProcess(seat, config, read_config_again).serve()
-        return await NodeServer(config, read_config=read_config_again).run(_announce)
+        # Inside a program the service is that program, and readiness is for it to tell.
+        announce = _announcer() if config.has_http else partial(print, flush=True)
+        return await NodeServer(config, read_config=read_config_again).run(announce)
 
     return _run_loop(serve(), START_FAILURES)
 

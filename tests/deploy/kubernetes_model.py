@@ -157,6 +157,7 @@ class PodSecurity(Strict):
     runAsGroup: int  # noqa: N815
     fsGroup: int  # noqa: N815
     seccompProfile: SeccompProfile  # noqa: N815
+    fsGroupChangePolicy: Literal["Always", "OnRootMismatch"] = "Always"  # noqa: N815
 
 
 class PodAffinityTerm(Strict):

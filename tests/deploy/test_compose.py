@@ -1,5 +1,6 @@
 """The compose file: what it says, and its commands on this machine."""
 
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -12,6 +13,7 @@ from cryptography import x509
 from nodedb.config import load_config
 from tests.deploy.commands import flags_of
 from tests.deploy.conftest import make_secrets
+from tests.deploy.test_docker import compose_command
 from tests.deploy.test_kubernetes import environment_of, local
 from tests.e2e.node_process import NODEDB, running
 
@@ -53,6 +55,27 @@ def test_ports_are_open_to_this_machine_only(compose: dict[str, Any]) -> None:
     published = [port for name in NODES for port in compose["services"][name]["ports"]]
     assert len(published) == len(set(published)) == 6
     assert all(port.startswith("127.0.0.1:") for port in published)
+
+
+def test_ports_are_chosen_by_the_environment() -> None:
+    command = compose_command()
+    if not command:
+        pytest.skip("neither docker compose nor docker-compose is installed")
+    done = subprocess.run(
+        [*command, "-f", ROOT / "docker-compose.yml", "config"],
+        env=os.environ | {"SQL_PORT_2": "17001", "HTTP_PORT_3": "17002"},
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=True,
+    )
+    services = yaml.safe_load(done.stdout)["services"]
+    published = [
+        int(port["published"] if isinstance(port, dict) else port.split(":")[1])
+        for name in NODES
+        for port in services[name]["ports"]
+    ]
+    assert published == [6432, 6480, 17001, 6481, 6434, 17002]
 
 
 @pytest.mark.parametrize("name", NODES)

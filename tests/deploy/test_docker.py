@@ -128,10 +128,10 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     os.environ.update(
         BASE_IMAGE=BASE_IMAGE, BUILD_IMAGE=BUILD_IMAGE, TESTCONTAINERS_RYUK_DISABLED="true"
     )
+    os.environ.update(
+        {f"{kind}_PORT_{node[-1]}": str(free_port()) for kind in ("SQL", "HTTP") for node in NODES}
+    )
     text = yaml.safe_load((ROOT / "docker-compose.yml").read_text(encoding="utf-8"))
-    for node in NODES:
-        inner = [port.rpartition(":")[2] for port in text["services"][node]["ports"]]
-        text["services"][node]["ports"] = [f"127.0.0.1:{free_port()}:{port}" for port in inner]
     text["services"]["certs"]["build"]["context"] = str(ROOT)
     file = tmp_path_factory.mktemp("compose") / "docker-compose.yml"
     file.write_text(yaml.safe_dump(text))
@@ -168,6 +168,19 @@ def test_nothing_in_it_is_trusted_without_a_password(project: str) -> None:
     assert done.returncode == 2
     assert "asks for the password" in done.stderr
     assert inside(project, "node1", "id", "-u").strip() == "10001"
+
+
+def test_certificates_are_renewed_in_running_containers(project: str) -> None:
+    command = [*compose_command(), "-f", ROOT / "docker-compose.yml", "-p", project]
+    subprocess.run([*command, "run", "--rm", "-e", "RENEW=yes", "certs"], check=True, timeout=120)
+    for node in NODES:
+
+        def has_taken_over(node: str = node) -> bool:
+            logs = ["docker", "logs", container_of(project, node)]
+            said = subprocess.run(logs, capture_output=True, text=True, check=True).stderr
+            return "took over changed certificates" in said
+
+        wait_until(has_taken_over, f"{node} takes its new certificate")
 
 
 def test_pre_stop_drains_one_and_killing_another_leaves_two_serving(project: str) -> None:

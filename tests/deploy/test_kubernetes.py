@@ -78,7 +78,7 @@ def test_everything_that_is_referred_to_is_there(
         assert service.spec.selector.items() <= labels.items()
         reached |= {(port.targetPort, port.protocol) for port in service.spec.ports}
     assert reached == ports
-    assert len(services) == 3
+    assert len(services) == 4
     for budget in budgets:
         assert budget.spec.selector.matchLabels.items() <= labels.items()
     # A majority has to stay: 3 replicas, one at a time.
@@ -98,7 +98,7 @@ def test_an_update_loses_no_port(objects: list[k8s.KubernetesObject], pod: k8s.P
     lists += [
         [port.port for port in one.spec.ports] for one in objects if isinstance(one, k8s.Service)
     ]
-    assert len(lists) == 4
+    assert len(lists) == 5
     for numbers in lists:
         assert len(set(numbers)) == len(numbers)
 
@@ -239,7 +239,7 @@ def test_the_init_container_gives_each_node_its_own_files(pod: k8s.PodSpec, tmp_
         "node.crt": "nodedb-1.crt",
         "node.key": "nodedb-1.key",
     }
-    assert all(path.stat().st_mode & 0o077 == 0 for path in out.iterdir())
+    assert {path.readlink().parent for path in out.iterdir()} == {secrets}
 
 
 def test_create_secrets_hands_kubectl_one_key_per_pod(tmp_path: Path) -> None:

@@ -1,0 +1,52 @@
+"""What ``make run`` and ``make setup`` install, in either order, with a pip that only takes notes."""
+
+import os
+import shutil
+import subprocess
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from tests.deploy.conftest import ROOT
+
+_NOTING = '#!/bin/sh\necho "${0##*/} $*" >>calls\n'
+
+
+@pytest.fixture
+def checkout(tmp_path: Path) -> Path:
+    if shutil.which("make") is None or not (ROOT / "Makefile").exists():
+        pytest.skip("make or the Makefile is not here")
+    for name in ("Makefile", "pyproject.toml"):
+        shutil.copy2(ROOT / name, tmp_path)
+    (tmp_path / ".venv/bin").mkdir(parents=True)
+    for name in ("python", "nodedb"):
+        (tmp_path / ".venv/bin" / name).write_text(_NOTING)
+        (tmp_path / ".venv/bin" / name).chmod(0o755)
+    return tmp_path
+
+
+def installed_by(checkout: Path, target: str) -> list[str]:
+    calls = checkout / "calls"
+    calls.write_text("")
+    environment = {"PATH": os.environ["PATH"]}
+    command = ["make", target, "PYTHON=false"]
+    subprocess.run(command, cwd=checkout, env=environment, check=True, capture_output=True)
+    return [line.split()[-1] for line in calls.read_text().splitlines() if "pip install" in line]
+
+
+def test_run_installs_no_tools_of_development(checkout: Path) -> None:
+    assert installed_by(checkout, "run") == ["."]
+    assert "nodedb start --store node-data" in (checkout / "calls").read_text()
+    assert installed_by(checkout, "run") == []
+    assert installed_by(checkout, "test") == [".[dev]"]
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    tools = ("django", "mypy", "testcontainers", "pytest", "ruff", "moto", "hypothesis", "types-")
+    assert not [each for each in project["dependencies"] if each.lower().startswith(tools)]
+
+
+def test_setup_has_all_that_run_needs(checkout: Path) -> None:
+    assert installed_by(checkout, "setup") == [".[dev]"]
+    assert installed_by(checkout, "run") == []
+    os.utime(checkout / ".venv/.runnable", (0, 0))  # as after a change of pyproject.toml
+    assert installed_by(checkout, "run") == ["."]
