@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.session.manager import SessionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.reload")
+_ALERT: Final = "NodedbCertificateRefused"
 LOOK_SECONDS: Final = 2.0
 RETRY_LOOKS: Final = 15
 """What was not taken is tried again: it may become valid, or a quorum may come back."""
@@ -127,3 +128,13 @@ class CertificateRenewal:
 
     def _note(self, refusal: str) -> None:
         self.refusal = refusal
+        if not refusal:
+            self._sessions.alerts.end(_ALERT)
+            return
+        node_id = self._sessions.metadata.cluster.machine_of(self._sessions.node_id)
+        self._sessions.alerts.hold(
+            _ALERT,
+            "",
+            f"node {node_id} goes on with its old certificates: {refusal}",
+            "Mend the files; it takes them over by itself. With these it may not start again.",
+        )

@@ -85,7 +85,8 @@ from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.snapshot_receive import DIRECTORY_NAME, SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
 from nodedb.storage.store import StoreDirectory
-from nodedb.storage.wal import Wal
+from nodedb.storage.timed_flusher import TimedFlusher
+from nodedb.storage.wal import InlineFlusher, Wal
 from nodedb.supervisor import LoopSchedule, loop_result
 from nodedb.temporary_files import TemporaryFiles
 from nodedb.tracing import Tracer
@@ -277,6 +278,7 @@ class NodeServer:
             descriptors=self._descriptors,
             sql=self.sql,
             why_not_ready=lambda: why_not_ready(self._services),
+            flush_seconds=self._flusher.recent_seconds,
         )
         self._monitor = NodeMonitor(self.sessions, self._config.store, meter)
         self._monitor.run(has_joined=self._started is not None and self._started.kind == "join")
@@ -389,6 +391,7 @@ class NodeServer:
         assert self._started is not None
         assert self._links is not None
         sessions = self.sessions
+        sessions.cluster_secret = self._entrance.secret
         directory = os.path.join(self.store.path, DIRECTORY_NAME)
         member = self._member = ClusterMember(
             config=self._config,
@@ -481,10 +484,12 @@ class NodeServer:
         engine_applied: list[LmdbEngine] = []
         directory: LogDirectory = self.store.log_directory()
         faulty = None if pass_place is None else FaultDirectory(directory, pass_place)
+        flusher = InlineFlusher() if pass_place is None else FaultFlusher(pass_place)
+        self._flusher = TimedFlusher(flusher, self._clock.monotonic)
         self.wal = Wal(
             faulty or directory,
             segment_bytes=config.wal_segment_bytes,
-            flusher=None if pass_place is None else FaultFlusher(pass_place),
+            flusher=self._flusher,
             compact_limit=lambda group_id: engine_applied[0].recyclable_applied(group_id),  # noqa: PLW0108  bound later
         )
         if faulty is not None:
@@ -535,7 +540,7 @@ class NodeServer:
         self._http.open_console(self.sessions, self.sql)
 
     def _renew_defaults(self) -> None:
-        memory = self.transactions.memory
+        memory, self.sessions.config = self.transactions.memory, self._config
         self.sessions.set_defaults(session_defaults(self._config, memory, self.sql.port))
 
     def _register_reloads(self) -> None:

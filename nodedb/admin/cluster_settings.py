@@ -126,6 +126,11 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
             _check_elections(session, setting, value)
     except BadSetting as error:
         raise InvalidParameterValue(error.message, hint=error.hint) from error
+    if (setting.name, value) == ("require_join_token", "on") and not session.node.cluster_secret:
+        raise ObjectNotInPrerequisiteState(
+            "join tokens need a cluster secret, and this node has none",
+            hint="Start the nodes with --join and --cluster-secret-file.",
+        )
     return Setting(statement.node_id, setting.name, value)
 
 

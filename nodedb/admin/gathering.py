@@ -42,6 +42,7 @@ _MISSING: Final[dict[Subject, str]] = {
     "history": "its history is not shown",
     "events": "what only it has recorded is not shown",
     "waits": "waits for its locks are not shown",
+    "settings": "its settings are not shown",
     "texts": "its statements are not included",
 }
 

@@ -142,6 +142,21 @@ def create_node(
     return written
 
 
+def renew_node(
+    directory: Path,
+    ca_directory: Path,
+    more_hosts: Sequence[str],
+    now: datetime.datetime,
+    *,
+    days: int,
+) -> list[Path]:
+    """Sign a node's key anew, for its certificate's hosts and more. Raises CertificateError."""
+    _read_any_key(directory / "node.key")  # Or there would be a new one, which nobody knows.
+    hosts = _names(read_certificates(directory / "node.crt")[0])
+    kept = list(dict.fromkeys((*hosts, *more_hosts)))
+    return create_node(directory, ca_directory, kept, now, days=days, overwrite=True)
+
+
 def create_client(
     directory: Path,
     ca_directory: Path,
@@ -243,10 +258,9 @@ def _create_leaf(
     if not overwrite:
         _refuse_existing(certificate_file, key_file)
     authority, authority_key = _read_authority(ca_directory)
-    if key_file.exists() and not new_key:
-        key = read_key(key_file)
-    else:
-        key = ec.generate_private_key(ec.SECP256R1())
+    # A key that is kept is not written again: it would become the file of who renews it.
+    is_key_kept = key_file.exists() and not new_key
+    key = _read_any_key(key_file) if is_key_kept else ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     authority_public = authority_key.public_key()
     builder = (
@@ -260,7 +274,8 @@ def _create_leaf(
         builder = builder.add_extension(names, critical=False)
     certificate = builder.sign(authority_key, hashes.SHA256())
     _make_directory(directory)
-    write_file(key_file, key_bytes(key), KEY_MODE)
+    if not is_key_kept:
+        write_file(key_file, key_bytes(key), KEY_MODE)
     write_file(certificate_file, certificate.public_bytes(Encoding.PEM), CERTIFICATE_MODE)
     return [certificate_file, key_file]
 
@@ -328,6 +343,11 @@ def read_key(path: Path) -> ec.EllipticCurvePrivateKey:
     problem = key_file_problem(path)
     if problem:
         raise CertificateError(problem)
+    return _read_any_key(path)
+
+
+def _read_any_key(path: Path) -> ec.EllipticCurvePrivateKey:
+    """Return a key of which only the public half is wanted; root may have lent it to a group."""
     try:
         key = load_pem_private_key(read_file(path), None)
     except (ValueError, TypeError) as error:

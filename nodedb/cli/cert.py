@@ -23,6 +23,7 @@ from nodedb.certificates import (
     create_secret,
     list_certificates,
 )
+from nodedb.certificates.files import renew_node
 from nodedb.certificates.rotation import authority_name, find_rotation, take_step
 from nodedb.clock import SystemClock
 
@@ -50,6 +51,19 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     _add_common(node, LEAF_DAYS)
     _add_leaf(node)
     node.add_argument("hosts", nargs="+", metavar="HOST", help="name or address of the node")
+
+    renew = commands.add_parser(
+        "renew",
+        help="give a node's certificate a new term, for the same key and hosts",
+        description="Signs a node's key anew, for the hosts that its certificate has. A running "
+        "node takes the new one over within seconds.",
+    )
+    _add_certs_dir(renew)
+    _add_ca_dir(renew)
+    renew.add_argument(
+        "--days", type=int, default=LEAF_DAYS, help=f"validity (default: {LEAF_DAYS})"
+    )
+    renew.add_argument("hosts", nargs="*", metavar="HOST", help="a further name or address")
 
     client = commands.add_parser(
         "create-client",
@@ -106,6 +120,9 @@ def _create(arguments: argparse.Namespace, now: datetime.datetime) -> list[Path]
         create_secret(arguments.file)
         return [arguments.file]
     directory: Path = arguments.certs_dir
+    if command == "renew":
+        authority = arguments.ca_dir or directory
+        return renew_node(directory, authority, arguments.hosts, now, days=arguments.days)
     options = {"days": arguments.days, "overwrite": arguments.overwrite}
     if command == "create-ca":
         return create_ca(directory, now, **options)
@@ -193,6 +210,10 @@ def _add_leaf(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--new-key", action="store_true", help="with --overwrite: do not keep the key"
     )
+    _add_ca_dir(parser)
+
+
+def _add_ca_dir(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--ca-dir",
         type=Path,

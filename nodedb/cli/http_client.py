@@ -101,6 +101,17 @@ def ask(
     return _send(_connection(parts), request, url)
 
 
+def ask_in_store(store: Path, path: str) -> HttpAnswer:
+    """Ask the node that has a store open, through its admin socket. Raises Unreachable."""
+    place = admin_socket.path_in(str(store))
+    try:
+        channel = admin_socket.connect(place, _TIMEOUT_SECONDS)
+    except OSError as error:
+        raise Unreachable(f"{place}: {error.strerror or error}") from error
+    request = _Request("GET", path, None, {"Accept": "application/json", "Connection": "close"})
+    return _send(_SocketConnection(channel), request, place)
+
+
 def _role_proof(user: str, refusal: dict[str, Any], proven: bytes) -> str:
     from nodedb.pgwire.auth import saslprep  # noqa: PLC0415  for passwords only
 

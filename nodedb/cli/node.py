@@ -35,6 +35,9 @@ _STATEMENTS: Final = {
     "peers": "SHOW PEER HEALTH",
     "cluster": "SHOW CLUSTER",
 }
+_HASHES_QUERY: Final = (
+    "SELECT node_id, value FROM nodedb_internal.node_settings WHERE name = 'secret_hash'"
+)
 
 
 def add_parser(commands: Any) -> None:
@@ -154,7 +157,7 @@ def _status(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _sql_status(url: str) -> dict[str, Any]:
+def _sql_status(url: str, *, with_secret_hash: bool = False) -> dict[str, Any]:
     from nodedb.cli.sql_client import SqlClient, SqlFailed  # noqa: PLC0415  needs pg8000
 
     client = SqlClient(parse_sql_url(url), may_ask=True)
@@ -171,9 +174,25 @@ def _sql_status(url: str) -> dict[str, Any]:
             status[name] = (
                 {row["property"]: row["value"] for row in rows} if is_properties else rows
             )
+        if with_secret_hash:
+            status["secret_hash"] = _secret_hash(client, status.get("cluster", {}).get("node_id"))
     finally:
         client.close()
     return status
+
+
+def _secret_hash(client: SqlClient, node_id: str | None) -> str | None:
+    """Return "" for a node without a secret; None if it does not tell."""
+    from nodedb.cli.sql_client import SqlFailed  # noqa: PLC0415  needs pg8000
+
+    try:
+        rows = client.run(_HASHES_QUERY).rows
+    except SqlFailed as error:
+        if error.sqlstate != "42P01":
+            raise
+        return None  # An earlier release.
+    # A further process has an id of its own, and the secret of all.
+    return next((value for each, value in rows if each == node_id), rows[0][1] if rows else None)
 
 
 def _properties(rows: list[dict[str, Any]]) -> dict[str, Any]:
@@ -253,14 +272,14 @@ def _info(arguments: argparse.Namespace) -> int:
 
 
 def _sql_info(url: str) -> dict[str, Any]:
-    status = _sql_status(url)
+    status = _sql_status(url, with_secret_hash=True)
     cluster = status.get("cluster", {})
     node_id = cluster.get("node_id")
     own: dict[str, Any] = next(
         (node for node in status.get("nodes", []) if node["node_id"] == node_id), {}
     )
     info: dict[str, Any] = cluster | own
-    return info
+    return info | {"secret_hash": status["secret_hash"]}
 
 
 def _store_info(store: Path, secret_file: str | None) -> dict[str, Any]:

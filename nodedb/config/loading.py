@@ -25,9 +25,11 @@ if TYPE_CHECKING:
 class ConfigFaults(Exception):
     """Everything wrong with the settings. An operator acts; the command exits with 2."""
 
-    def __init__(self, faults: Sequence[str]) -> None:
+    def __init__(self, faults: Sequence[str], config: NodeConfig | None = None) -> None:
+        """``config``: the settings as they were read, if each by itself could be."""
         super().__init__("\n".join(faults))
         self.faults = tuple(faults)
+        self.config = config
 
 
 def _parse_address(text: str) -> Address:
@@ -111,7 +113,7 @@ def load_config(
     config = NodeConfig(**values, config_file=None if path is None else Path(path))
     faults = _check(config)
     if faults:
-        raise ConfigFaults(faults)
+        raise ConfigFaults(faults, config)
     return config
 
 

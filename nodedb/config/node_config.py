@@ -223,6 +223,8 @@ class NodeConfig:
     """The TOML file that was read."""
     machine_store: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
     """Under a supervisor: the node's directory, in which this process has ``store``."""
+    of_node: NodeConfig | None = dataclasses.field(default=None, metadata=_NO_SETTING, repr=False)
+    """Under a supervisor: the settings as they were given, before this process's were derived."""
     machine_id: int = dataclasses.field(default=0, metadata=_NO_SETTING)
     """For a further process: the id of its machine's first one."""
     join_token: str = dataclasses.field(default="", metadata=_NO_SETTING, repr=False)

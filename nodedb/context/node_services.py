@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import VirtualTables
     from nodedb.clock import Clock
     from nodedb.columns.pool import ColumnWorkers
+    from nodedb.config import NodeConfig
     from nodedb.context.client import ClientIdentity
     from nodedb.context.cluster_view import ClusterView
     from nodedb.context.replication_progress import DecodedCounts
@@ -133,9 +134,11 @@ class NodeServices(Generic[SessionT]):
         "allocate_id",
         "clock",
         "cluster",
+        "cluster_secret",
         "colleagues",
         "collect_garbage",
         "column_workers",
+        "config",
         "decoded",
         "error_count",
         "events",
@@ -240,6 +243,9 @@ class NodeServices(Generic[SessionT]):
         """The way to sessions of other nodes, to cancel or end them; None without a cluster."""
         self.colleagues: Colleagues | None = None
         """Who else is to be asked about sessions and load; None without a cluster."""
+        self.config: NodeConfig | None = None
+        """The settings in force, once the node serves."""
+        self.cluster_secret = b""
         self.column_workers: ColumnWorkers | None = None
         self.vector_graphs: VectorGraphs | None = None
         self.room = room

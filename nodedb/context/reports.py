@@ -48,6 +48,7 @@ Subject = Literal[
     "events",
     "waits",
     "texts",
+    "settings",
 ]
 
 
@@ -283,4 +284,5 @@ _TYPES: Final[dict[Subject, Any]] = {
     "events": list[NodeEvent],
     "waits": WaitsReport,
     "texts": list[CountedText],
+    "settings": list[tuple[str, str | None, bool]],
 }

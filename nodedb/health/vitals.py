@@ -43,3 +43,5 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     timestamp_lead_seconds: float = 0.0
     certificates: dict[str, int] = {}
     """When those in use expire, by file."""
+    log_flush_ms: float = 0.0
+    """The median of the last few."""

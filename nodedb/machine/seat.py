@@ -43,6 +43,7 @@ class Seat(msgspec.Struct, frozen=True, kw_only=True):
             node,
             store=store_of(node.store, self.number),
             machine_store=node.store,
+            of_node=node,
             processes=self.count,
             sql_addr=node.sql_addr._replace(port=self.sql_port),
             http_addr=node.http_addr._replace(port=self.http_port),

@@ -29,6 +29,7 @@ from nodedb.views.health_rows import report_health
 from nodedb.views.lock_rows import report_locks
 from nodedb.views.past_rows import report_events, report_samples
 from nodedb.views.replication_rows import report_replication, reset_decoded_here
+from nodedb.views.setting_rows import report_settings
 from nodedb.views.sizes import report_sizes
 from nodedb.views.statement_rows import report_history, report_statements, report_texts, reset_here
 from nodedb.views.table_rows import report_objects
@@ -222,6 +223,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "history": report_samples,
     "events": lambda node, _: report_events(node),
     "waits": lambda node, _: report_waits(node),
+    "settings": lambda node, _: report_settings(node),
     "texts": lambda node, _: report_texts(node),
     "replication": lambda node, _: report_replication(node),
     "replication's reset": reset_decoded_here,

@@ -52,6 +52,7 @@ def collect_vitals(vitals: Vitals, alerts: AlertBook) -> Iterator[Metric]:
         ),
         ("disk_size_bytes", "Size of the store's file system", vitals.disk_total_bytes),
         ("connections_limit", "SQL sessions that the node takes", vitals.connections_limit),
+        ("log_flush_recent_seconds", "Median of the last log flushes", vitals.log_flush_ms / 1000),
         ("lock_waits", "Sessions that wait for a lock", vitals.lock_waits),
         (
             "longest_lock_wait_seconds",

@@ -35,6 +35,7 @@ class VitalsMeter:
         descriptors: DescriptorBudget,
         sql: PgWireServer,
         why_not_ready: Callable[[], list[str]],
+        flush_seconds: Callable[[], float],
     ) -> None:
         self.room = room
         self.processor = processor
@@ -50,6 +51,7 @@ class VitalsMeter:
         self._store = str((config.machine_store or config.store).absolute())
         self._descriptors = descriptors
         self._why_not_ready = why_not_ready
+        self._flush_seconds = flush_seconds
         self._cpu_count = 0
 
     def renewed_files(self) -> list[str]:
@@ -112,6 +114,7 @@ class VitalsMeter:
             behind=dict(behind),
             timestamp_lead_seconds=node.transactions.timestamps.lead_seconds,
             certificates={name: int(expiry * 1e6) for name, expiry in in_use.items()},
+            log_flush_ms=round(self._flush_seconds() * 1000, 3),
         )
 
     def _oldest_transaction(self, now: int) -> tuple[int, int]:

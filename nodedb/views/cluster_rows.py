@@ -22,6 +22,7 @@ from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_view import machines_of
 from nodedb.views import health_rows, object_rows, past_rows
 from nodedb.views.routing_key import vshard_of_key
+from nodedb.views.setting_rows import node_setting_rows
 from nodedb.views.statement_rows import summed_text_rows
 from nodedb.views.wait_rows import lock_wait_rows
 from sql.ast.utility import INTERNAL_SCHEMA, SHOW_SOURCES
@@ -433,6 +434,7 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "events": past_rows.event_rows,
     "lock_waits": lock_wait_rows,
     "statements": summed_text_rows,
+    "node_settings": node_setting_rows,
 }
 """Those for which others are asked."""
 assert {*_ROWS, *_GATHERED} == set(INTERNAL_VIEWS), "no rows"

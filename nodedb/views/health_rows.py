@@ -42,7 +42,7 @@ _SUMMED: Final = (
     "groups_leading",
 )
 _LEAST: Final = ("disk_total_bytes", "disk_free_bytes", "store_room_bytes")
-_MOST: Final = ("cpu_count", "connections_limit", "longest_transaction_seconds")
+_MOST: Final = ("cpu_count", "connections_limit", "longest_transaction_seconds", "log_flush_ms")
 _ROOM_LEVELS: Final = ("full", "low", "ample")
 _ABSENCES: Final = ("node dead", "node left")
 
@@ -104,7 +104,14 @@ async def _machines(session: SessionContext) -> list[_Machine]:
 
 async def node_health_rows(session: SessionContext) -> list[Row]:
     """Return a row for each node that is a member."""
-    return [internal_row("node_health", _columns(each)) for each in await _machines(session)]
+    machines, members = await _machines(session), session.node.metadata.cluster.nodes
+    versions = {node_id: record.wire_version for node_id, record in members.items()}
+    return [
+        internal_row(
+            "node_health", _columns(each) | {"wire_version": versions.get(each.status.node_id)}
+        )
+        for each in machines
+    ]
 
 
 def _columns(machine: _Machine) -> dict[str, Datum]:

@@ -349,13 +349,13 @@ def test_alter_cluster(connection: psycopg.Connection) -> None:
     assert setting(connection, "node_dead_after") == "90s"
     connection.execute("ALTER CLUSTER SET node_dead_after = 120000")
     assert setting(connection, "node_dead_after") == "2min"
-    connection.execute("ALTER CLUSTER SET require_join_token = true")
-    assert setting(connection, "require_join_token") == "on"
+    connection.execute("ALTER CLUSTER SET may_lead = false")
+    assert setting(connection, "may_lead") == "off"
     connection.execute("ALTER CLUSTER SET node_dead_after TO DEFAULT")
     assert setting(connection, "node_dead_after") == "5min"
     connection.execute("ALTER CLUSTER RESET ALL")
     assert setting(connection, "replication_factor") == "3"
-    assert setting(connection, "require_join_token") == "off"
+    assert setting(connection, "may_lead") == "on"
 
 
 def test_alter_node(connection: psycopg.Connection) -> None:

@@ -41,13 +41,13 @@ class Credentials:
     certificates: tuple[CertificateInfo, ...]
 
 
-def load_credentials(files: TlsFiles) -> Credentials:
+def load_credentials(files: TlsFiles, *, checks_mode: bool = True) -> Credentials:
     """Read what a node shows other nodes. Raises CredentialsError."""
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     server.verify_mode = ssl.CERT_REQUIRED
     server.num_tickets = 0  # each connection proves itself anew
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if problem := key_mode_problem(files.key):
+    if checks_mode and (problem := key_mode_problem(files.key)):
         raise CredentialsError(problem)
     der = load_key_pair((server, client), files.certificate, files.key)
     for context in (server, client):

@@ -179,6 +179,8 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("clock_offset_ms", FLOAT8),
         ("clock_uncertainty_ms", FLOAT8),
         ("store", TEXT),
+        ("log_flush_ms", FLOAT8),
+        ("wire_version", INT8),
     ),
     "lock_waits": (
         ("waiter_pid", INT4),
@@ -248,6 +250,12 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("since", TIMESTAMPTZ),
         ("summary", TEXT),
         ("action", TEXT),
+    ),
+    "node_settings": (
+        ("node_id", INT8),
+        ("name", TEXT),
+        ("value", TEXT),
+        ("is_default", BOOL),
     ),
 }
 """By name; the order gives the OIDs, so new views come last."""

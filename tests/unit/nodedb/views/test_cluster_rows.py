@@ -67,6 +67,7 @@ def session(
         node_id=1,
         load=VshardCounters(Latency(), schedule, schedule),
         colleagues=None,
+        config=None,
         sessions={},
         rpc_address="127.0.0.1:9401",
         clock=schedule,
