@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster.metadata.command import CatalogChangeWithRows, Command, decode_command
+from cluster.metadata.command import CatalogChangeWithRows, CatalogCommand, Command, decode_command
 from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
 from cluster.metadata.slots import needed_above
 from cluster.metadata.state import ClusterState
@@ -177,15 +177,18 @@ class MetadataState:
             self._outcomes.popitem(last=False)
         if isinstance(outcome, Applied):
             rows_at = value.commit_timestamp if isinstance(value, CatalogChangeWithRows) else 0
+            awaited = value.transaction_id if type(value) is CatalogCommand else 0
             for payload in outcome.payloads:
-                self._apply_catalog(payload, index, rows_at or TIMESTAMP_MAX)
+                self._apply_catalog(payload, index, rows_at=rows_at, awaited=awaited)
         if self.past.byte_count:
             needed = needed_above(self.cluster)
             self.past.forget(TIMESTAMP_MAX if needed is None else needed)
         for callback in self.on_cluster_change:
             callback(self.cluster)
 
-    def _apply_catalog(self, payload: bytes, index: int, rows_at: int = TIMESTAMP_MAX) -> None:
+    def _apply_catalog(
+        self, payload: bytes, index: int, *, rows_at: int = 0, awaited: int = 0
+    ) -> None:
         change = decode_change(payload)
         for descriptor_id in change.deletes:
             self._descriptors.delete(_key(descriptor_id))
@@ -200,7 +203,9 @@ class MetadataState:
         self.audit.note(change, index)
         self.changed.note(self.catalog, change)
         if needed_above(self.cluster) is not None:
-            self.past.note(self.change_count, min(change.timestamp, rows_at), self.catalog, change)
+            self.past.note(
+                self.change_count, self.catalog, change, rows_at=rows_at, awaited=awaited
+            )
         self.change_count += 1
         self.catalog = apply_change(self.catalog, change, index)
         for callback in self.on_catalog_change:

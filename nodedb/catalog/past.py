@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.catalog.changes import CatalogChange
 from sql.catalog.descriptor import AnyDescriptor
 
 if TYPE_CHECKING:
-    from nodedb.catalog.changes import CatalogChange
     from nodedb.storage.engine import Space
     from sql.catalog.snapshot import CatalogSnapshot
 
@@ -26,12 +26,19 @@ _END: Final = _PREFIX + b"\xff" * 9
 
 
 class PastChange(msgspec.Struct, frozen=True, array_like=True):
-    """Commits from ``timestamp`` on have the descriptors ``after``; None: there is none."""
+    """Commits from ``timestamp`` on have the descriptors ``after``; None: there is none.
+
+    Its own rows may appear later: at ``rows_at``, or when the first data group finishes the
+    transaction ``awaited`` (``nodedb.kv.journal``). ``rest`` is the change without descriptors.
+    """
 
     number: int
     timestamp: int
     before: dict[int, AnyDescriptor | None]
     after: dict[int, AnyDescriptor | None]
+    rows_at: int = 0
+    awaited: int = 0
+    rest: CatalogChange = CatalogChange()
 
 
 class _Head(msgspec.Struct, frozen=True, array_like=True):
@@ -55,13 +62,22 @@ class PastChanges:
             self.byte_count += sum(map(len, values))
 
     def note(
-        self, number: int, timestamp: int, catalog: CatalogSnapshot, change: CatalogChange
+        self,
+        number: int,
+        catalog: CatalogSnapshot,
+        change: CatalogChange,
+        *,
+        rows_at: int,
+        awaited: int,
     ) -> None:
         """Keep a change that is about to be applied to a catalog."""
+        timestamp = min(change.timestamp, rows_at or change.timestamp)
+        rest = msgspec.structs.replace(change, puts=(), deletes=())
         after: dict[int, AnyDescriptor | None] = dict.fromkeys(change.deletes)
         after.update((put.id, put) for put in change.puts)
         before = {descriptor_id: catalog.get(descriptor_id) for descriptor_id in after}
-        value = msgspec.msgpack.encode(PastChange(number, timestamp, before, after))
+        kept = PastChange(number, timestamp, before, after, rows_at, awaited, rest)
+        value = msgspec.msgpack.encode(kept)
         self._space.put(_key(number), value)
         self.byte_count += len(value)
 

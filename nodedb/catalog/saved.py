@@ -3,8 +3,9 @@
 Left out are temporary objects and what will go with them, indexes that are not finished (or never
 will be), and a restore that is under way.
 
-Shape: MessagePack of ``[payload of a catalog change, [[sequence id, value, is called], ...]]``. A
-format on disk (``nodedb.copy.backup_message.FORMAT_VERSION``).
+Shape: MessagePack of ``[payload of a catalog change, [[sequence id, value, is called], ...]]``, and
+a ``LogBase`` behind that while a log is archived. A format on disk
+(``nodedb.copy.backup_message.FORMAT_VERSION``).
 """
 
 from __future__ import annotations
@@ -36,9 +37,23 @@ class SequenceValue(msgspec.Struct, frozen=True, array_like=True):
     is_called: bool
 
 
-class _Saved(msgspec.Struct, frozen=True, array_like=True):
+class LogBase(msgspec.Struct, frozen=True, array_like=True):
+    """What it takes to go on from a backup by an archived log (ADR 0086)."""
+
+    lines: tuple[str, ...]
+    """Those that the cluster had."""
+    change_count: int
+    """So many changes the catalog had had."""
+    withheld: bytes
+    """The payload of the change that undoes ``kept``."""
+    reserved: dict[int, bytes]
+    """What was stored of the sequences, by storage id: values up to that are given unlogged."""
+
+
+class _Saved(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
     change: bytes
     sequences: tuple[SequenceValue, ...]
+    base: LogBase | None = None
 
 
 class SavedCatalog(NamedTuple):
@@ -46,6 +61,7 @@ class SavedCatalog(NamedTuple):
 
     snapshot: CatalogSnapshot
     sequences: tuple[SequenceValue, ...]
+    base: LogBase | None = None
 
 
 def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
@@ -86,10 +102,18 @@ def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
     return rest.with_changes(parents, (), schema_version=rest.schema_version, next_id=rest.next_id)
 
 
-def encode_saved(snapshot: CatalogSnapshot, sequences: Iterable[SequenceValue]) -> bytes:
+def withheld(whole: CatalogSnapshot, rest: CatalogSnapshot) -> bytes:
+    """Return the payload of the change that makes a catalog of what was ``kept`` of it."""
+    puts = () if rest is whole else (d for d in whole.everything() if rest.get(d.id) != d)
+    return CatalogChange(puts=tuple(puts)).encode()
+
+
+def encode_saved(
+    snapshot: CatalogSnapshot, sequences: Iterable[SequenceValue], base: LogBase | None = None
+) -> bytes:
     """Return the catalog as a backup holds it."""
     change = CatalogChange(puts=tuple(snapshot.everything()), next_id=snapshot.next_id)
-    return msgspec.msgpack.encode(_Saved(change.encode(), tuple(sequences)))
+    return msgspec.msgpack.encode(_Saved(change.encode(), tuple(sequences), base))
 
 
 def decode_saved(data: bytes) -> SavedCatalog:
@@ -102,4 +126,4 @@ def decode_saved(data: bytes) -> SavedCatalog:
     snapshot = CatalogSnapshot().with_changes(
         change.puts, (), schema_version=0, next_id=change.next_id
     )
-    return SavedCatalog(snapshot, saved.sequences)
+    return SavedCatalog(snapshot, saved.sequences, saved.base)

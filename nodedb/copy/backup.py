@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.book.message import CATALOG_COMMIT
 from nodedb.catalog.restored_catalog import staged_tables
-from nodedb.catalog.saved import SequenceValue, encode_saved, kept
+from nodedb.catalog.saved import LogBase, SequenceValue, encode_saved, kept, withheld
 from nodedb.context.api import Result
 from nodedb.copy.backup_message import (
     FORMAT_VERSION,
@@ -30,9 +30,11 @@ from nodedb.copy.backup_message import (
     encode,
     join_rows,
 )
+from nodedb.copy.cut import archived_lines, quiet_timestamp, reserved, settle
 from nodedb.copy.restored_rows import with_other_ids
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE
+from nodedb.txn.store import StatementStore
 from nodedb.version import release_number
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
 from sql.errors import ActiveSqlTransaction, InsufficientPrivilege
@@ -61,14 +63,21 @@ def require_alone(session: SessionContext, what: str) -> None:
 async def send_backup(session: SessionContext) -> Result:
     """Begin to send a backup."""
     require_alone(session, BACKUP)
-    snapshot = await _lock_all(session)
+    snapshot, now = await _lock_all(session)
     catalog = kept(snapshot)
     transaction = session.block.transaction
     assert transaction is not None
     manager = session.node.transactions
+    change_count = session.node.metadata.change_count
     await manager.catch_up(session.interrupts)
     store = manager.statement_store(transaction)
     manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+    if now:
+        await settle(session, now)
+        store = StatementStore(manager, transaction, now, transaction.command)
+    base = None
+    if lines := archived_lines(session):
+        base = LogBase(lines, change_count, withheld(snapshot, catalog), await reserved(store))
     # After the snapshot, so that none is behind a value that a row of it has.
     sequences = list(catalog.all(Sequence))
     states = await session.node.sequences.read_all(sequences)
@@ -78,7 +87,7 @@ async def send_backup(session: SessionContext) -> Result:
         release=release_number(),
         timestamp=store.timestamp,
         schema_version=snapshot.schema_version,
-        catalog=encode_saved(catalog, values),
+        catalog=encode_saved(catalog, values, base if now or manager.has_lives else None),
         databases=tuple(database.name for database in catalog.all(Database)),
         tables=tuple(_name(catalog, table) for table in catalog.all(Table)),
     )
@@ -102,20 +111,23 @@ def _result(session: SessionContext, out: _TablesOut) -> Result:
     return result
 
 
-async def _lock_all(session: SessionContext) -> CatalogSnapshot:
-    """Lock all tables; returns the newest catalog in a turn in which nobody is changing them.
+async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
+    """Lock all tables; returns the newest catalog in a turn in which nobody is changing it.
 
-    Where every process coordinates, it stays the newest until ``CATALOG_COMMIT`` is released.
+    Where every process coordinates, it stays the newest until ``CATALOG_COMMIT`` is released. With
+    one group it comes with that turn's timestamp, unless the disk is too full to give one.
     """
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
     while True:
         if not session.leadership.may_serve:
             await admission.wait_until_served(session)
+        now: int | None = 0
         if manager.has_lives:
             await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
-        elif manager.change_count:
+        elif (now := quiet_timestamp(manager)) is None:
             await manager.pause(_PAUSE_SECONDS)
+            session.interrupts.check()
             continue
         snapshot = session.node.metadata.catalog
         held = next(
@@ -128,7 +140,7 @@ async def _lock_all(session: SessionContext) -> CatalogSnapshot:
             None,
         )
         if held is None:
-            return snapshot
+            return snapshot, now or 0
         # Who waits with nothing in hand is in nobody's way, and part of no deadlock.
         manager.locks.release_since(transaction, 0)
         manager.table_locks.follow(transaction)

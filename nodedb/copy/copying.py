@@ -28,6 +28,7 @@ from nodedb.copy.copy_writing import (
     text_batch_writer,
     text_row_writer,
 )
+from nodedb.copy.log_out import LOG, send_log
 from nodedb.copy.restoring import receive_restore
 from nodedb.execution import admission, planned, preparing
 from nodedb.transaction_control import committing
@@ -89,6 +90,8 @@ async def copy(session: SessionContext, statement: u.Copy) -> Result:
     name = statement.table
     if name is not None and name.schema == INTERNAL_SCHEMA and name.name in (BACKUP, RESTORE):
         return await _copy_cluster(session, name.name, is_from=statement.is_from)
+    if name is not None and (name.schema, name.name) == (INTERNAL_SCHEMA, LOG):
+        return await send_log(session, statement)
     if statement.is_from:
         return await _copy_in(session, statement)
     return await _copy_out(session, statement)

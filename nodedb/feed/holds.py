@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.feed.source import JournalSource
 
+ALL_DATABASES: Final = 0
+"""In place of a database's id: the slot is an archived log's."""
 LEASE_SECONDS: Final = 5.0
 ABANDONED_SECONDS: Final = 30.0
 """So long a temporary slot outlasts the last sign of its session's process."""
@@ -75,7 +77,9 @@ class SlotHolds:
     def find(self, name: str) -> ReplicationSlot | None:
         """Return a slot, unless it has gone with its database or its session."""
         slot = self._metadata.cluster.slots.get(name)
-        if slot is None or self._metadata.catalog.get(slot.database_id) is None:
+        if slot is None:
+            return None
+        if slot.database_id != ALL_DATABASES and not self._metadata.catalog.get(slot.database_id):
             return None
         if self._is_held(slot, ABANDONED_SECONDS if slot.is_temporary else LEASE_SECONDS):
             return slot

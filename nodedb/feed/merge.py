@@ -50,6 +50,11 @@ class MergedJournals:
         """Pass the entry of ``next_key``; returns its value."""
         return self._ready.popleft()[1]
 
+    def take_ready(self) -> deque[KeyValue]:
+        """Pass that entry, and all behind it that are known to follow without asking."""
+        ready, self._ready = self._ready, deque()
+        return ready
+
     async def _read_on(self) -> None:
         if self._is_read:
             await self._source.pause(self._interrupts)

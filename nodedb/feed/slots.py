@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from cluster.metadata.command import ReplicationSlot
 from nodedb.catalog.ddl.newer import TOOLS_VERSION
+from nodedb.feed.cluster_changes import ClusterChanges, LogPlace, new_line
 from nodedb.feed.definitions import PastDefinitions
-from nodedb.feed.holds import SlotHolds, lost_slot, missing_slot, slot_in_use
+from nodedb.feed.holds import ALL_DATABASES, SlotHolds, lost_slot, missing_slot, slot_in_use
 from nodedb.feed.keeper import SlotKeeper
 from nodedb.feed.lsn import lsn_of, timestamp_of
 from nodedb.feed.reading import ChangeFeed
@@ -245,6 +246,37 @@ class Slots:
                 f"minimum is {_text(lsn_of(slot.confirmed))}"
             )
         return lsn_of(hold.confirmed)
+
+    async def follow_cluster(
+        self, name: str, place: LogPlace, process_id: int, interrupts: Interrupts
+    ) -> ClusterChanges:
+        """Note that an archive has all up to a place; returns the reader of what it still lacks.
+
+        A slot that is lost, or that cannot have led to that place, gives way to a new one, and
+        that begins another line. Nobody holds such a slot: several may read it at once.
+        """
+
+        def moved(slot: ReplicationSlot | None) -> ReplicationSlot | None:
+            if slot is None or not slot.confirmed:
+                return slot
+            if slot.database_id != ALL_DATABASES:
+                raise _duplicate(name)
+            is_same = slot.plugin == place.line
+            if slot.is_lost or (is_same and slot.confirmed < place.start):
+                return None
+            is_behind = is_same and slot.confirmed < place.end
+            return replace(slot, confirmed=place.end) if is_behind else slot
+
+        known = self.find(name)
+        if known is None or known.plugin != place.line or known.confirmed < place.start:
+            await self.catch_up(interrupts)  # This process may only be behind.
+        await self._holds.change(name, moved)
+        slot = self.find(name) or await self.create(
+            name, ALL_DATABASES, new_line(), process_id, interrupts
+        )
+        if not slot.confirmed:
+            raise slot_in_use(name, slot.process_id)
+        return ClusterChanges(self._source, self._holds, slot, interrupts)
 
     async def _take(
         self, name: str, database_id: int, process_id: int, interrupts: Interrupts

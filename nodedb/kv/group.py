@@ -330,6 +330,8 @@ class DataGroup:
         assert not timestamp or timestamp > self.last_timestamp, "timestamps grow along the log"
         prepared = decode_effects(stored)
         assert isinstance(prepared, PreparedRows), transaction_id
+        if timestamp and self.journal.is_on:
+            self.journal.note_finished(timestamp, transaction_id)
         slices: Iterator[list[Write]] | None = None
         if timestamp and transaction_id in self.pieces.counts:
             slices = self.pieces.take(transaction_id)

@@ -9,6 +9,9 @@ beside the group's small state, so every replica has it and a snapshot carries i
 A transaction that gives a table another storage says so by writes under three index ids of the old
 one, which go with it (``nodedb.feed.replaced``).
 
+For the archived log (ADR 0086) it also has the values of sequences, as rows of their storage, and
+when prepared rows have appeared: ``timestamp | FINISHED | 0:4 | transaction id:8``.
+
 Each replica removes at its own pace what is at or below ``floor``.
 """
 
@@ -19,7 +22,14 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.kv.journal_requests import JournalPage
-from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, HEADER, HEADER_BYTES, PREFIX
+from nodedb.kv.keys import (
+    FIRST_TABLE_STORAGE_ID,
+    HEADER,
+    HEADER_BYTES,
+    PREFIX,
+    SEQUENCE_STORAGE_ID,
+    storage_prefix,
+)
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
@@ -30,7 +40,9 @@ if TYPE_CHECKING:
     from nodedb.kv.journal_requests import ReadJournal
     from nodedb.storage.engine import KeyValue, Space
 
-REPLACED, DELETED, UPDATED, INSERTED, AFTER_REWRITE, _BURIED = (bytes((n,)) for n in range(6))
+REPLACED, DELETED, UPDATED, INSERTED, AFTER_REWRITE, _BURIED, FINISHED = (
+    bytes((n,)) for n in range(7)
+)
 """The sections of a commit. In this order no row comes before the one in its way has gone."""
 REPLACED_INDEX_ID: Final = 0xFFFF
 """Its one key says what has become of the storage."""
@@ -45,6 +57,7 @@ JOURNAL_PREFIX: Final = b"journal/"
 _STATE_KEY: Final = JOURNAL_PREFIX + b"state"
 _ENTRIES: Final = JOURNAL_PREFIX + b"e"
 _CHUNKS: Final = JOURNAL_PREFIX + b"c"
+_SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
 _LENGTH_BYTES: Final = 4
 _INDEX: Final = slice(4, PREFIX.size)
 _SECTION: Final = slice(TIMESTAMP_BYTES, TIMESTAMP_BYTES + 1)
@@ -121,7 +134,9 @@ class Journal:
         for _, key, payload in writes:
             index = key[_INDEX]
             is_row = index == _ROWS
-            if key < FIRST_TABLE_STORAGE_ID or not (is_row or index == _CHUNK or index >= _TO_BURY):
+            if not (is_row or index == _CHUNK or index >= _TO_BURY):
+                continue
+            if key < FIRST_TABLE_STORAGE_ID and not key.startswith(_SEQUENCES):
                 continue
             stored = get(key) or b""
             if stored and HEADER.unpack_from(stored)[0] >= timestamp:
@@ -139,6 +154,13 @@ class Journal:
                 self._put(start + AFTER_REWRITE + key[PREFIX.size :], payload)
             else:
                 self._bury(timestamp, key[PREFIX.size :], payload)
+
+    def note_finished(self, timestamp: int, transaction_id: int) -> None:
+        """Note when the rows appear that may have waited for a change of the catalog."""
+        name = storage_prefix(0) + transaction_id.to_bytes(8, "big")
+        key = _ENTRIES + first_key(timestamp) + FINISHED + name
+        if self._meta.get(key) is None:
+            self._put(key, b"")
 
     def note_cleared(self, last_timestamp: int, items: Iterable[KeyValue]) -> None:
         """Keep the chunks of a storage that is being removed: entries may refer to them."""

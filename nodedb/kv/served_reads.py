@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv import request as r
 from nodedb.kv.copy_reads import read_changes, read_versions
+from nodedb.kv.effects import RowWrites
+from nodedb.kv.keys import SEQUENCE_STORAGE_ID, storage_prefix
 from nodedb.kv.pushdown import PushdownCache, PushdownFailed
 from nodedb.kv.row_xmins import answer_read
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, ServedGroup, wake
@@ -28,6 +30,8 @@ PUSHDOWN_ROWS: Final = 1024
 PUSHDOWN_BATCHES_MAX: Final = 64
 GROUPS_MAX: Final = 4096
 """An answer has at most so many groups, and those of the last batch."""
+RESERVING_SECONDS: Final = 0.002
+_SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
 
 
 class ServedReads(ServedGroup):
@@ -100,7 +104,7 @@ class ServedReads(ServedGroup):
         return read_changes(self.group, request, self._term)
 
     async def _journal(self, request: ReadJournal) -> JournalPage:
-        await self._settle(*TABLE_KEYS, request.timestamp)
+        await self._settle(_SEQUENCES, TABLE_KEYS[1], request.timestamp)
         return self.group.journal.read(request, self.group.last_timestamp)
 
     async def _chunks(self, request: ReadChunks) -> r.Payloads:
@@ -133,6 +137,18 @@ class ServedReads(ServedGroup):
         deadline = self._now() + WAIT_SECONDS_MAX
         while (writer := self.pending.writer_in(start, end, timestamp)) is not None:
             await self._wait_for(writer, deadline)
+        while start < TABLE_KEYS[0] and self._is_reserving(timestamp):
+            pause: Waiter[None] = Waiter()
+            self._schedule.later(RESERVING_SECONDS, partial(wake, pause))
+            await pause
+            self._serve()
+
+    def _is_reserving(self, timestamp: int) -> bool:
+        """Tell whether a sequence's value is on its way: it marks nothing."""
+        return any(
+            isinstance(value, RowWrites) and value.commit_timestamp <= timestamp
+            for value in self._replicator.in_flight(self.group.group_id)
+        )
 
     async def _pass_over(
         self,

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import (
+    CatalogChangeWithRows,
     CatalogCommand,
     encode_command,
 )
@@ -192,6 +193,7 @@ def _propose(
         entries.append((group_id, *_long_entry(running, transaction)))
     elif transaction.writes:
         entries.append((group_id, *_rows_entry(running, transaction)))
+    rows_at = entries[-1][2].commit_timestamp if entries else 0
     if transaction.cleared:
         clear = ClearStorage(tuple(transaction.cleared))
         entries.append((group_id, encode_effects(clear), clear))
@@ -202,6 +204,8 @@ def _propose(
         entries.append((group_id, encode_effects(record), record))
     if catalog_change is not None:
         command = CatalogCommand(catalog_change, running.fence)
+        if rows_at:  # Only on a node by itself.
+            command = CatalogChangeWithRows(catalog_change, running.fence, 0, rows_at)
         entries.append((METADATA_GROUP, encode_command(command), command))
     return running.replicator.propose_together(entries)
 

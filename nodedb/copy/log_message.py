@@ -1,0 +1,90 @@
+"""What a server sends for ``COPY nodedb_internal.log TO STDOUT (slot 'NAME', ...)`` (ADR 0086).
+
+The options ``line``, ``start`` and ``until`` name the newest segment that the archive has made
+durable; the slot is moved to its end, or made. The answer is the next segment, one value in each
+CopyData message: a ``LogBegin``; ``LogRows`` and ``LongPiece`` in commit order; ``LoggedChange``s;
+a ``LogEnd``. A segment keeps them as they come, so they are a format on disk.
+"""
+
+from typing import Final
+
+import msgspec
+
+LOG_FORMAT_VERSION: Final = 1
+
+
+class _LogMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """Abstract base."""
+
+
+class LogBegin(_LogMessage, frozen=True, tag=1):
+    """The commits behind ``start`` follow; until then the catalog had ``change_count`` changes."""
+
+    format: int
+    line: str
+    start: int
+    change_count: int
+
+
+class LogRows(_LogMessage, frozen=True, tag=2):
+    """Rows of some storages: ``commit timestamp:8 | section:1 | key``, and the new row or b"".
+
+    A long value that a row refers to has come before it in pieces, or else the row had it already.
+    Storage 1 has the values of sequences.
+    """
+
+    storage_ids: list[int]
+    rows: list[tuple[bytes, bytes]]
+
+
+class LongPiece(_LogMessage, frozen=True, tag=3):
+    """The next bytes of a long value of the next row."""
+
+    storage_id: int
+    name: bytes
+    data: bytes
+
+
+class ChangedObject(_LogMessage, frozen=True):
+    """For people: what has become of an object, under the name that it had before."""
+
+    action: str
+    kind: str
+    database: str
+    name: str
+
+
+class LoggedChange(_LogMessage, frozen=True, tag=4):
+    """A change of the catalog (``nodedb.catalog.past``); ``payload`` is that of the metadata log."""
+
+    number: int
+    timestamp: int
+    rows_at: int
+    awaited: int
+    payload: bytes
+    user: str
+    statements: tuple[str, ...]
+    objects: list[ChangedObject]
+
+
+class LogEnd(_LogMessage, frozen=True, tag=5):
+    """All commits up to ``end`` were sent.
+
+    ``finished`` says when the rows of transactions appeared that changes may have ``awaited``.
+    ``is_needed``: the cluster keeps something for this stretch, if only of temporary tables.
+    """
+
+    end: int
+    finished: dict[int, int]
+    is_needed: bool
+    has_more: bool
+
+
+LogMessage = LogBegin | LogRows | LongPiece | LoggedChange | LogEnd
+encode_log: Final = msgspec.msgpack.Encoder().encode
+_decoder: Final[msgspec.msgpack.Decoder[LogMessage]] = msgspec.msgpack.Decoder(LogMessage)
+
+
+def decode_log(data: bytes | msgspec.Raw) -> LogMessage:
+    """Read a message. Raises msgspec.DecodeError."""
+    return _decoder.decode(data)
