@@ -11,6 +11,8 @@ from typing import Final
 import msgspec
 
 LOG_FORMAT_VERSION: Final = 1
+KEY_AT: Final = 9
+"""Where a row's key begins, behind its commit timestamp and its section of the journal."""
 
 
 class _LogMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -30,7 +32,6 @@ class LogRows(_LogMessage, frozen=True, tag=2):
     """Rows of some storages: ``commit timestamp:8 | section:1 | key``, and the new row or b"".
 
     A long value that a row refers to has come before it in pieces, or else the row had it already.
-    Storage 1 has the values of sequences.
     """
 
     storage_ids: list[int]
@@ -38,10 +39,11 @@ class LogRows(_LogMessage, frozen=True, tag=2):
 
 
 class LongPiece(_LogMessage, frozen=True, tag=3):
-    """The next bytes of a long value of the next row."""
+    """A long value of the next row, from the chunk of a ``number`` on; it has one storage."""
 
-    storage_id: int
+    storage_ids: list[int]
     name: bytes
+    number: int
     data: bytes
 
 
@@ -71,11 +73,13 @@ class LogEnd(_LogMessage, frozen=True, tag=5):
     """All commits up to ``end`` were sent.
 
     ``finished`` says when the rows of transactions appeared that changes may have ``awaited``.
+    ``sequences`` are their stored values, in the form of ``LogRows.rows``.
     ``is_needed``: the cluster keeps something for this stretch, if only of temporary tables.
     """
 
     end: int
     finished: dict[int, int]
+    sequences: list[tuple[bytes, bytes]]
     is_needed: bool
     has_more: bool
 
@@ -85,6 +89,25 @@ encode_log: Final = msgspec.msgpack.Encoder().encode
 _decoder: Final[msgspec.msgpack.Decoder[LogMessage]] = msgspec.msgpack.Decoder(LogMessage)
 
 
-def decode_log(data: bytes | msgspec.Raw) -> LogMessage:
+class _Beginning(msgspec.Struct, frozen=True, array_like=True):
+    kind: int
+    first: list[int] | int
+
+
+_decode_beginning: Final = msgspec.msgpack.Decoder(_Beginning).decode
+
+
+def storages_in(data: bytes) -> list[int]:
+    """Return the storages of ``LogRows`` or a ``LongPiece`` without decoding it; else none."""
+    first = _decode_beginning(data).first
+    return first if isinstance(first, list) else []
+
+
+def timestamp_in(key: bytes) -> int:
+    """Return the commit timestamp of one of ``LogRows.rows``."""
+    return int.from_bytes(key[: KEY_AT - 1], "big")
+
+
+def decode_log(data: bytes) -> LogMessage:
     """Read a message. Raises msgspec.DecodeError."""
     return _decoder.decode(data)

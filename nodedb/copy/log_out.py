@@ -21,10 +21,11 @@ from nodedb.copy.log_message import (
     LogRows,
     LongPiece,
     encode_log,
+    timestamp_in,
 )
 from nodedb.feed.cluster_changes import SECTION, STORAGE, LogPlace
 from nodedb.kv.journal import FINISHED, TIMESTAMP_BYTES, split_rows
-from nodedb.kv.keys import storage_prefix
+from nodedb.kv.keys import SEQUENCE_STORAGE_ID, storage_prefix
 from nodedb.storage.long_values import MARK
 from sql.catalog.descriptor import Table
 from sql.errors import (
@@ -46,6 +47,9 @@ if TYPE_CHECKING:
 LOG: Final = "log"
 SEGMENT_BYTES: Final = 64 << 20
 """A segment ends with the commit that has brought it to so many."""
+_NOTE_BYTES: Final = 1024
+"""What a sequence's value counts for: all of a segment are sent in one message."""
+_SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
 _OPTIONS: Final = {"slot": "", "line": "", "start": "0", "until": "0"}
 
 
@@ -97,6 +101,7 @@ class _SegmentOut:
         self._reading = reading
         self._now = self._end = now
         self._finished: dict[int, int] = {}
+        self._sequences: list[KeyValue] = []
         self._has_entries = False
         self._byte_count = 0
         self._messages = self._all()
@@ -126,7 +131,8 @@ class _SegmentOut:
                 *(_payload(change), change.rest.user, change.rest.statements, named),
             )
         is_needed = self._has_entries or bool(changes)
-        yield LogEnd(self._end, self._finished, is_needed, has_more=self._end < self._now)
+        has_more = self._end < self._now
+        yield LogEnd(self._end, self._finished, self._sequences, is_needed, has_more)
         self._session.end_command()
 
     async def _rows(self, changes: list[PastChange]) -> AsyncIterator[LogMessage]:
@@ -151,20 +157,27 @@ class _SegmentOut:
     ) -> AsyncIterator[LogMessage]:
         rows: list[KeyValue] = []
         for key, value in entries:
-            if key[SECTION] == FINISHED:
-                timestamp = int.from_bytes(key[:TIMESTAMP_BYTES], "big")
-                self._finished[int.from_bytes(key[STORAGE.stop :], "big")] = timestamp
+            if key[STORAGE] <= _SEQUENCES:
+                self._note(key, value)
             elif key[STORAGE] not in temporary:
                 new = split_rows(value)[1]
                 if MARK in new:
                     if rows:
                         yield _rows_message(rows)
                         rows = []
-                    async for name, chunks in self._reading.long_values(key, value):
-                        yield LongPiece(int.from_bytes(key[STORAGE], "big"), name, b"".join(chunks))
+                    async for piece in self._reading.long_values(key, value):
+                        yield LongPiece([int.from_bytes(key[STORAGE], "big")], *piece)
                 rows.append((key, new))
         if rows:
             yield _rows_message(rows)
+
+    def _note(self, key: bytes, value: bytes) -> None:
+        """Keep for the end what is needed whichever tables are restored."""
+        self._byte_count += _NOTE_BYTES
+        if key[SECTION] == FINISHED:
+            self._finished[int.from_bytes(key[STORAGE.stop :], "big")] = timestamp_in(key)
+        else:
+            self._sequences.append((key, split_rows(value)[1]))
 
     def _temporary_storages(self, changes: list[PastChange]) -> set[bytes]:
         """Return those that are known here; a row too many does no harm."""

@@ -114,10 +114,10 @@ class ClusterChanges:
 
     async def long_values(
         self, key: bytes, value: bytes
-    ) -> AsyncIterator[tuple[bytes, list[bytes]]]:
+    ) -> AsyncIterator[tuple[bytes, int, bytes]]:
         """Yield the long values that an entry's new row has and its old one had not, in pieces.
 
-        Each piece comes with its value's name.
+        Each piece comes with its value's name and the number of its first chunk.
         """
         old, new = (_references(row) for row in split_rows(value))
         storage_id = int.from_bytes(key[STORAGE], "big")
@@ -132,7 +132,7 @@ class ClusterChanges:
                     await self._holds.catch_up()
                     self.check()  # Those of a slot that has moved on are missing by right.
                     raise DataCorrupted(f"chunks of a long value of storage {storage_id} are missing")
-                yield reference.name, chunks
+                yield reference.name, first, b"".join(chunks)
 
 
 def _references(row: bytes) -> dict[int, ValueReference]:

@@ -1,0 +1,46 @@
+"""When was it dropped? The changes of the catalog that the archived log has."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+from cluster.metadata.oracle import LOGICAL_BITS
+from nodedb.backup.log.segments import read_segment, runs_of, stored_segments
+from nodedb.backup.parallel import map_ahead
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.backup.repository import Repository
+    from nodedb.copy.log_message import ChangedObject
+
+
+class CatalogEvent(NamedTuple):
+    """What a transaction, with the tags of its statements, has done to an object."""
+
+    timestamp: int
+    user: str
+    statements: tuple[str, ...]
+    changed: ChangedObject
+
+    @property
+    def before(self) -> int:
+        """The last moment that can be named and is without it."""
+        return (self.timestamp >> LOGICAL_BITS << LOGICAL_BITS) - 1
+
+    def concerns(self, name: str) -> bool:
+        """Tell whether it is about an object called ``[[DATABASE.]SCHEMA.]NAME``, in any case."""
+        return f".{self.changed.database}.{self.changed.name}".lower().endswith(f".{name.lower()}")
+
+
+def catalog_events(repository: Repository, since: int = 0) -> Iterator[CatalogEvent]:
+    """Yield those from a timestamp on, oldest first, without ANALYZE. Raises BackupFailed."""
+    for run in runs_of(stored_segments(repository, since)):
+        count, wanted = 0, [each for each in run.segments if each.has_catalog]
+        for segment in map_ahead(partial(read_segment, repository), wanted):
+            for change in segment.changes:
+                is_told = change.timestamp >= since and set(change.statements) != {"ANALYZE"}
+                for each in change.objects if is_told and change.number >= count else ():
+                    yield CatalogEvent(change.timestamp, change.user, change.statements, each)
+                count = max(count, change.number + 1)

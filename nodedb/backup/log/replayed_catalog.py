@@ -1,0 +1,110 @@
+"""A backup's catalog, brought to a later moment by the log."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from nodedb.backup.errors import BackupFailed
+from nodedb.backup.log.segments import read_segment
+from nodedb.backup.parallel import map_ahead
+from nodedb.catalog.changes import decode_change
+from nodedb.catalog.saved import SequenceValue, encode_saved, kept
+from nodedb.copy.log_message import KEY_AT, timestamp_in
+from nodedb.kv.keys import PREFIX
+from sql.catalog.descriptor import Sequence, Table
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.backup.log.segments import Segment, SegmentName
+    from nodedb.backup.repository import Repository
+    from nodedb.catalog.saved import SavedCatalog
+    from nodedb.copy.log_message import LoggedChange
+    from sql.catalog.descriptor import AnyDescriptor
+
+
+class ReplayedCatalog:
+    """The catalog as a backup at ``timestamp`` would keep it, and the sequences' values."""
+
+    def __init__(
+        self,
+        repository: Repository,
+        saved: SavedCatalog,
+        segments: list[SegmentName],
+        timestamp: int,
+    ) -> None:
+        """Read the segments that have changes; none for the backup as it is. BackupFailed."""
+        self.snapshot = saved.snapshot
+        self.withheld_storages: set[int] = set()
+        """Those that had rows of which the backup knows nothing: a restore was under way."""
+        self._timestamp = timestamp
+        self._exact = {each.id: each for each in saved.sequences}
+        self._stored: dict[int, bytes] = {}
+        if not segments:
+            return
+        assert saved.base is not None
+        self._exact, self._stored = {}, dict(saved.base.reserved)
+        puts = decode_change(saved.base.withheld).puts
+        self.withheld_storages = {
+            each.storage_id
+            for each in puts
+            if isinstance(each, Table) and saved.snapshot.get(each.id) is None
+        }
+        changed: dict[int, AnyDescriptor | None] = {each.id: each for each in puts}
+        next_id = saved.snapshot.next_id
+        for logged in self._in_effect(repository, segments, saved.base.change_count):
+            change = decode_change(logged.payload)
+            changed |= dict.fromkeys(change.deletes)
+            changed.update((each.id, each) for each in change.puts)
+            next_id = max(next_id, change.next_id)
+        whole = saved.snapshot.with_changes(
+            filter(None, changed.values()), changed, schema_version=0, next_id=next_id
+        )
+        self.snapshot = kept(whole)
+
+    def _in_effect(
+        self, repository: Repository, segments: list[SegmentName], count: int
+    ) -> Iterator[LoggedChange]:
+        """Yield the changes behind the backup's that have appeared, with their rows, by then."""
+        reached = count
+        for each in segments:
+            if each.first_change > reached:
+                raise BackupFailed(f"{repository.location} lacks changes before {each.path}")
+            reached = max(reached, each.next_change)
+        wanted = [each for each in segments if each.has_catalog]
+        finished: dict[int, int] = {}
+        waiting: list[LoggedChange] = []
+        for segment in map_ahead(partial(read_segment, repository), wanted):
+            finished |= segment.finished
+            waiting += (change for change in segment.changes if change.number >= count)
+            count = max(count, waiting[-1].number + 1 if waiting else 0)
+            # One whose rows are still to come keeps its place among those that follow it.
+            while waiting and (not waiting[0].awaited or waiting[0].awaited in finished):
+                if self._has_appeared(change := waiting.pop(0), finished):
+                    yield change
+        yield from (change for change in waiting if self._has_appeared(change, finished))
+
+    def _has_appeared(self, change: LoggedChange, finished: dict[int, int]) -> bool:
+        if change.awaited:
+            return finished.get(change.awaited, self._timestamp + 1) <= self._timestamp
+        return (change.rows_at or change.timestamp) <= self._timestamp
+
+    def take_sequences(self, segment: Segment, position: int) -> None:
+        """Take what a segment says of them behind a timestamp."""
+        for key, value in segment.sequences:
+            if position < timestamp_in(key) <= self._timestamp:
+                self._stored[int.from_bytes(key[KEY_AT + PREFIX.size :], "big")] = value
+
+    def encode(self) -> bytes:
+        """Return it as a backup holds it. A sequence stands where a crash would have left it."""
+        return encode_saved(self.snapshot, map(self._value, self.snapshot.all(Sequence)))
+
+    def _value(self, sequence: Sequence) -> SequenceValue:
+        if sequence.id in self._exact:
+            return self._exact[sequence.id]
+        stored = self._stored.get(sequence.storage_id or sequence.id)
+        state = msgspec.msgpack.decode(stored) if stored else (sequence.start, False)
+        return SequenceValue(sequence.id, *state)
