@@ -159,6 +159,10 @@ class SqlClient:
         """What the server reports of itself: server_version and others."""
         return dict(self._connection.parameter_statuses)
 
+    def give_up_after(self, seconds: float) -> None:
+        """Have statements fail with ConnectionFailed when the server is silent for so long."""
+        self._connection._usock.settimeout(seconds)  # noqa: SLF001  pg8000 has no way
+
     def cancel(self) -> None:
         """Ask the server to end the running statement; whether it does shows in its answer."""
         with contextlib.suppress(OSError):

@@ -15,7 +15,9 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 
-def changed_objects(changes: list[PastChange], newest: CatalogSnapshot) -> list[list[ChangedObject]]:
+def changed_objects(
+    changes: list[PastChange], newest: CatalogSnapshot
+) -> list[list[ChangedObject]]:
     """Return them for each of the latest changes, without temporary ones."""
     places: dict[int, AnyDescriptor] = {}
     found = []

@@ -57,7 +57,7 @@ class ChangedObject(_LogMessage, frozen=True):
 
 
 class LoggedChange(_LogMessage, frozen=True, tag=4):
-    """A change of the catalog (``nodedb.catalog.past``); ``payload`` is that of the metadata log."""
+    """A change of the catalog (``nodedb.catalog.past``); ``payload`` as in the metadata log."""
 
     number: int
     timestamp: int

@@ -58,7 +58,9 @@ async def send_log(session: SessionContext, statement: Copy) -> Result:
     if not session.catalog().is_superuser:
         raise InsufficientPrivilege("must be superuser to archive the log of a cluster")
     if session.block.state == "open" or session.block.is_touched or session.settings.is_snapshot:
-        raise ActiveSqlTransaction("the log must be read in a READ COMMITTED transaction of its own")
+        raise ActiveSqlTransaction(
+            "the log must be read in a READ COMMITTED transaction of its own"
+        )
     if statement.is_from:
         raise WrongObjectType("a log cannot be copied into the cluster: use nodedb restore")
     name, place = _request(statement)

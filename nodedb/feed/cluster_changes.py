@@ -131,7 +131,9 @@ class ClusterChanges:
                 if len(chunks) < len(keys):
                     await self._holds.catch_up()
                     self.check()  # Those of a slot that has moved on are missing by right.
-                    raise DataCorrupted(f"chunks of a long value of storage {storage_id} are missing")
+                    raise DataCorrupted(
+                        f"chunks of a long value of storage {storage_id} are missing"
+                    )
                 yield reference.name, first, b"".join(chunks)
 
 

@@ -65,7 +65,7 @@ def stop_archiving(repository: Repository, connect: Callable[[], LogConnection])
     """Drop the slot, so that the cluster keeps nothing any more; tells whether there was one."""
     with contextlib.closing(connect()) as connection:
         dropped = connection.run(
-            "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "  # noqa: S608
+            "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "
             f"WHERE slot_name = '{slot_name(repository)}'"
         )
         return bool(dropped.rows)
@@ -189,4 +189,6 @@ class Archiver:
 
 
 def _follows(segment: SegmentName, last: SegmentName | None) -> bool:
-    return last is not None and last.line == segment.line and last.start <= segment.start <= last.end
+    return (
+        last is not None and last.line == segment.line and last.start <= segment.start <= last.end
+    )

@@ -86,7 +86,9 @@ class ClusterAsOf:
     outline: ComputedBackup
     """The catalog and the names of all tables, without rows or the values of sequences."""
 
-    def __init__(self, repository: Repository, when: str | int, progress: Progress = SILENT) -> None:
+    def __init__(
+        self, repository: Repository, when: str | int, progress: Progress = SILENT
+    ) -> None:
         self._repository = repository
         self._wanted = when if isinstance(when, int) else parse_moment(when)
         self._progress = progress
@@ -104,7 +106,9 @@ class ClusterAsOf:
         self.name = f"{repository.location} as of {moment_of(self.timestamp)}"
         reasons = []
         for summary in reversed([each for each in backups if each.timestamp <= self.timestamp]):
-            run = next((r for r in runs if r.start <= summary.timestamp < self.timestamp <= r.end), None)
+            run = next(
+                (r for r in runs if r.start <= summary.timestamp < self.timestamp <= r.end), None
+            )
             if run is None and summary.timestamp < self.timestamp:
                 break
             with contextlib.ExitStack() as stack:
@@ -150,7 +154,9 @@ class ClusterAsOf:
         """Return how many segments are read, and their bytes at most."""
         stored = [each for each in self._segments if each.size]
         starts = {each.start for each in stored}
-        parts = (each.size for each in self._repository.list(PARTS) if start_of_part(each.name) in starts)
+        parts = (
+            each.size for each in self._repository.list(PARTS) if start_of_part(each.name) in starts
+        )
         return len(stored), sum(each.size for each in stored) + sum(parts)
 
     def needs(self, table_ids: Collection[int] | None = None) -> list[str]:
@@ -203,7 +209,9 @@ class ClusterAsOf:
         entry, old = self._entry(table), self._in_backup.get(table.storage_id)
         merged = MergedTable(self._catalog.snapshot, table, changed)
         if not merged.is_changed:
-            return replace(entry, rows=old.rows, bytes=old.bytes, sha256=old.sha256) if old else entry
+            return (
+                replace(entry, rows=old.rows, bytes=old.bytes, sha256=old.sha256) if old else entry
+            )
         digest, row_count, byte_count = hashlib.sha256(), 0, 0
         for rows in merged.batches(self._old_pieces(table)):
             data = join_rows(rows)
@@ -215,7 +223,10 @@ class ClusterAsOf:
     def _pieces(self, changed: ChangedRows | None, table_id: int) -> Iterator[bytes]:
         table = self._catalog.snapshot.table(table_id)
         assert table is not None and changed is not None, "an outline has no rows"  # noqa: PT018
-        merged, pieces = MergedTable(self._catalog.snapshot, table, changed), self._old_pieces(table)
+        merged, pieces = (
+            MergedTable(self._catalog.snapshot, table, changed),
+            self._old_pieces(table),
+        )
         return map(join_rows, merged.batches(pieces)) if merged.is_changed else pieces
 
     def _entry(self, table: Table) -> TableEntry:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from cluster.metadata.oracle import LOGICAL_BITS
+from cluster.metadata.oracle import COUNTER_BITS
 from nodedb.backup.log.segments import read_segment, runs_of, stored_segments
 from nodedb.backup.parallel import map_ahead
 
@@ -27,7 +27,7 @@ class CatalogEvent(NamedTuple):
     @property
     def before(self) -> int:
         """The last moment that can be named and is without it."""
-        return (self.timestamp >> LOGICAL_BITS << LOGICAL_BITS) - 1
+        return (self.timestamp >> COUNTER_BITS << COUNTER_BITS) - 1
 
     def concerns(self, name: str) -> bool:
         """Tell whether it is about an object called ``[[DATABASE.]SCHEMA.]NAME``, in any case."""

@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from cluster.metadata.oracle import LOGICAL_BITS, physical_ms
+from cluster.metadata.oracle import COUNTER_BITS, physical_ms
 from nodedb.backup.backups import list_backups
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.log.segments import log_runs
@@ -49,7 +49,7 @@ def parse_moment(text: str) -> int | None:
     if moment.tzinfo is None:
         raise BackupFailed(f'"{text}" has no time zone: give one, {_EXAMPLE}')
     milliseconds = max((moment - _EPOCH) // timedelta(milliseconds=1), 0)
-    return ((milliseconds + 1) << LOGICAL_BITS) - 1
+    return ((milliseconds + 1) << COUNTER_BITS) - 1
 
 
 def _zone(match: re.Match[str]) -> str:

@@ -60,8 +60,9 @@ class ReplayedCatalog:
             changed |= dict.fromkeys(change.deletes)
             changed.update((each.id, each) for each in change.puts)
             next_id = max(next_id, change.next_id)
+        version = saved.snapshot.schema_version + 1  # Else they would count as not committed.
         whole = saved.snapshot.with_changes(
-            filter(None, changed.values()), changed, schema_version=0, next_id=next_id
+            filter(None, changed.values()), changed, schema_version=version, next_id=next_id
         )
         self.snapshot = kept(whole)
 

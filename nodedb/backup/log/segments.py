@@ -121,7 +121,9 @@ def stored_segments(repository: Repository, since: int = 0) -> list[SegmentName]
         if match := _NAME.fullmatch(each.name):
             end, start, first, following = (int(match[n], 16) for n in (1, 2, 4, 5))
             has_catalog = match[6] == "c"
-            found.append(SegmentName(end, start, match[3], first, following, has_catalog, each.size))
+            found.append(
+                SegmentName(end, start, match[3], first, following, has_catalog, each.size)
+            )
     return found
 
 

@@ -71,7 +71,7 @@ def _fault(repository: Repository, name: SegmentName) -> str:
 
 
 def needless_log(repository: Repository, oldest_backup: int) -> list[StoredObject]:
-    """Return what no restore from a backup's timestamp on needs, in the order in which to remove it.
+    """Return what no restore from a backup's timestamp on needs, in the order of removal.
 
     The newest segment stays, by which an archiver goes on. Parts that no segment has, of an
     archiver that was killed, go with the segments of their time.
@@ -82,6 +82,11 @@ def needless_log(repository: Repository, oldest_backup: int) -> list[StoredObjec
     gone.update(IDLE + each.line for each in idle_stretches(repository) if each.end < oldest_backup)
     first = min((each.start for each in needed), default=0)
     return [
-        *(each for folder in (SEGMENTS, IDLE) for each in repository.list(folder) if each.name in gone),
+        *(
+            each
+            for folder in (SEGMENTS, IDLE)
+            for each in repository.list(folder)
+            if each.name in gone
+        ),
         *(each for each in repository.list(PARTS) if (start_of_part(each.name) or first) < first),
     ]

@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.backup.errors import BackupFailed
-from nodedb.backup.log.segments import IDLE, IdleStretch, Segment, SegmentName, SegmentPart, part_name
+from nodedb.backup.log.segments import (
+    IDLE,
+    IdleStretch,
+    Segment,
+    SegmentName,
+    SegmentPart,
+    part_name,
+)
 from nodedb.copy.log_message import (
     LOG_FORMAT_VERSION,
     LogBegin,
