@@ -34,6 +34,7 @@ from nodedb.copy.cut import archived_lines, quiet_timestamp, reserved, settle
 from nodedb.copy.restored_rows import with_other_ids
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE
+from nodedb.storage.stamps import STAMP_HEAD, unstamped
 from nodedb.txn.store import StatementStore
 from nodedb.version import release_number
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
@@ -212,6 +213,8 @@ class _TablesOut:
             snapshot = self._session.catalog().snapshot
             rows = with_other_ids(snapshot, self._table, rows, backwards=True)
         data = join_rows(rows)
+        if self._with_rows and STAMP_HEAD in data:  # Older backups have some, and digests of them.
+            data = join_rows(map(unstamped, rows))
         self._digest.update(data)
         self._row_count += len(rows)
         if self._with_rows:

@@ -16,7 +16,6 @@ from nodedb.kv.kept_rows import kept_bytes_max
 from nodedb.storage.key_codec import prefix_end
 from nodedb.storage.long_values import MARK, HasLongValues, ValueReference, chunks_prefix
 from nodedb.storage.row_codec import decode_stored, encode_stored
-from nodedb.storage.stamps import unstamped
 from nodedb.txn.counts import INSERTED, REWRITTEN, SCANS, WRITE_KINDS, write_key
 from nodedb.txn.long_reads import LongRows, fetch
 from nodedb.txn.routed_scan import LockedScan, RoutedAggregate, RoutedScan, only_key, vshards_of
@@ -282,7 +281,7 @@ class RowReads(RowLocks):
 
     async def _inline(self, table: Table, payload: bytes) -> bytes:
         if MARK not in payload:
-            return unstamped(payload)
+            return payload
         stored = list(decode_stored(payload))
         for position, each in enumerate(stored):
             if type(each) is Ext:
