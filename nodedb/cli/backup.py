@@ -48,6 +48,16 @@ class _BackupAction(NamedTuple):
 
 
 _ACTIONS: Final = {
+    "archive": _BackupAction(
+        "backup_log:run_archive",
+        ("interval", "once", "stop"),
+        "follow all commits into the repository, so that any moment can be restored",
+    ),
+    "changes": _BackupAction(
+        "backup_log:run_changes",
+        ("name", "since", "json"),
+        "when was it dropped? the log's DDL, each with the moment before it",
+    ),
     "list": _BackupAction(
         "backup_reports:run_list", ("json",), "the backups, and from when to when one can restore"
     ),
@@ -95,7 +105,13 @@ def add_parser(commands: Any) -> None:
     add("--backup", metavar="ID", help="plan, verify, prune: this backup only")
     add("--at", metavar="TIME", help="plan: the moment to restore")
     add("--database", action="append", metavar="NAME", help="plan: only this one; may be repeated")
-    add("--json", action="store_true", help="list, plan: for programs")
+    add("--json", action="store_true", help="list, plan, changes: for programs")
+    add("--interval", type=float, metavar="SECONDS", help="archive: between segments (default: 5)")
+    ending = backup.add_mutually_exclusive_group().add_argument
+    ending("--once", action="store_true", help="archive: end when all up to now is stored")
+    ending("--stop", action="store_true", help="archive: drop the slot that keeps what it lacks")
+    add("--name", metavar="[[DB.]SCHEMA.]NAME", help="changes: of this object only")
+    add("--since", metavar="TIME", help="changes: from then on")
     add("--keep", metavar="SPAN", help="prune: keep what restores the last 36h, 14d, ...")
     add("--keep-last", type=int, metavar="COUNT", help="prune: keep so many of the newest")
     add("--dry-run", action="store_true", help="prune: only tell what would go")

@@ -115,9 +115,8 @@ class _ArchiveWatch:
                 _warn(f"the backup has failed: {error}; trying again")
             self._backup = None  # The next status knows of it.
             self._backup_at = boot_seconds() + (BACKUP_RETRY_SECONDS if error else 0)
-        elif status.needs_backup and not status.error and self._backup is None:
-            if boot_seconds() >= self._backup_at:
-                self._backup = in_background(self.back_up)
+        elif self._backup is None and status.needs_backup and boot_seconds() >= self._backup_at:
+            self._backup = in_background(self.back_up)
 
     def back_up(self) -> None:
         with contextlib.closing(connect(self._url)) as client:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from nodedb.backup import lease
 from nodedb.backup.backups import StoredBackup, find_backup
+from nodedb.backup.log.as_of import ClusterAsOf
 from nodedb.backup.repository import DESCRIPTION, Repository
 from nodedb.cli.backup_files import BackupReader
 from nodedb.cli.backup_options import location_of, secret_of
@@ -79,6 +80,20 @@ class _StoredSource(RestoreSource):
         return self.outline.faults(table_ids)
 
 
+class _MomentSource(RestoreSource):
+    def __init__(self, moment: ClusterAsOf) -> None:
+        super().__init__(moment.outline)
+        self._moment = moment
+
+    def read(self, table_ids: set[int]) -> BackupSource:
+        return self._moment.read(table_ids)
+
+    def needs(self, table_ids: set[int]) -> Iterator[str]:
+        yield f"from {self.outline.name}"
+        yield f"would load {len(table_ids)} tables"
+        yield from (f"would fetch {each}" for each in self._moment.needs(table_ids))
+
+
 @contextlib.contextmanager
 def open_source(arguments: argparse.Namespace, progress: Progress) -> Iterator[RestoreSource]:
     """Open what the arguments name, and keep it from being pruned. CommandFailed, BackupFailed."""
@@ -98,6 +113,10 @@ def open_source(arguments: argparse.Namespace, progress: Progress) -> Iterator[R
         yield _DirectorySource(reader)
         return
     repository = Repository.open(location, secret_of(arguments))
+    if arguments.at is not None:
+        with ClusterAsOf(repository, arguments.at, progress) as moment:
+            yield _MomentSource(moment)
+        return
     summary = find_backup(repository, arguments.backup)
     with lease.reading(repository, summary.id, "restore", progress):
         yield _StoredSource(StoredBackup(repository, summary))

@@ -161,6 +161,7 @@ class ClusterAsOf:
 
     def needs(self, table_ids: Collection[int] | None = None) -> list[str]:
         """Say what a restore of some tables, or of all, fetches."""
+        self._require_whole(self._tables(table_ids))
         objects, (count, byte_count) = self.backup_objects(table_ids), self.log_size()
         return [
             f"backup {self.base.id} as of {self.base.taken_at}: {len(objects):,} objects, "
@@ -172,8 +173,7 @@ class ClusterAsOf:
     def read(self, table_ids: Collection[int] | None = None) -> ComputedBackup:
         """Return a backup of some tables, or of all, with the whole catalog; good in the block."""
         tables = self._tables(table_ids)
-        if faults := self._backup.faults(self._backup_ids(tables)):
-            raise BackupFailed(f"{self._backup.name} is damaged: {'; '.join(faults)}")
+        self._require_whole(tables)
         changed = ChangedRows([table.storage_id for table in tables])
         self._stack.callback(changed.close)
         try:
@@ -184,6 +184,10 @@ class ClusterAsOf:
         finally:
             self._progress.end()
         return self._computed(entries, changed)
+
+    def _require_whole(self, tables: list[Table]) -> None:
+        if faults := self._backup.faults(self._backup_ids(tables)):
+            raise BackupFailed(f"{self._backup.name} is damaged: {'; '.join(faults)}")
 
     def _replay(self, changed: ChangedRows) -> None:
         repository, position = self._repository, 0
