@@ -242,6 +242,7 @@ class NodeServer:
         self.data.collections[0].schedule_rounds()
         self.room.run(self.data.collections, self._member)
         self.sessions.load.run()
+        self._scheduler.backups.run()
         self.sessions.auto_analyze.run()
         self.transactions.memory.watch(schedule)
         release = memory_releaser()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.metrics import cluster
+from nodedb.metrics.backups import collect_backups
 from nodedb.metrics.columns import collect_columns
 from nodedb.metrics.logins import collect_logins
 from nodedb.metrics.memory import collect_memory
@@ -49,6 +50,7 @@ def add_collectors(
     metrics.add("columns", lambda: collect_columns(columns))
     metrics.add("vectors", lambda: collect_vectors(graphs))
     metrics.add("schedules", lambda: collect_schedules(scheduler))
+    metrics.add("backups", lambda: collect_backups(scheduler.backups, sessions.backups))
     metrics.add("sql", lambda: collect_sql(sessions))
     metrics.add("storage", lambda: collect_storage(sessions.transactions))
     metrics.add("wal", lambda: collect_wal(wal, room))

@@ -82,6 +82,8 @@ def _code(text: str) -> str:
 def _bounds(setting: ClusterSetting) -> str:
     if setting.kind == "bool":
         return "on, off"
+    if setting.kind == "text":
+        return "a text"
     text = duration_text if setting.kind == "duration" else str
     return f"{text(setting.minimum)} to {text(setting.maximum)}"
 

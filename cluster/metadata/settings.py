@@ -19,7 +19,7 @@ from cluster.raft.config import RaftConfig
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-SettingKind = Literal["bool", "integer", "duration"]
+SettingKind = Literal["bool", "integer", "duration", "text"]
 _UNITS_MS: Final = {"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 _DURATION: Final = re.compile(r"\s*([0-9]{1,15})\s*([a-z]*)\s*")
 _INTEGER: Final = re.compile(r"\s*([+-]?[0-9]{1,15})\s*")
@@ -42,7 +42,9 @@ LACKS_PROCESSOR: Final = "lacks_processor"
 PROMISES_VERSION: Final = 5
 """The cluster version from which on ``election_timeout_min`` may change: leases are then as long
 as the voters say, not as all are supposed to have it."""
-WRITTEN_BY_NODES: Final = (YIELDS_BECAUSE, TIMESTAMPS_AHEAD, LACKS_PROCESSOR, MACHINE)
+BACKUP_SLOT: Final = "backup_slot"
+"""The replication slot of the cluster's own archiver (``nodedb.cron.backups``)."""
+WRITTEN_BY_NODES: Final = (YIELDS_BECAUSE, TIMESTAMPS_AHEAD, LACKS_PROCESSOR, MACHINE, BACKUP_SLOT)
 """Nobody else sets or resets these, and they are not listed."""
 SYSTEM_PREFIX: Final = "system:"
 """Before the name of a session variable: its default, as ALTER SYSTEM has written it."""
@@ -52,7 +54,7 @@ ELECTION_SETTINGS: Final = ("election_timeout_min", "election_timeout_max", "hea
 
 
 class ClusterSetting(NamedTuple):
-    """One setting. Bounds are inclusive, of durations in milliseconds.
+    """One setting. Bounds are inclusive, of durations in milliseconds, of texts in characters.
 
     ``per_node``: a node may have its own value. ``is_fixed``: decided when the cluster is founded.
     """
@@ -200,6 +202,55 @@ SETTINGS: Final = (
         "How long a draining node tries to hand its leaderships over.",
         per_node=True,
     ),
+    ClusterSetting(
+        "backup_location",
+        "text",
+        "",
+        0,
+        900,
+        "Repository that the cluster backs itself up to: a folder that all nodes share, or "
+        "s3://BUCKET/PREFIX; empty: it takes no backups.",
+    ),
+    ClusterSetting(
+        "backup_schedule",
+        "text",
+        "@daily",
+        0,
+        900,
+        "When a backup is taken, as cron says it, in UTC; empty: only when the log needs one.",
+    ),
+    ClusterSetting(
+        "backup_full_interval",
+        "duration",
+        "7d",
+        0,
+        3650 * _DAY_MS,
+        "How long after a full backup the next is a full one too; 0: always.",
+    ),
+    ClusterSetting(
+        "backup_retention",
+        "duration",
+        "14d",
+        0,
+        36_500 * _DAY_MS,
+        "How far back one can restore; what that does not need is removed. 0: nothing is.",
+    ),
+    ClusterSetting(
+        "backup_archive_log",
+        "bool",
+        "on",
+        0,
+        1,
+        "Commits are archived at backup_location, so that any moment can be restored.",
+    ),
+    ClusterSetting(
+        "backup_archive_interval",
+        "duration",
+        "5s",
+        100,
+        3_600_000,
+        "How often they are archived: what is lost if the whole cluster is.",
+    ),
 )
 BY_NAME: Final = {setting.name: setting for setting in SETTINGS}
 
@@ -223,6 +274,17 @@ def canonical(setting: ClusterSetting, text: str) -> str:
             milliseconds = _milliseconds(setting, text)
             _check_bounds(setting, milliseconds)
             return duration_text(milliseconds)
+        case "text":
+            if len(text) > setting.maximum:
+                raise BadSetting(
+                    f'parameter "{setting.name}" has at most {setting.maximum} characters'
+                )
+            return text.strip()
+
+
+def text_of(name: str, text: str | None) -> str:
+    """Return a setting of the kind text; ``text`` None is the default."""
+    return BY_NAME[name].default if text is None else text
 
 
 def value_of(name: str, text: str | None) -> float:
@@ -256,7 +318,7 @@ def check_elections(value_of_setting: Callable[[str], float]) -> None:
 
 def bounds_text(setting: ClusterSetting) -> tuple[str | None, str | None]:
     """Return the bounds as they are shown; None where there are none."""
-    if setting.kind == "bool":
+    if setting.kind in ("bool", "text"):
         return None, None
     if setting.kind == "duration":
         return duration_text(setting.minimum), duration_text(setting.maximum)

@@ -23,6 +23,7 @@ from cluster.metadata.settings import (
     value_of,
 )
 from cluster.transport.config import WIRE_VERSION
+from nodedb.catalog.ddl.newer import TOOLS_VERSION
 from nodedb.context.api import Result
 from nodedb.context.cluster_version import require_version
 from nodedb.variables.variable_values import join_values
@@ -36,14 +37,20 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.context.context import SessionContext
     from sql.ast.utility import AlterCluster
 
 
 async def alter_cluster(
-    session: SessionContext, statement: AlterCluster, *, in_multi_statement: bool
+    session: SessionContext,
+    statement: AlterCluster,
+    check_text: Callable[[str, str], None],
+    *,
+    in_multi_statement: bool,
 ) -> Result:
-    """Set or reset a setting of the cluster or of one node.
+    """Set or reset a setting of the cluster or of one node; ``check_text`` knows what texts mean.
 
     Errors: 25001, 42501, 42704 for an unknown setting or node, 22023 for a value, 55P02 for what
     was decided when the cluster was founded; 55000 when the metadata group refuses it.
@@ -64,6 +71,7 @@ async def alter_cluster(
         command = _next_version(session, statement)
     else:
         command = _one_setting(session, statement)
+        check_text(command.name, command.value or "")
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
     if refusal:
@@ -116,6 +124,8 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
         )
     if setting.name == "election_timeout_min" and not _can_promise(session):
         require_version(session.node, PROMISES_VERSION, f'changing "{setting.name}"')
+    if setting.name == "backup_location" and statement.values:
+        require_version(session.node, TOOLS_VERSION, "a schedule of backups")
     if statement.node_id and not setting.per_node:
         raise InvalidParameterValue(f"parameter \"{setting.name}\" is the cluster's, not a node's")
     try:

@@ -43,6 +43,7 @@ _MISSING: Final[dict[Subject, str]] = {
     "events": "what only it has recorded is not shown",
     "waits": "waits for its locks are not shown",
     "settings": "its settings are not shown",
+    "backups": "its backups and restores are not shown",
     "texts": "its statements are not included",
 }
 

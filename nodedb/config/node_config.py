@@ -135,6 +135,12 @@ class NodeConfig:
     superuser_password_file: Path | None = _setting(
         None, "first password of role `nodedb`, used when the store is created"
     )
+    backup_key_file: Path | None = _setting(
+        None, "key of the repository at `backup_location` (`nodedb backup keygen`), on every node"
+    )
+    backup_passphrase_file: Path | None = _setting(
+        None, "or a file whose first line is its passphrase; without both it is not encrypted"
+    )
     text_search_dir: Path | None = _setting(
         None, "directory with the files of text search dictionaries: the same on every node"
     )
@@ -265,6 +271,8 @@ RELOADED_SETTINGS: Final = frozenset(
     (
         "set",
         "hba",
+        "backup_key_file",
+        "backup_passphrase_file",
         "drain_seconds",
         "drain_unready_seconds",
         "drain_connections_seconds",

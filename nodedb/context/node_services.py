@@ -16,6 +16,7 @@ from cluster.metadata.command import encode_command
 from nodedb.catalog.changes import IdAllocator
 from nodedb.catalog.session_catalog import SessionCatalog
 from nodedb.clock import sql_timestamp
+from nodedb.context.backup_status import BackupBoard
 from nodedb.context.cluster_view import SoloClusterView
 from nodedb.context.database_statistics import DatabaseStatistics
 from nodedb.context.forwarding import Forwarding
@@ -132,6 +133,7 @@ class NodeServices(Generic[SessionT]):
         "_room_until",
         "alerts",
         "allocate_id",
+        "backups",
         "clock",
         "cluster",
         "cluster_secret",
@@ -263,6 +265,7 @@ class NodeServices(Generic[SessionT]):
         """What was read here of slots, by their ``name`` and ``created``."""
         self.events = EventLog(clock, node_id)
         self.alerts = AlertBook(clock, node_id)
+        self.backups = BackupBoard()
         self.history = History(node_id)
         self.vitals: Callable[[], Vitals] = lambda: Vitals(
             node_id=node_id, at_us=clock.wall_us(), reasons=("the node is starting",)

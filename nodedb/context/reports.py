@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
+from nodedb.context.backup_status import BackupsReport
 from nodedb.context.replication_progress import DecodedCounts, SenderProgress
 from nodedb.health.alerts import NodeAlert
 from nodedb.health.events import NodeEvent
@@ -48,6 +49,7 @@ Subject = Literal[
     "events",
     "waits",
     "texts",
+    "backups",
     "settings",
 ]
 
@@ -283,6 +285,7 @@ _TYPES: Final[dict[Subject, Any]] = {
     "history": list[HistorySample],
     "events": list[NodeEvent],
     "waits": WaitsReport,
+    "backups": BackupsReport,
     "texts": list[CountedText],
     "settings": list[tuple[str, str | None, bool]],
 }

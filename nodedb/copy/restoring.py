@@ -28,6 +28,7 @@ from nodedb.copy.backup_message import (
     decode_request,
     split_rows,
 )
+from nodedb.copy.restore_job import shown_as_job
 from nodedb.copy.restored_objects import renumber_roles
 from nodedb.copy.restored_rows import with_other_ids
 from nodedb.copy.restoring_tables import restore_tables
@@ -48,6 +49,7 @@ from sql.planner.tables import table_access
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
+    from nodedb.copy.backup_message import RestoreRequest
     from nodedb.ddl.ddl_environment import SessionDdlEnvironment
 
 ROWS_PER_SLICE: Final = 500
@@ -89,6 +91,12 @@ class _RequestIn(CopyIn):
         except msgspec.DecodeError as error:
             raise BadCopyFileFormat(f"not a request of a restore: {error}") from error
         self._data = bytearray()
+        with shown_as_job(session, request):
+            await self._do(request)
+        return "COPY"
+
+    async def _do(self, request: RestoreRequest) -> None:
+        session = self._session
         match request:
             case BeginRestore():
                 await change_catalog(session, lambda env: _begin(env, request), in_block=True)
@@ -104,7 +112,6 @@ class _RequestIn(CopyIn):
                 )
         session.end_command()
         await committing.end_copy(session)
-        return "COPY"
 
     def fail(self, message: str) -> None:
         """Take the client's refusal to go on."""

@@ -25,6 +25,7 @@ from cluster.transport.api import RemoteError
 from cluster.transport.methods import SCHEDULER_REST
 from nodedb.catalog.cron_times import SECOND_US
 from nodedb.clock import sql_timestamp
+from nodedb.cron.backups import BackupKeeper
 from nodedb.cron.rounds import SchedulingRound
 from nodedb.cron.run import ScheduledRun
 from nodedb.errors import LeaderChanged, StorageError
@@ -50,6 +51,7 @@ class Scheduler:
     def __init__(self, node: SessionManager) -> None:
         self.counts: Counter[str] = Counter()
         self.runs: dict[int, ScheduledRun] = {}
+        self.backups = BackupKeeper(node, lambda: self.is_leading)
         self._node = node
         self._known: dict[int, CronSchedule] = {}
         self._to_trim: set[int] = set()
@@ -68,6 +70,7 @@ class Scheduler:
     def resume(self) -> None:
         """Go on where the last leader has left off."""
         self.is_leading = True
+        self.backups.follow()
         self._known = dict(self._node.metadata.schedules)
         self._to_trim = set(self._known)
         if self._known or self.runs or run_records.positions(self._node.transactions.group):

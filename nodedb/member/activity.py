@@ -25,6 +25,7 @@ from nodedb.gateway.signals import Signals
 from nodedb.lives.calls import in_background
 from nodedb.views import database_rows
 from nodedb.views.activity_rows import report_sessions
+from nodedb.views.backup_rows import report_backups
 from nodedb.views.health_rows import report_health
 from nodedb.views.lock_rows import report_locks
 from nodedb.views.past_rows import report_events, report_samples
@@ -224,6 +225,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "events": lambda node, _: report_events(node),
     "waits": lambda node, _: report_waits(node),
     "settings": lambda node, _: report_settings(node),
+    "backups": report_backups,
     "texts": lambda node, _: report_texts(node),
     "replication": lambda node, _: report_replication(node),
     "replication's reset": reset_decoded_here,

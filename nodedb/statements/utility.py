@@ -11,6 +11,7 @@ import msgspec
 
 from nodedb.admin import cluster_settings, leaving, rebalancing
 from nodedb.admin.alter_system import alter_system
+from nodedb.backup.scheduled.settings import check_backup_text
 from nodedb.catalog import acl
 from nodedb.catalog.session_catalog import permission_denied, relation_kind
 from nodedb.context import assignment, roles
@@ -162,7 +163,7 @@ async def execute_utility(  # one case per statement
             return await alter_system(session, statement, in_multi_statement=in_multi_statement)
         case u.AlterCluster():
             return await cluster_settings.alter_cluster(
-                session, statement, in_multi_statement=in_multi_statement
+                session, statement, check_backup_text, in_multi_statement=in_multi_statement
             )
         case u.MoveNode():
             return await leaving.move_node(

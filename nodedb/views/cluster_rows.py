@@ -21,6 +21,7 @@ from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS, PROPERTIES
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.cluster_view import machines_of
 from nodedb.views import health_rows, object_rows, past_rows
+from nodedb.views.backup_rows import backup_job_rows, backup_rows
 from nodedb.views.routing_key import vshard_of_key
 from nodedb.views.setting_rows import node_setting_rows
 from nodedb.views.statement_rows import summed_text_rows
@@ -432,6 +433,8 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "alerts": health_rows.alert_rows,
     "node_history": past_rows.node_history_rows,
     "events": past_rows.event_rows,
+    "backups": backup_rows,
+    "backup_jobs": backup_job_rows,
     "lock_waits": lock_wait_rows,
     "statements": summed_text_rows,
     "node_settings": node_setting_rows,

@@ -33,6 +33,8 @@ SHOW_SOURCES: Final = {
         "node history",
         "events",
         "alerts",
+        "backups",
+        "backup jobs",
     )
 }
 """SHOW statements that FROM takes in brackets, and the view of INTERNAL_SCHEMA each stands for."""

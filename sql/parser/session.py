@@ -85,6 +85,8 @@ _SHOW_WITHOUT_ARGUMENTS: Final = frozenset(
         "lock waits",
         "events",
         "alerts",
+        "backups",
+        "backup jobs",
     )
 )
 _COPY_LEGACY: Final = frozenset(

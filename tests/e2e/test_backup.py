@@ -315,7 +315,7 @@ def test_a_node_is_killed_during_backup_and_restore(tmp_path: Path) -> None:
         back_up(node, target)
     with running(tmp_path / "other") as node:
         node.flags += ["--sql-addr", f"{node.host}:{node.port}"]
-        with begun("restore", "--url", url_of(node), str(target)) as command:
+        with begun("restore", "--url", url_of(node), str(target), "--progress=none") as command:
             staging = "SELECT 1 FROM pg_database WHERE datname = 'nodedb_restore'"
             wait_for(lambda: query(node, staging), 60, "staging database")
             node.kill()

@@ -257,6 +257,32 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("value", TEXT),
         ("is_default", BOOL),
     ),
+    "backups": (
+        ("name", TEXT),
+        ("kind", TEXT),
+        ("taken_at", TIMESTAMPTZ),
+        ("restorable_until", TIMESTAMPTZ),
+        ("parent", TEXT),
+        ("tables", INT8),
+        ("rows", INT8),
+        ("bytes", INT8),
+        ("encrypted", BOOL),
+        ("location", TEXT),
+    ),
+    "backup_jobs": (
+        ("kind", TEXT),
+        ("scheduled", BOOL),
+        ("description", TEXT),
+        ("status", TEXT),
+        ("node_id", INT8),
+        ("started_at", TIMESTAMPTZ),
+        ("succeeded_at", TIMESTAMPTZ),
+        ("next_at", TIMESTAMPTZ),
+        ("progress", FLOAT8),
+        ("bytes", INT8),
+        ("failures", INT8),
+        ("error", TEXT),
+    ),
 }
 """By name; the order gives the OIDs, so new views come last."""
 
