@@ -3,6 +3,8 @@
 ``postgresql://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]...][/DATABASE][?sslmode=...]`` for SQL,
 ``http://HOST[:PORT]`` for the HTTP port. Several hosts are tried in order. The node on this machine
 is where ``NODEDB_SQL_ADDR``, ``NODEDB_HTTP_ADDR`` or the file ``NODEDB_CONFIG`` has it listen.
+With ``?store=DIR`` the host is passed over: it is the socket in that store, which lets its owner in
+as any role.
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ _OPTIONS: Final = (
     "sslkey",
     "application_name",
     "connect_timeout",
+    "store",
 )
 
 
@@ -79,7 +82,9 @@ def parse_sql_url(url: str) -> SqlTarget:
     if options.get("sslmode", "prefer") not in SSL_MODES:
         raise BadUrl(f"{url!r}: sslmode must be one of {', '.join(SSL_MODES)}")
     return SqlTarget(
-        hosts=tuple(_host(part, url) for part in (hosts or "127.0.0.1").split(",")),
+        hosts=((options["store"], 0),)
+        if "store" in options
+        else tuple(_host(part, url) for part in (hosts or "127.0.0.1").split(",")),
         user=urllib.parse.unquote(user) or "nodedb",
         password=urllib.parse.unquote(password) if password else os.environ.get("PGPASSWORD"),
         database=urllib.parse.unquote(database) or "nodedb",

@@ -15,9 +15,11 @@ import ssl
 import struct
 import sys
 from collections import defaultdict
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.cli.address import BadUrl, SqlTarget
+from nodedb.storage.local_socket import connect_locally
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -83,12 +85,13 @@ class SqlClient:
         self.target = target
         failures = []
         for host, port in target.hosts:
+            place = f"{host}:{port}" if port else host
             try:
                 self._connection = _connect(target, host, port, may_ask=may_ask)
             except _errors().InterfaceError as error:
-                failures.append(f"{host}:{port}: {_reason(error)}")
+                failures.append(f"{place}: {_reason(error)}")
             except OSError as error:
-                failures.append(f"{host}:{port}: {error.strerror or error}")
+                failures.append(f"{place}: {error.strerror or error}")
             else:
                 self.host, self.port = host, port
                 return
@@ -268,6 +271,7 @@ def _connect(target: SqlTarget, host: str, port: int, *, may_ask: bool) -> Any:
     except ValueError:
         raise BadUrl("connect_timeout must be a number of seconds") from None
     errors = _errors()
+    channel = _store_socket(target, seconds)
     try:
         connection = Connection(
             target.user,
@@ -275,7 +279,8 @@ def _connect(target: SqlTarget, host: str, port: int, *, may_ask: bool) -> Any:
             port=port,
             database=target.database,
             password=target.password,
-            ssl_context=_tls_context(target),
+            sock=channel,
+            ssl_context=_tls_context(target) if channel is None else False,
             timeout=seconds,
             application_name=target.options.get("application_name", "nodedb sql"),
         )
@@ -284,6 +289,15 @@ def _connect(target: SqlTarget, host: str, port: int, *, may_ask: bool) -> Any:
     connection._usock.settimeout(None)  # noqa: SLF001  the timeout was for connecting only
     connection.pg_types = defaultdict(lambda: str)
     return connection
+
+
+def _store_socket(target: SqlTarget, seconds: float) -> socket.socket | None:
+    """Connect to the socket of the store that a target names, if it names one."""
+    if "store" not in target.options:
+        return None
+    channel = connect_locally(Path(target.options["store"]))
+    channel.settimeout(seconds)
+    return channel
 
 
 def _password(target: SqlTarget, *, may_ask: bool) -> str:
@@ -296,7 +310,8 @@ def _password(target: SqlTarget, *, may_ask: bool) -> str:
 
 def _send_cancel(connection: Any, target: SqlTarget, host: str, port: int) -> None:
     """Send a CancelRequest on a connection of its own, encrypted if the session is."""
-    with socket.create_connection((host, port), _CONNECT_SECONDS) as plain:
+    local = _store_socket(target, _CONNECT_SECONDS)
+    with local or socket.create_connection((host, port), _CONNECT_SECONDS) as plain:
         channel: socket.socket = plain
         if isinstance(connection._usock, ssl.SSLSocket):  # noqa: SLF001  pg8000 does not tell
             plain.sendall(struct.pack("!ii", 8, _TLS_CODE))
