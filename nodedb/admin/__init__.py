@@ -1,1 +1,23 @@
-"""Acting on the cluster: its settings, its nodes, load and rebalancing, other sessions."""
+"""Acting on the cluster: its settings, its nodes, load and rebalancing, other sessions.
+
+Limits and differences: The operators' SQL
+
+* ``SHOW RANGES`` counts as requests only statements on one row by its whole primary key: in all
+  since each node's start, rate and latency over the last 5 to 10 s. Above 200 statements a second a
+  node samples one in 16, so n requests are off by about 4 times the root of n. Keys and bytes are
+  the newest versions, index entries included.
+* ``SHOW NODES`` has a node that cannot be reached as ``suspect`` at once. In ``SHOW RAFT GROUPS``
+  the role ``none`` means that the replicas are elsewhere; a peer that stays in ``probe`` does not
+  answer.
+* ``pg_stat_activity`` has 10,000 sessions of a node at most; ``(pid >> 22) + 1`` is a session's
+  node. The schema ``nodedb_internal`` is not listed in the catalogs, so that tools leave it alone.
+* ``ALTER SYSTEM`` is in force after ``pg_reload_conf()``, SIGHUP or a start, in running sessions
+  too, and is not in backups. Of the variables that no session sets it takes ``ssl`` and those of
+  automatic ANALYZE; others fail with 0A000.
+* With ``read_only`` on, ``in_hot_standby`` and ``transaction_read_only`` are on; writes get 25006,
+  as do those that ``writer_node`` excludes.
+* A round of rebalancing is left out while a node uses more than 80 % of a core or does not answer,
+  or a group has no leader. Small idle groups are merged, down to ``num_groups``, which can later be
+  set only to 0, or to 1 while there is one. ``rebalance_interval = 0`` also keeps new nodes from
+  getting groups.
+"""

@@ -42,7 +42,12 @@ _METADATA_GROUP: Final = 0
 
 def add_parser(commands: Any) -> None:
     """Add ``debug`` and its commands."""
-    debug = commands.add_parser("debug", help="look into a stopped node's store, or a cluster")
+    debug = commands.add_parser(
+        "debug",
+        help="look into a stopped node's store, or a cluster",
+        epilog="Nothing is written to a store, and values of rows are not shown. A store on which "
+        "a node runs is refused. After a crash the log may be ahead of the engine.",
+    )
     actions = debug.add_subparsers(dest="action", required=True)
     log = actions.add_parser("log", help="the log's segments, and the entries of each group")
     log.add_argument("--group", type=int, metavar="N", help="this group only")

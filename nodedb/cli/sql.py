@@ -22,7 +22,13 @@ _NO_CONNECTION: Final = 2
 def add_parser(commands: Any) -> None:
     """Add ``sql``."""
     sql = commands.add_parser(
-        "sql", help="a SQL shell", description="A SQL shell; \\? in it shows its commands."
+        "sql",
+        help="a SQL shell",
+        description="A SQL shell; \\? in it shows its commands. A script stops at its first error; "
+        "without a connection the exit status is 2.",
+        epilog="Tables and CSV are psql's, but characters that reorder text are shown as escapes. "
+        "In JSON numbers, booleans, arrays and json are what they are, NaN and dates are texts, "
+        "and a second column a is a_2.",
     )
     add_url(sql)
     sql.add_argument("-c", "--command", action="append", metavar="SQL", help="run this and exit")

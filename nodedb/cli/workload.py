@@ -57,7 +57,16 @@ ISOLATION_LEVELS: Final = ("read committed", "repeatable read", "serializable")
 
 def add_parser(commands: Any) -> None:
     """Add ``workload`` and its commands."""
-    workload = commands.add_parser("workload", help="load for a cluster, with a check")
+    workload = commands.add_parser(
+        "workload",
+        help="load for a cluster, with a check",
+        description="Run clients against a cluster, or any PostgreSQL, and fail if an answer was "
+        "wrong. The tables are in the schema workload_NAME.",
+        epilog="Clients are spread over the hosts of the URL. Lost connections and transactions "
+        "tried again (40001, or 40003 in a block) are counted; any other error fails the run. "
+        "SIGINT ends it early, and it is checked all the same. Several commands may run bank and "
+        "append at once.",
+    )
     actions = workload.add_subparsers(dest="action", required=True)
     init = actions.add_parser("init", help="make the tables; harmless if they are there")
     run_ = actions.add_parser("run", help="run clients, then check what they have left")

@@ -11,7 +11,7 @@ LIMITS: Final = """
 | a message of the client: a statement's text, or all its parameters | 256 MiB | 54000, and the connection ends |
 | one value | 1 GB | 54000 |
 | dimensions of an array | 6 | 54000 |
-| items of IN, VALUES, AND, OR and CASE | what [memory](operations.md#memory) holds | |
+| items of IN, VALUES, AND, OR and CASE | what [memory](sizing.md#memory) holds | |
 
 Others are served while a long statement is parsed and planned, and a cancel request or `statement_timeout` ends it.
 """

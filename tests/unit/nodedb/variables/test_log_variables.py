@@ -9,8 +9,9 @@ ROOT = Path(__file__).parents[4]
 
 
 def test_every_variable_that_can_be_set_is_in_the_manual() -> None:
-    manual = (ROOT / "docs" / "operations.md").read_text()
-    section = manual.partition("## Statements in the log")[2].partition("\n## ")[0]
+    working = (ROOT / "docs" / "settings.md").read_text().partition("# Statements in the log")[2]
+    idle = (ROOT / "docs" / "compatibility.md").read_text().partition("# Settings without effect")[2]
+    section = working + idle
     settable = [v[0] for v in VARIABLES if v[0].startswith("log_") and "user" in v[7]]
     assert len(settable) > 10
     assert [name for name in settable if f"`{name}`" not in section] == []

@@ -1,0 +1,151 @@
+"""What the manual's tables state is what the code has."""
+
+import ast
+import functools
+import re
+
+import psycopg
+import pytest
+
+from cluster.ids import VSHARD_COUNT
+from cluster.metadata.command import COMMAND_VERSION
+from cluster.metadata.data import DATA_FORMAT
+from cluster.metadata.settings import BY_NAME as CLUSTER_SETTINGS
+from cluster.transport.config import WIRE_VERSION
+from nodedb.backup.repository import REPOSITORY_FORMAT
+from nodedb.config.node_config import PROCESSES_MAX, described_settings
+from nodedb.context.notifications import BACKLOG_BYTES_MAX
+from nodedb.storage.snapshot_format import SNAPSHOT_FORMAT_VERSION
+from nodedb.storage.store import STORE_FORMAT_VERSION
+from sql import errors
+from tests.e2e.node_process import running
+from tests.fault.test_cluster_upgrade import LAST_COMMITS
+from tests.manual.page import GENERATED, pages, text_of
+from tests.tidy.test_tidy import PACKAGES, python_files
+
+
+def rows(page: str, heading: str = "") -> list[list[str]]:
+    """Return the rows of a page's tables, or of those of one section, without their heads."""
+    text = text_of(page)
+    if heading:
+        text = text.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    bodies = re.findall(r"^\| --- .*\n((?:\|.*\n)+)", text, re.M)
+    lines = "".join(bodies).splitlines()
+    return [[cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]] for line in lines]
+
+
+@functools.cache
+def sentences() -> str:
+    """Return the product's strings but for docstrings, one a line; what is filled in is a blank."""
+    found = []
+    for name in python_files(*PACKAGES):
+        if name.startswith("sql/") or name.endswith("_table.py"):
+            continue
+        nodes = list(ast.walk(ast.parse(text_of(name))))
+        documentation = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
+        for node in nodes:
+            if isinstance(node, ast.JoinedStr):
+                found.append("".join(str(getattr(p, "value", "")) if isinstance(p, ast.Constant) else " " for p in node.values))
+            elif isinstance(node, ast.Constant) and id(node) not in documentation:
+                found.append(node.value if isinstance(node.value, str) else "")
+    return "\n".join(found)
+
+
+def test_each_message_of_the_page_of_errors_is_in_the_source() -> None:
+    quoted = [text for row in rows("docs/errors.md") for text in re.findall(r"`([^`]+)`", row[0])]
+    assert len(quoted) > 40
+    quoted += re.findall(r"`([a-z ]+ [a-z]+)`", text_of("docs/errors.md").split("## A full")[1].split("##")[0])
+    patterns = {text: ".*".join(re.escape(part) for part in text.split("...")) for text in quoted}
+    assert not [text for text, pattern in patterns.items() if not re.search(pattern, sentences())]
+
+
+def test_each_sqlstate_of_the_manual_is_one_that_is_raised() -> None:
+    known = {getattr(value, "sqlstate", "") for value in vars(errors).values()}
+    for page in ("docs/errors.md", "docs/consistency.md"):
+        assert set(re.findall(r"\b\d\d[\dP]\d\d\b", text_of(page))) <= known
+
+
+def test_a_wrong_clock_and_a_full_disk_have_their_sections() -> None:
+    assert {"A wrong clock", "A full disk"} <= set(re.findall(r"## (.+)", text_of("docs/errors.md")))
+
+
+def test_every_cluster_version_is_listed() -> None:
+    listed = [int(row[0]) for row in rows("docs/upgrades.md", "Cluster versions")]
+    assert listed == list(range(1, WIRE_VERSION + 1))
+    for page in ("docs/upgrades.md", "CHANGELOG.md"):
+        assert set(re.findall(r"SET version = (\d+)", text_of(page))) == {str(WIRE_VERSION)}
+
+
+def test_the_formats_are_those_of_the_code() -> None:
+    table = {row[0]: row[1:] for row in rows("docs/operations.md", "Formats")}
+    formats = {
+        "store": STORE_FORMAT_VERSION,
+        "wire": WIRE_VERSION,
+        "metadata log": COMMAND_VERSION,
+        "cluster state": DATA_FORMAT,
+        "snapshot": SNAPSHOT_FORMAT_VERSION,
+        "backup repository": REPOSITORY_FORMAT,
+    }
+    assert {name: int(table[name][0]) for name in formats} == formats
+    assert table["wire"][1] == "; ".join(f"{n}: {commit}" for n, commit in LAST_COMMITS.items())
+    assert not re.search(r"\b(?:wire|store)(?: version| format)? \d", text_of("CHANGELOG.md"))
+
+
+def test_the_limits_are_those_of_the_code() -> None:
+    table = {row[0]: row[1].split()[0].replace(",", "") for row in rows("docs/limits.md")}
+    limits = {
+        "processes of a node": PROCESSES_MAX,
+        "data groups": VSHARD_COUNT,
+        "voters of a group": CLUSTER_SETTINGS["replication_factor"].maximum,
+        "sessions of a node": int(described_settings()["max_connections"][0]),
+        "data file of a process": int(described_settings()["map_bytes"][0]) >> 40,
+        "undelivered notifications of a process": BACKLOG_BYTES_MAX >> 20,
+    }
+    assert {name: int(table[name]) for name in limits} == limits
+
+
+def test_each_figure_has_its_benchmark() -> None:
+    figures = rows("docs/performance.md")
+    assert len(figures) > 20
+    programs = python_files("bench")
+    assert not [row for row in figures if f"bench/{row[-1].strip('`')}.py" not in programs]
+
+
+def test_the_operators_statements_are_understood(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """A node by itself refuses some for want of other nodes or groups, but only after parsing."""
+    statements = [s for row in rows("docs/operators_sql.md") for s in re.findall(r"`(.+?)`", row[0])]
+    assert len(statements) > 30
+    refused = {}
+    with running(tmp_path_factory.mktemp("sql") / "store") as node, node.connect() as connection:
+        connection.execute("CREATE TABLE t (id int PRIMARY KEY)")
+        connection.execute("CREATE ROLE watcher IN ROLE pg_monitor")
+        for statement in statements:
+            connection.execute("SET ROLE watcher" if statement[:4] == "SHOW" else "RESET ROLE")
+            try:
+                connection.execute(statement.encode())
+            except psycopg.Error as error:
+                refused[statement] = str(error).splitlines()[0]
+    wanting = re.compile(r"(?:node|group) \d|by itself|connection|data groups?")
+    assert not {s: why for s, why in refused.items() if s[:4] == "SHOW" or not wanting.search(why)}
+
+
+def test_the_readme_leads_to_every_page() -> None:
+    assert not [page for page in pages()[1:] if f"({page})" not in text_of("README.md")]
+
+
+def test_pip_install_is_in_the_first_lines_of_the_readme() -> None:
+    assert "pip install ." in text_of("README.md").splitlines()[:12]
+
+
+def test_clients_read_of_promises_not_of_tests() -> None:
+    assert "tests/" not in text_of("docs/consistency.md")
+
+
+def test_alerts_are_listed_in_one_place() -> None:
+    listing = [
+        page
+        for page in pages()
+        if page not in GENERATED
+        for _ in re.findall(r"(?i)worth an alert|^#+ Alerts", text_of(page), re.M)
+    ]
+    assert listing in ([], ["docs/monitoring.md"])
