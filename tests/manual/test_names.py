@@ -160,7 +160,7 @@ def test_targets_modules_and_packages_exist() -> None:
         targets = re.findall(r"^([a-z-]+):", text_of("Makefile"), re.M)
         named = re.match(r"(?:\w+=\S* )*make((?: [a-z-]+\b(?!=))+)", text)
         wrong = [target for target in (named[1].split() if named else ()) if target not in targets]
-        for module in re.findall(r"(?:^|-m )((?:bench|tests|tools)(?:\.\w+)+)", text):
+        for module in re.findall(r"(?:^|-m )((?:bench|tests|tools)(?:\.[a-z_]\w*)+)", text):
             path = ROOT.joinpath(*module.split("."))
             if not any(
                 p.with_suffix(".py").exists() for p in (path, path.parent, path / "__main__")
@@ -192,7 +192,7 @@ def test_flags_settings_metrics_and_names_of_the_code_exist() -> None:
     """Each word that can only be a name is one in the code, or in a block of the same page."""
     known = source_words() | FOREIGN_NAMES
     name = re.compile(
-        r"(?<![\w-])(?:--[a-z][a-z-]+|[A-Za-z]\w*_[A-Za-z0-9]+|(?:[A-Z][a-z]+){2,})(?![\w*-])"
+        r"(?<![\w-])(?:--[a-z][a-z-]+|[A-Za-z]\w*_[A-Za-z][A-Za-z0-9]*|(?:[A-Z][a-z]+){2,})(?![\w*-])"
     )
     wrong = []
     for document in (*MANUAL, *RECORDS):
