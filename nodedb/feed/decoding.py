@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from msgspec.msgpack import Ext
+from msgspec.structs import replace
 
 from nodedb.catalog.replacements import Rewritten, Truncated
 from nodedb.feed.events import ChangedRow, FeedTruncate
@@ -20,8 +21,10 @@ from nodedb.kv.journal import (
 )
 from nodedb.kv.keys import PREFIX, prefix_range
 from nodedb.storage.long_values import MARK, NAME_BYTES
+from nodedb.storage.row_codec import decode_stored
 from nodedb.txn.long_reads import LongRows
 from nodedb.txn.table_codec import codec_of
+from sql.catalog.publications import PublishedTable
 from sql.catalog.user_types import make_known
 
 if TYPE_CHECKING:
@@ -33,6 +36,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import Item
     from nodedb.waiter import Interrupts
     from sql.catalog.descriptor import Table
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import Row
 
 HELD_BYTES_MAX: Final = 16 << 20
@@ -128,6 +132,8 @@ class CommitDecoding:
         """What has become of the storages that it has dropped."""
         self._copies: set[int] = set()
         """The storages that it has filled by rewriting."""
+        self._forms: dict[tuple[int, int], Table] = {}
+        """By storage and number of values, what rows are sent as."""
 
     async def changes(self) -> AsyncIterator[Decoded]:
         """Pass all its entries, one table's of a section after another's."""
@@ -147,7 +153,17 @@ class CommitDecoding:
                 continue
             while await entries.next_key(run):
                 value = entries.take()
-                yield None if table is None else await self._rows.change(table, value)
+                yield None if table is None else await self._change(table, value)
+
+    async def _change(self, table: Table, value: bytes) -> ChangedRow:
+        """Return an entry's rows; without the columns that were added after it was written."""
+        change = await self._rows.change(table, value)
+        if change.new is None or table.id not in self._definitions.last_changed:
+            return change
+        form = table.storage_id, len(decode_stored(split_rows(value)[1]))
+        if form not in self._forms:
+            self._forms[form] = _narrowed(self.catalog, table, form[1])
+        return change._replace(table=self._forms[form])
 
     async def _read_replacements(self) -> list[FeedTruncate]:
         """Tables that refer to each other were truncated together, and are again."""
@@ -192,7 +208,7 @@ class CommitDecoding:
         given_up: KeyFilter | None = None
         while await entries.next_key(run):
             before = self._rows.byte_count
-            change = await self._rows.change(table, entries.take())
+            change = await self._change(table, entries.take())
             if (update := keys.keyed(change)) is None:
                 yield change
                 continue
@@ -238,8 +254,18 @@ class CommitDecoding:
         entries, keys = self._entries.part(*prefix_range(run)), UniqueKeys.of(table)
         while await entries.next_key():
             before = self._rows.byte_count
-            update = keys.keyed(await self._rows.change(table, entries.take()))
+            update = keys.keyed(await self._change(table, entries.take()))
             yield update, self._rows.byte_count - before
+
+
+def _narrowed(catalog: CatalogSnapshot, table: Table, count: int) -> Table:
+    """Return a table with its first columns only, unless what it is sent by needs the others."""
+    needed = [key.position for index in table.indexes for key in index.keys]
+    for each in catalog.users(table.id, PublishedTable):
+        needed += (*each.columns, *(position for _, position in each.condition_columns))
+    if count >= len(table.columns) or table.is_partition or max(needed, default=0) >= count:
+        return table
+    return replace(table, columns=table.columns[:count])
 
 
 class _HeldUpdates:

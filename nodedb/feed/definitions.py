@@ -29,6 +29,8 @@ class PastDefinitions:
         interrupts: Interrupts,
     ) -> None:
         self.catalog = CatalogSnapshot()
+        self.last_changed: set[int] = set()
+        """The descriptors that the commit of the last ``advance`` may have changed itself."""
         self._source = source
         self._metadata = source.metadata
         self._database_id = database_id
@@ -58,6 +60,7 @@ class PastDefinitions:
 
     async def advance(self, timestamp: int) -> None:
         """Become those of a commit, which is later than the last one."""
+        self.last_changed.clear()
         while self._count != self._metadata.change_count:
             if not self._coming and self._count >= 0:
                 self._coming.extend(self._metadata.past.behind(self._count - 1))
@@ -71,6 +74,7 @@ class PastDefinitions:
                 self._count = change.number + 1
             if not changed:
                 return
+            self.last_changed.update(changed)
             self._change(changed)
             await self._source.pause(self._interrupts)
 
@@ -92,6 +96,7 @@ class PastDefinitions:
         self._by_storage = {table.storage_id: table for table in self.catalog.all(Table)}
         self._count = self._metadata.change_count if first < 0 else first
         self._change(undone)
+        self.last_changed.update(table.id for table in self._by_storage.values())
 
     def _change(self, changed: dict[int, AnyDescriptor | None]) -> None:
         newest, puts = self._metadata.catalog, [d for d in changed.values() if d is not None]

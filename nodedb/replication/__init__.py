@@ -16,6 +16,8 @@ Limits and differences: Logical replication
 * A temporary slot lasts as long as its session, also past an error.
 * A first copy fails if its table is truncated or rewritten just before it; the subscriber makes it
   again. It has to end within ``max_snapshot_age``.
+* A row that its transaction wrote before ADD COLUMN has the new column only if it is a partition's,
+  or an index, column list or row filter names the column. One written before DROP COLUMN lacks it.
 * Long values are always sent, never as "unchanged".
 * A transaction that has created a slot with ``SNAPSHOT 'use'`` is read only.
 * An UPDATE or DELETE with a WHERE, of a table with partitions or heirs, asks for a replica identity

@@ -111,6 +111,24 @@ def test_rows_have_the_definition_of_their_time(user: User, follower: Follower) 
     assert user.sessions.node.metadata.past.byte_count == 0
 
 
+@pytest.mark.parametrize("is_first", [True, False])
+def test_a_row_lacks_the_column_that_its_transaction_added_later(
+    user: User, follower: Follower, is_first: bool
+) -> None:
+    if not is_first:
+        user.run("INSERT INTO t VALUES (9)")
+    user.run(
+        "UPDATE t SET b = 'y' WHERE a = 1; INSERT INTO t VALUES (2, 'before'), (3, 'both');"
+        "ALTER TABLE t ADD c int DEFAULT 5;"
+        "INSERT INTO t VALUES (4, 'after'); UPDATE t SET c = 6 WHERE a = 3"
+    )
+    user.run("INSERT INTO t VALUES (5); ALTER TABLE t ADD d int DEFAULT 7; CREATE INDEX ON t (d)")
+    assert follower.commits()[-2:] == [
+        "t 1,x>1,y; t >2,before; t >3,both,6; t >4,after,5",
+        "t >5,None,5,7",
+    ]
+
+
 @pytest.mark.parametrize(
     ("statements", "expected"),
     [
