@@ -91,6 +91,8 @@ class TablesRestore(StagedRestore):
 
     def run(self, source: BackupSource, tables: Sequence[TableEntry]) -> TablesReport:
         """Restore; ``tables`` are those that ``try_it`` has named. Raises CommandFailed."""
+        # The outline of a moment does not know yet where its sequences stood.
+        self._request = replace(self._request, catalog=source.catalog())
         with refusable():
             first = self._step(replace(self._request, step="begin"))
         with resumable():

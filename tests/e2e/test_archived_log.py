@@ -29,6 +29,7 @@ from nodedb.cli.sql_client import SqlFailed
 from tests.e2e.archived import Archived, url_of
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.node_process import NODEDB, running
+from tests.e2e.test_log_differential import PATIENT
 from tests.lib.small_disk import small_disk
 
 if TYPE_CHECKING:
@@ -393,7 +394,7 @@ def test_no_moment_has_a_definition_without_its_rows(
 ) -> None:
     with contextlib.ExitStack() as stack:
         if size:
-            flags = "--num-groups", str(groups)
+            flags = "--num-groups", str(groups), *PATIENT
             nodes = stack.enter_context(running_cluster(tmp_path, size, *flags)).nodes
         else:
             nodes = [stack.enter_context(running(tmp_path / "store"))]

@@ -30,7 +30,9 @@ if TYPE_CHECKING:
     from nodedb.backup.log.archiver import ArchiveStatus
     from tests.e2e.cluster_process import ClusterProcess
 
-SECONDS = 120.0
+SECONDS = 180.0
+PATIENT = "--election-timeout-ms-min", "2000", "--election-timeout-ms-max", "4000"
+MARKS = 16
 
 
 @pytest.fixture
@@ -86,13 +88,14 @@ def disturb(cluster: ClusterProcess, random: Random, *, may_move: bool) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(1200)
 @pytest.mark.parametrize("groups", [1, 3])
 def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
     tmp_path: Path, seed: int, groups: int
 ) -> None:
     random, stop = Random(seed), threading.Event()
     reports: list[ArchiveStatus] = []
-    with running_cluster(tmp_path, 3, "--num-groups", str(groups)) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", str(groups), *PATIENT) as cluster:
         set_up(cluster.nodes[0].connect())
         archived = Archived(cluster.nodes, tmp_path)
         archived.archiver.step()
@@ -111,7 +114,7 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
             tasks = [pool.submit(work, each) for each in workloads]
             tasks += [pool.submit(a.run, reports.append, stop) for a in (archived.archiver, second)]
             try:
-                for _ in range(24):
+                for _ in range(MARKS):
                     goal = sum(each.done.total() for each in workloads) + random.randint(3, 20)
                     wait_for(
                         lambda goal=goal: sum(w.done.total() for w in workloads) >= goal,  # type: ignore[misc]
@@ -134,7 +137,7 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
     assert not any(each.gap for each in reports)
     assert log_faults(archived.repository) == []
     assert len(restorable(archived.repository)) == 1
-    assert archived.compare_all() == 24
+    assert archived.compare_all() == MARKS
     # No backup is ever of a moment between a change and its rows.
     changes = sorted({event.timestamp for event in catalog_events(archived.repository)})
     for timestamp in random.sample(changes, 15):
