@@ -57,7 +57,7 @@ class RepositoryManifest(msgspec.Struct, frozen=True):
     catalog: Piece
     tables: dict[int, list[Piece]]
     settings: tuple[str, ...] = ()
-    """The statements that would set the cluster's settings as they were; no restore runs them."""
+    """What ALTER CLUSTER and ALTER SYSTEM had set, for people: no restore sets it."""
 
     def all_pieces(self, table_ids: Iterable[int] | None = None) -> Iterator[Piece]:
         """Yield the catalog's piece and those of the tables, or of all tables."""

@@ -1,4 +1,4 @@
-"""Removing old backups, and whatever no backup that stays needs.
+"""Removing old backups, what only they need, and the log before the oldest that stays.
 
 Summaries go first, so a backup is never listed while it lacks something, and a pruning that is cut
 short leaves only garbage, which the next one takes. What others hold by a lease stays.
@@ -20,6 +20,8 @@ from nodedb.backup.backups import (
 )
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
 from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, LeaseRecord, RepositoryLease
+from nodedb.backup.log.segments import PARTS
+from nodedb.backup.log.upkeep import needless_log
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.pieces import PIECES
 from nodedb.backup.progress import SILENT, Progress
@@ -119,6 +121,12 @@ class _Pruning:
             for name, each in self._pieces.items()
             if name not in self._needed and not name.startswith(spared)
         )
+        # The time of a backup that runs is not known yet, and may be before all that stay.
+        timestamps = [each.timestamp for each in self._summaries.values() if each.id in kept]
+        if timestamps and not is_backing_up:
+            needless = needless_log(self._repository, min(timestamps))
+            self._remove(each for each in needless if not each.name.startswith(PARTS))
+            self._remove(each for each in needless if each.name.startswith(PARTS))
         if not self._is_dry_run:
             for name in self._lease.expired:
                 self._repository.delete(name)

@@ -42,6 +42,11 @@ class BackupReceiver:
         self._byte_count = 0
         self._is_ended = False
 
+    @property
+    def settings(self) -> tuple[str, ...]:
+        """What the server has told of the cluster's settings."""
+        return () if self._header is None else self._header.settings
+
     def take(self, message: BackupMessage) -> None:
         """Take the next message. Raises BackupFailed for what should not come here."""
         match message:

@@ -64,7 +64,7 @@ def take_backup(
         progress.begin("backup", previous and previous.summary.byte_count)
         try:
             connection.receive(BACKUP_STATEMENT, lambda data: receiver.take(decode_backup(data)))
-            manifest = uploader.finish(receiver.manifest())
+            manifest = uploader.finish(receiver.manifest(), receiver.settings)
         finally:
             progress.end()
         contents = manifest.contents

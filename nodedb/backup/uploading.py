@@ -91,7 +91,7 @@ class PieceUploader:
         """Store the last piece of a table."""
         self._store_rows(self._cutter.flush())
 
-    def finish(self, contents: BackupManifest) -> RepositoryManifest:
+    def finish(self, contents: BackupManifest, settings: tuple[str, ...]) -> RepositoryManifest:
         """Wait until all pieces are stored."""
         while self._pending:
             self._settle()
@@ -101,7 +101,7 @@ class PieceUploader:
             table_id: [self._known[digest] for digest in digests]
             for table_id, digests in self._digests.items()
         }
-        manifest = RepositoryManifest(contents, tables.pop(_CATALOG)[0], tables)
+        manifest = RepositoryManifest(contents, tables.pop(_CATALOG)[0], tables, settings)
         if needed := self._damaged.keys() & manifest.objects().keys():
             raise ObjectDamaged(f"{self._damaged[min(needed)]}: take a backup with --full")
         return manifest

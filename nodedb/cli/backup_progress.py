@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import sys
 from typing import TYPE_CHECKING, Any, Final
 
@@ -100,7 +101,11 @@ class _ProgressAsBar(Progress):
 
     def begin(self, what: str, total_bytes: int | None) -> None:
         self.end()
-        self._bar = self._tqdm(desc=what, total=total_bytes, unit="B", unit_scale=True)
+        # A terminal may say that its size is 0, as in a container; tqdm would then draw nothing.
+        columns, lines = shutil.get_terminal_size()
+        self._bar = self._tqdm(
+            desc=what, total=total_bytes, unit="B", unit_scale=True, ncols=columns - 1, nrows=lines
+        )
 
     def advance(self, byte_count: int) -> None:
         if self._bar is not None:

@@ -9,9 +9,13 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from nodedb.backup.backups import StoredBackup, find_backup, list_backups
+from nodedb.backup.log.as_of import ClusterAsOf
+from nodedb.backup.log.moments import spans_of
+from nodedb.backup.log.segments import log_runs
+from nodedb.backup.manifest import BackupManifest, moment_of
 from nodedb.cli.backup import describe_stored
 from nodedb.cli.backup_options import open_repository
-from nodedb.cli.backup_progress import size_in_words
+from nodedb.cli.backup_progress import progress_of, size_in_words
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.table import aligned
 from nodedb.cli.visible import visible
@@ -27,7 +31,8 @@ def run_list(arguments: argparse.Namespace) -> int:
     repository = open_repository(arguments)
     backups, damaged = list_backups(repository)
     total_bytes = sum(each.size for each in repository.list(""))
-    spans = [(each.taken_at, each.taken_at) for each in backups]
+    timestamps = [each.timestamp for each in backups]
+    spans = spans_of(timestamps, log_runs(repository, min(timestamps, default=0)))
     if arguments.json:
         listed = {
             "location": repository.location,
@@ -36,17 +41,19 @@ def run_list(arguments: argparse.Namespace) -> int:
             "stored_bytes": total_bytes,
             "backups": [_plain(each) for each in backups],
             "damaged": sorted(damaged),
-            "restorable": [{"from": start, "to": end} for start, end in spans],
+            "restorable": [
+                {"from": moment_of(start), "to": moment_of(end)} for start, end in spans
+            ],
         }
         print(json.dumps(listed, indent=1))
     else:
         print(f"{repository.location}: {size_in_words(total_bytes)}, {repository.encryption}")
         print(_table(backups).rstrip())
-        stretches = [(start, end) for start, end in spans if start != end]
-        for start, end in stretches:
-            print(f"restorable: any moment from {start} to {end}")
+        stretches = [each for each in spans if each.start != each.end]
+        for stretch in stretches:
+            print(f"restorable: any moment from {stretch}")
         if len(stretches) < len(spans):
-            print(f"restorable: the moment of each backup{'' if stretches else '; no log is here'}")
+            print(f"restorable: the moment of each {'other ' if stretches else ''}backup")
     for sentence in damaged.values():
         print(f"nodedb: {sentence}", file=sys.stderr)
     return 1 if damaged else 0
@@ -77,37 +84,59 @@ def run_plan(arguments: argparse.Namespace) -> int:
     if arguments.backup is not None and arguments.at is not None:
         raise CommandFailed("say --backup ID or --at TIME, not both")
     repository = open_repository(arguments)
-    summary = find_backup(repository, arguments.backup)
-    backup = StoredBackup(repository, summary)
-    manifest = backup.manifest
-    databases = arguments.database or manifest.databases
+    if arguments.at is None:
+        backup = StoredBackup(repository, find_backup(repository, arguments.backup))
+        plan = _plan(backup, backup.manifest, arguments.database, None)
+    else:
+        with ClusterAsOf(repository, arguments.at, progress_of(arguments)) as moment:
+            backup = StoredBackup(repository, moment.base)
+            plan = _plan(backup, moment.outline.manifest, arguments.database, moment)
+    print(json.dumps(plan, indent=1) if arguments.json else _in_lines(plan, backup.summary))
+    return 1 if plan["faults"] else 0
+
+
+def _plan(
+    backup: StoredBackup,
+    restored: BackupManifest,
+    chosen: list[str] | None,
+    moment: ClusterAsOf | None,
+) -> dict[str, Any]:
+    """Return the plan as it is printed in JSON. Rows are counted as they are in the backup."""
+    databases = chosen or restored.databases
     for name in databases:
-        if name not in manifest.databases:
-            known = ", ".join(manifest.databases)
+        if name not in restored.databases:
+            known = ", ".join(restored.databases)
             raise CommandFailed(f'the backup has no database "{name}", only {known}')
-    tables = [table for table in manifest.tables if table.database in databases]
-    table_ids = [table.id for table in tables]
-    objects = backup.stored.objects(table_ids)
-    plan: dict[str, Any] = {
-        "backup": _plain(summary),
+    table_ids = [table.id for table in restored.tables if table.database in databases]
+    read_ids = set(table_ids if moment is None else moment.backup_table_ids(table_ids))
+    tables = [table for table in backup.manifest.tables if table.id in read_ids]
+    objects = backup.stored.objects(read_ids)
+    segment_count, log_bytes = (0, 0) if moment is None else moment.log_size()
+    return {
+        "as_of": restored.taken_at,
+        "backup": _plain(backup.summary),
         "databases": databases,
-        "table_count": len(tables),
+        "table_count": len(table_ids),
         "row_count": sum(table.rows for table in tables),
         "load_bytes": sum(table.bytes for table in tables),
         "object_count": len(objects),
         "fetch_bytes": sum(objects.values()),
-        "encryption": repository.encryption,
+        "log_segment_count": segment_count,
+        "log_bytes": log_bytes,
+        "encryption": backup.repository.encryption,
         "settings": backup.stored.settings,
-        "faults": backup.faults(table_ids),
+        "faults": backup.faults(read_ids),
     }
-    print(json.dumps(plan, indent=1) if arguments.json else _in_lines(plan, summary))
-    return 1 if plan["faults"] else 0
 
 
 def _in_lines(plan: dict[str, Any], summary: BackupSummary) -> str:
+    log = f"{plan['log_segment_count']:,} segments, {size_in_words(plan['log_bytes'])} at most"
+    has_log = bool(plan["log_segment_count"])
     lines = [
+        ("as of", plan["as_of"]),
         ("from", describe_stored(summary)),
         ("fetch", f"{size_in_words(plan['fetch_bytes'])} in {plan['object_count']:,} objects"),
+        ("log", f"{log}, whose changes come on top of these rows" if has_log else "none"),
         (
             "load",
             f"{plan['row_count']:,} rows, {size_in_words(plan['load_bytes'])} without indexes, "

@@ -7,9 +7,11 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from nodedb.backup.backups import backup_ids
+from nodedb.backup.backups import backup_ids, list_backups
 from nodedb.backup.keys import make_key_file
 from nodedb.backup.lease import reading
+from nodedb.backup.log.segments import log_runs
+from nodedb.backup.log.upkeep import log_faults
 from nodedb.backup.pruning import Retention, prune
 from nodedb.backup.repository import DESCRIPTION
 from nodedb.backup.verifying import verify_backups
@@ -50,6 +52,12 @@ def run_verify(arguments: argparse.Namespace) -> int:
             _tell(f"backup {verdict.backup_id}", verdict.faults)
             if verdict.faults:
                 damaged.append(f"backup {verdict.backup_id}")
+        since = min((each.timestamp for each in list_backups(repository).backups), default=0)
+        if arguments.backup is None and log_runs(repository, since):
+            faults = log_faults(repository, since, progress)
+            _tell("the log", faults)
+            if faults:
+                damaged.append("the log")
     if damaged:
         raise CommandFailed(
             f"damaged in {repository.location}: {', '.join(damaged)}; "

@@ -15,10 +15,12 @@ from __future__ import annotations
 import hashlib
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.settings import SETTINGS
 from nodedb.book.message import CATALOG_COMMIT
 from nodedb.catalog.restored_catalog import staged_tables
 from nodedb.catalog.saved import LogBase, SequenceValue, encode_saved, kept, withheld
 from nodedb.context.api import Result
+from nodedb.context.system_defaults import written_defaults
 from nodedb.copy.backup_message import (
     FORMAT_VERSION,
     BackupMessage,
@@ -44,6 +46,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from typing import Any
 
+    from cluster.metadata.data import ClusterData
     from nodedb.context.context import SessionContext
     from nodedb.txn.scan import StoredScan
     from sql.catalog.snapshot import CatalogSnapshot
@@ -91,6 +94,7 @@ async def send_backup(session: SessionContext) -> Result:
         catalog=encode_saved(catalog, values, base if now or manager.has_lives else None),
         databases=tuple(database.name for database in catalog.all(Database)),
         tables=tuple(_name(catalog, table) for table in catalog.all(Table)),
+        settings=_settings(session.node.metadata.cluster),
     )
     tables = [(table.id, table) for table in catalog.all(Table)]
     return _result(session, _TablesOut(session, store, tables, header))
@@ -146,6 +150,16 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
         manager.locks.release_since(transaction, 0)
         manager.table_locks.follow(transaction)
         await manager.table_locks.take(transaction, held, ACCESS_SHARE)
+
+
+def _settings(cluster: ClusterData) -> tuple[str, ...]:
+    changed = (
+        f"ALTER CLUSTER: {each.name} = {value}"
+        for each in SETTINGS
+        if (value := cluster.settings.get((0, each.name))) not in {None, each.default}
+    )
+    defaults = written_defaults(cluster).items()
+    return (*changed, *(f"ALTER SYSTEM: {name} = {value}" for name, value in defaults))
 
 
 def _name(catalog: CatalogSnapshot, table: Table) -> TableName:

@@ -51,6 +51,8 @@ class Header(_Message, frozen=True):
     catalog: bytes
     databases: tuple[str, ...]
     tables: tuple[TableName, ...]
+    settings: tuple[str, ...] = ()
+    """What ALTER CLUSTER and ALTER SYSTEM have set, for people. Older readers pass over it."""
 
 
 class TableRows(_Message, frozen=True):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import threading
 from typing import TYPE_CHECKING, Any
@@ -10,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.backup.keys import make_key_file
+from nodedb.backup.lease import reading
 from nodedb.backup.repository import Repository
 from nodedb.backup.taking import cluster_of, take_backup
 from nodedb.cli.backup import connect
@@ -78,6 +80,8 @@ def test_an_encrypted_incremental_backup_in_an_object_store_is_restored(
         assert "full backup" in command("backup", "--url", url_of(source), *where)
         first = s3.objects(bucket)
         source.connect().execute(A_DAY)
+        source.connect().execute("ALTER SYSTEM SET work_mem = '9MB'")
+        source.connect().execute("ALTER CLUSTER SET group_size_max = 512")
         expected = contents(source)
         assert "incremental backup" in command("backup", "--url", url_of(source), *where)
     objects = s3.objects(bucket)
@@ -88,6 +92,10 @@ def test_an_encrypted_incremental_backup_in_an_object_store_is_restored(
         assert word not in stored
 
     assert "another cluster" in command("backup", "--url", url_of(node), *where, status=1)
+    assert json.loads(command("backup", "plan", "--json", *where))["settings"] == [
+        "ALTER CLUSTER: group_size_max = 512",
+        "ALTER SYSTEM: work_mem = 9MB",
+    ]
     assert "removed 1 backups" in command("backup", "prune", "--keep-last", "1", *where)
     with running(tmp_path / "target") as target:
         said = command("restore", "--url", url_of(target), *where[:2], status=1)
@@ -179,3 +187,50 @@ def test_a_node_that_founds_a_cluster_keeps_its_repository(tmp_path: Path) -> No
         assert "incremental" in command("backup", "--url", url_of(member), *where)
     finally:
         cluster.close()
+
+
+@pytest.mark.slow
+def test_list_plan_verify_and_prune_know_the_log(tmp_path: Path) -> None:
+    folder = tmp_path / "r"
+    with running(tmp_path / "store") as node:
+        where = ("--url", url_of(node), "--repository", str(folder))
+
+        def write(value: int) -> str:
+            """Returns an archived moment just after it."""
+            node.connect().execute(
+                f"CREATE TABLE IF NOT EXISTS t (n int); INSERT INTO t VALUES ({value})"
+            )
+            command("backup", "archive", "--once", *where)
+            (span,) = json.loads(command("backup", "list", "--json", *where))["restorable"]
+            return span["to"]
+
+        write(0)
+        early = write(1)
+        command("backup", *where)
+        late = write(2)
+        write(3)
+        plan = json.loads(command("backup", "plan", "--at", late, "--json", *where))
+        assert (plan["as_of"], plan["backup"]["kind"]) == (late, "incremental")
+        assert (plan["row_count"], plan["log_segment_count"] > 0) == (2, True)
+
+        before = set(folder.glob("log/segments/*/*"))
+        with reading(
+            Repository.open(str(folder), None), min(os.listdir(folder / "backups")), "restore"
+        ):
+            command("backup", "prune", "--keep-last", "1", *where)
+            command("restore", *where, "--at", early, "--database", "nodedb=early")
+        assert contents(node, "early") == {"t": [(0,), (1,)]}
+        command("backup", "prune", "--keep-last", "1", *where)
+        after = set(folder.glob("log/segments/*/*"))
+        assert after < before
+        assert "before its oldest backup" in command(
+            "backup", "plan", "--at", early, *where, status=1
+        )
+        assert f"any moment from {plan['backup']['taken_at']} to" in command(
+            "backup", "list", *where
+        )
+        assert "the log: whole" in command("backup", "verify", *where)
+        command("restore", *where, "--at", late, "--database", "nodedb=late")
+        assert contents(node, "late") == {"t": [(0,), (1,), (2,)]}
+        max(after).write_bytes(b"cut")
+        assert f"the log: damaged\n  {max(after)}" in command("backup", "verify", *where, status=1)

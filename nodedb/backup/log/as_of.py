@@ -146,6 +146,10 @@ class ClusterAsOf:
         found = (self._in_backup.get(table.storage_id) for table in tables)
         return [each.id for each in found if each is not None]
 
+    def backup_table_ids(self, table_ids: Collection[int]) -> list[int]:
+        """Return the backup's tables whose rows some tables begin with."""
+        return self._backup_ids(self._tables(set(table_ids)))
+
     def backup_objects(self, table_ids: Collection[int] | None = None) -> dict[str, int]:
         """Return the names and sizes of the backup's objects that some tables, or all, need."""
         return self._backup.stored.objects(self._backup_ids(self._tables(table_ids)))

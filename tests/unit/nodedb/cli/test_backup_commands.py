@@ -2,6 +2,7 @@
 
 import io
 import json
+import os
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -155,3 +156,16 @@ def test_progress_in_lines(capsys: pytest.CaptureFixture[str]) -> None:
         "backup: 5.0 MB in 21.0 s",
     ]
     assert [size_in_words(n) for n in (999, 999_999, 10**16)] == ["999 B", "1.0 MB", "10000.0 TB"]
+
+
+def test_a_terminal_gets_a_bar_even_if_it_has_no_size(desk: Desk, monkeypatch) -> None:
+    ours, theirs = os.openpty()
+    with open(ours, "rb", buffering=0) as screen, open(theirs, "w") as terminal:
+        with monkeypatch.context() as patch:
+            patch.setattr("sys.stderr", terminal)
+            desk.run(f"verify --backup {desk.new.id}")
+        print("the end", file=terminal, flush=True)
+        shown = b""
+        while b"the end" not in shown:
+            shown += screen.read(4096)
+    assert f"verify {desk.new.id}: 100%|" in shown.decode()
