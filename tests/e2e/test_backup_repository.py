@@ -94,7 +94,7 @@ def test_an_encrypted_incremental_backup_in_an_object_store_is_restored(
     assert "another cluster" in command("backup", "--url", url_of(node), *where, status=1)
     assert json.loads(command("backup", "plan", "--json", *where))["settings"] == [
         "ALTER CLUSTER: group_size_max = 512",
-        "ALTER SYSTEM: work_mem = 9MB",
+        "ALTER SYSTEM: work_mem = 9216",
     ]
     assert "removed 1 backups" in command("backup", "prune", "--keep-last", "1", *where)
     with running(tmp_path / "target") as target:
