@@ -167,7 +167,11 @@ def connect(url: str) -> SqlClient:
     """Connect with settings under which a statement may take hours."""
     from nodedb.cli.sql_client import SqlClient  # noqa: PLC0415  needs pg8000
 
-    client = SqlClient(parse_sql_url(url), may_ask=True)
+    return with_patience(SqlClient(parse_sql_url(url), may_ask=True))
+
+
+def with_patience(client: SqlClient) -> SqlClient:
+    """Give a connection those settings."""
     for setting in _SETTINGS:
         client.run(setting)
     return client

@@ -121,7 +121,7 @@ def _restore_tables(
     url = url_of(arguments, SQL_URL_DEFAULT)
     database = parse_sql_url(url).database
     names = [restore_tables.parse_table(text, database) for text in arguments.table]
-    keys = arguments.foreign_keys or "check"
+    keys: restore_tables.KeyPolicy = arguments.foreign_keys or "check"
     restore = restore_tables.TablesRestore(
         source.outline, names, url, progress, keys=keys, with_dependents=not arguments.no_dependents
     )

@@ -124,19 +124,8 @@ class TablesRestore(StagedRestore):
     def _finish(self, checked: TablesReport) -> TablesReport:
         """Have the tables appear, at a moment at which the locks for that are free."""
         request = replace(self._request, step="finish", holding=tuple(checked.holding))
-        deadline = self._clock.monotonic() + LOCK_WAIT_SECONDS_MAX
         try:
-            while True:
-                try:
-                    last = self._step(request)
-                    break
-                except SqlFailed as error:
-                    if error.sqlstate != _LOCK_NOT_AVAILABLE or self._clock.monotonic() > deadline:
-                        raise
-                if not request.is_repeated:
-                    self._progress.note("waiting for transactions on the tables that it is tied to")
-                request = replace(request, is_repeated=True)
-                time.sleep(LOCK_PAUSE_SECONDS)
+            last = self._step_when_free(request)
         except (SqlFailed, ConnectionFailed, KeyboardInterrupt) as error:
             self._tell_if_finished(checked, error)
             raise
@@ -144,6 +133,19 @@ class TablesRestore(StagedRestore):
         report = last if last.restored else checked
         report.broken = checked.broken + last.broken
         return report
+
+    def _step_when_free(self, request: RestoreTables) -> TablesReport:
+        deadline = self._clock.monotonic() + LOCK_WAIT_SECONDS_MAX
+        while True:
+            try:
+                return self._step(request)
+            except SqlFailed as error:
+                if error.sqlstate != _LOCK_NOT_AVAILABLE or self._clock.monotonic() > deadline:
+                    raise
+            if not request.is_repeated:
+                self._progress.note("waiting for transactions on the tables that it is tied to")
+            request = replace(request, is_repeated=True)
+            time.sleep(LOCK_PAUSE_SECONDS)
 
     def _tell_if_finished(self, checked: TablesReport, error: BaseException) -> None:
         """Raise CommandFailed if what stopped the last step came after its commit."""

@@ -20,6 +20,8 @@ from nodedb.book.message import CATALOG_COMMIT
 from nodedb.catalog.restored_catalog import staged_tables
 from nodedb.catalog.saved import LogBase, SequenceValue, encode_saved, kept, withheld
 from nodedb.context.api import Result
+from nodedb.context.backup_status import BACKUP_PROGRESS, RESTORE_PROGRESS
+from nodedb.context.progress import begin_progress
 from nodedb.context.system_defaults import written_defaults
 from nodedb.copy.backup_message import (
     FORMAT_VERSION,
@@ -103,6 +105,7 @@ async def send_backup(session: SessionContext) -> Result:
 async def send_digests(session: SessionContext) -> Result:
     """Begin to send what a restore has loaded so far: counts and digests, without the rows."""
     require_alone(session, RESTORE)
+    begin_progress(session, RESTORE_PROGRESS)
     context = await admission.new_context(session, (), None)
     staged = staged_tables(session.catalog().snapshot, "") or {}
     out = _TablesOut(session, context.store, sorted(staged.items()), None)
@@ -195,6 +198,16 @@ class _TablesOut:
         self._row_count = 0
         self._table_count = 0
         self._is_over = False
+        self._shown: dict[str, int | str] = {"bytes": 0}
+        if header is not None:
+            self._shown = begin_progress(
+                session,
+                BACKUP_PROGRESS,
+                started_us=session.node.clock.wall_us(),
+                tables=len(header.tables),
+                tables_done=0,
+                bytes=0,
+            )
 
     async def next_chunk(self) -> list[bytes]:
         """Return the next messages, [] at the end."""
@@ -231,6 +244,7 @@ class _TablesOut:
             data = join_rows(map(unstamped, rows))
         self._digest.update(data)
         self._row_count += len(rows)
+        self._shown["bytes"] = int(self._shown["bytes"]) + len(data)
         if self._with_rows:
             self._waiting.append(TableRows(self._table_id, data))
 
@@ -238,6 +252,7 @@ class _TablesOut:
         assert self._table is not None
         self._scan = None
         self._table_count += 1
+        self._shown["tables_done"] = self._table_count
         self._waiting.append(TableEnd(self._table_id, self._row_count, self._digest.digest()))
         transaction = self._session.block.transaction
         if self._with_rows and transaction is not None:

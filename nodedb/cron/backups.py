@@ -37,6 +37,7 @@ from sql.errors import QueryCanceled, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from pathlib import Path
 
     from nodedb.session.manager import SessionManager
 
@@ -166,8 +167,8 @@ class BackupKeeper:
             store=str(config.machine_store or config.store),
             user=users[0] if users else "",
             database=places[0].name if places else "",
-            key_file=config.backup_key_file and str(config.backup_key_file),
-            passphrase_file=config.backup_passphrase_file and str(config.backup_passphrase_file),
+            key_file=_path_text(config.backup_key_file),
+            passphrase_file=_path_text(config.backup_passphrase_file),
             location=location,
             cron=self._text("backup_schedule"),
             full_seconds=self._value("backup_full_interval"),
@@ -254,6 +255,10 @@ class BackupKeeper:
             self._node.alerts.hold(name, subject, summary, action)
         else:
             self._node.alerts.end(name, subject)
+
+
+def _path_text(path: Path | None) -> str | None:
+    return None if path is None else str(path)
 
 
 def _mark(location: str) -> str:

@@ -137,9 +137,9 @@ class ChosenDescriptors:
             for old in (each for need in bare.needed for each in self._within(need.on)):
                 olds.setdefault(old.id, _as_type(old))
         for number in (*self._matching.made, *self._matching.found):
-            old = self._saved.get(number)
-            if isinstance(old, TextSearchConfiguration | TextSearchDictionary):
-                olds[number] = staged_form(old, set(), self._allocate)
+            named = self._saved.get(number)
+            if isinstance(named, TextSearchConfiguration | TextSearchDictionary):
+                olds[number] = staged_form(named, set(), self._allocate)
         ids = {number: self._allocate() for number in sorted(olds)}
 
         def id_of(old: int) -> int:
