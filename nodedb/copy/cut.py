@@ -16,7 +16,6 @@ from nodedb.execution import admission
 from nodedb.feed.holds import ALL_DATABASES
 from nodedb.kv.keys import PREFIX, SEQUENCE_STORAGE_ID, prefix_range, storage_prefix
 from nodedb.kv.locks import ACCESS_SHARE
-from sql.errors import DiskFull
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
@@ -55,10 +54,7 @@ def quiet_timestamp(manager: TransactionManager) -> int | None:
         return None
     if manager.router is not None:
         return 0
-    try:
-        return manager.timestamps.sample() or None
-    except DiskFull:
-        return 0
+    return manager.timestamps.sample() or (0 if manager.timestamps.is_disk_full else None)
 
 
 async def settle(session: SessionContext, timestamp: int) -> None:

@@ -67,8 +67,8 @@ async def send_log(session: SessionContext, statement: Copy) -> Result:
     session.block.ensure_transaction(session.query_start)
     session.block.note_other_effects()
     now = await take_cut(session)
-    if place.end > now:
-        place = LogPlace()  # Of another cluster's clock: no slot may be moved there.
+    if place.end > max(now, session.node.metadata.timestamp_window):
+        place = LogPlace()  # Never given out here: a slot that is moved there would skip commits.
     reading = await session.node.slots.follow_cluster(
         name, place, session.process_id, session.interrupts
     )

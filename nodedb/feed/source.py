@@ -15,7 +15,6 @@ from nodedb.txn.distributed import gather
 from nodedb.txn.leader_requests import REQUEST_SECONDS
 from nodedb.txn.part import interruptible
 from nodedb.txn.refusals import refusal_error, unreachable
-from sql.errors import DiskFull
 
 if TYPE_CHECKING:
     from nodedb.catalog.metadata import MetadataState
@@ -67,9 +66,8 @@ class JournalSource:
 
     async def _own_timestamp(self, interrupts: Interrupts) -> int:
         manager = self.transactions
-        try:
-            timestamp = manager.timestamps.sample()
-        except DiskFull:
+        timestamp = manager.timestamps.sample()
+        if not timestamp and manager.timestamps.is_disk_full:
             return manager.group.last_timestamp  # To read on is what makes room.
         if timestamp:
             await manager.settle_at(timestamp, interrupts)

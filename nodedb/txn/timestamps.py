@@ -71,6 +71,8 @@ class LocalTimestamps:
         """Tells whether this process coordinates with another one's timestamps."""
         self._raising = 0
         """The end of the window that is being made durable, 0 for none."""
+        self.is_disk_full = False
+        """The last window was refused for that: ``sample`` gives none until there is room."""
         self._followers: list[Waiter[None]] = []
         self.wait_count = 0
         """Commits that had to wait for the clock."""
@@ -136,11 +138,11 @@ class LocalTimestamps:
                 return  # Of a leader's term that is over.
             if self._raising == until:
                 self._raising = 0
+            self.is_disk_full = isinstance(error, DiskFull)
             if error is None:
                 self._tell_followers(None)
             else:
-                is_full = isinstance(error, DiskFull)
-                self._tell_followers(_no_room if is_full else leader_has_changed)
+                self._tell_followers(_no_room if self.is_disk_full else leader_has_changed)
 
         waiter.on_done(decided)
 

@@ -30,7 +30,7 @@ from tests.e2e.archived import Archived, url_of
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.node_process import NODEDB, running
 from tests.e2e.test_log_differential import PATIENT
-from tests.lib.small_disk import small_disk
+from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -76,6 +76,13 @@ def refusal(archived: Archived, when: str | int) -> str:
     with pytest.raises(BackupFailed) as raised:
         archived.rows(when, "t")
     return str(raised.value)
+
+
+def is_done(node: NodeProcess, statement: str) -> bool:
+    with contextlib.suppress(psycopg.errors.DiskFull):
+        query(node, statement)
+        return True
+    return False
 
 
 def command(capsys: pytest.CaptureFixture[str], *words: str, status: int = 0) -> str:
@@ -358,12 +365,6 @@ def test_a_disk_that_the_slot_has_filled_is_freed_by_archiving(
     sizes = "--wal-segment-bytes", str(2 * MIB), "--disk-reserve-bytes", str(16 * MIB)
     update = "UPDATE t SET v = reverse(v) WHERE id <= 20"
 
-    def is_updated() -> bool:
-        with contextlib.suppress(psycopg.errors.DiskFull):
-            query(node, update)
-            return True
-        return False
-
     with (
         small_disk(tmp_path / "disk", 80 * MIB) as disk,
         running(disk / "store", *sizes, groups="2" if is_cluster else "") as node,
@@ -372,12 +373,12 @@ def test_a_disk_that_the_slot_has_filled_is_freed_by_archiving(
         archived = Archived([node], tmp_path)
         archived.archiver.step()
         archived.back_up()
-        assert not all(is_updated() for _ in range(1000))
+        assert not all(is_done(node, update) for _ in range(1000))
         archived.mark()
 
         def has_room() -> bool:
             assert not archived.archiver.step().gap
-            return is_updated()
+            return is_done(node, update)
 
         wait_for(has_room, 120, "room")
         archived.mark()
@@ -422,4 +423,32 @@ def test_a_long_backlog_is_cut_between_commits(archived: Archived) -> None:
     count = len(segments(archived))
     archived.archiver.step()
     assert len(segments(archived)) > count + 1
+    assert archived.compare_all() == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("groups", ["", "1"])
+def test_a_disk_without_a_free_byte_is_still_backed_up_and_archived(
+    tmp_path: Path, groups: str
+) -> None:
+    sizes = "--wal-segment-bytes", str(2 * MIB), "--disk-reserve-bytes", str(4 * MIB)
+    with (
+        small_disk(tmp_path / "disk", 40 * MIB) as disk,
+        running(disk / "store", *sizes, groups=groups) as node,
+    ):
+        query(node, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
+        archived = Archived([node], tmp_path)
+        archived.archiver.step()
+        archived.back_up()
+        query(node, "INSERT INTO t (v) VALUES ('kept')")
+        fill_to_the_last_byte(disk / "other")
+        query(node, "SELECT pg_sleep(7)")  # Longer than timestamps are reserved for.
+        archived.archiver.step()
+        archived.mark()
+        assert values(archived) == ["kept"]
+        (disk / "other").unlink()
+        wait_for(lambda: is_done(node, "INSERT INTO t (v) VALUES ('later')"), 60, "room")
+        archived.archiver.step()
+        archived.archiver.close()
+    assert values(archived) == ["kept", "later"]
     assert archived.compare_all() == 1
