@@ -28,6 +28,11 @@ def _rate(metric: str, by: str = "instance") -> str:
     return f"sum by ({by}) (rate({metric}[{RATE}]))"
 
 
+def _line(fold: str, expression: str, words: str = "") -> tuple[str, str]:
+    """Return one line for each node, however many processes it has."""
+    return f"{fold} by (instance) ({expression})", f"{{{{instance}}}} {words}".strip()
+
+
 def _quantile(share: float) -> str:
     buckets = _rate("nodedb_statement_seconds_bucket", "instance, le")
     return f"histogram_quantile({share}, {buckets})"
@@ -56,7 +61,62 @@ PANELS: Final = (
             (_rate("nodedb_transactions_rolled_back_total"), "{{instance}} rolled back"),
         ),
     ),
-    Panel("Connections", "short", (("nodedb_connections", "{{instance}}"),)),
+    Panel(
+        "Connections",
+        "short",
+        (_line("sum", "nodedb_connections"), _line("max", "nodedb_connections_limit", "limit")),
+    ),
+    Panel("Sessions that wait for a lock", "short", (_line("sum", "nodedb_lock_waits"),)),
+    Panel(
+        "Longest transaction and lock wait",
+        "s",
+        (
+            _line("max", "nodedb_longest_transaction_seconds", "transaction"),
+            _line("max", "nodedb_longest_lock_wait_seconds", "lock wait"),
+        ),
+    ),
+    Panel(
+        "CPU, in cores",
+        "short",
+        (
+            (_rate('process_cpu_seconds_total{job="nodedb"}'), "{{instance}} used"),
+            (_rate("nodedb_processor_wait_seconds_total"), "{{instance}} waited for"),
+        ),
+    ),
+    Panel(
+        "Memory",
+        "bytes",
+        (
+            _line("sum", "nodedb_memory_used_bytes"),
+            _line("sum", "nodedb_query_memory_bytes", "queries"),
+            _line("sum", "nodedb_memory_limit_bytes", "limit"),
+        ),
+    ),
+    Panel(
+        "Disk",
+        "bytes",
+        (
+            _line("min", "nodedb_disk_free_bytes", "free"),
+            _line("min", "nodedb_store_room_bytes", "room for rows"),
+            _line("sum", "nodedb_engine_file_bytes", "engine"),
+        ),
+    ),
+    Panel(
+        "File descriptors in use",
+        "percentunit",
+        (_line("max", 'process_open_fds{job="nodedb"} / process_max_fds'),),
+    ),
+    Panel(
+        "Until a certificate expires",
+        "s",
+        (_line("min", "nodedb_certificate_expiry_timestamp_seconds - time()"),),
+    ),
+    Panel("Ready", "short", (_line("min", "nodedb_ready"),)),
+    Panel(
+        "Nodes by release",
+        "short",
+        (("sum by (version) (max by (instance, version) (nodedb_build_info))", "{{version}}"),),
+    ),
     Panel("Groups led", "short", (("sum by (instance) (nodedb_raft_is_leader)", "{{instance}}"),)),
     Panel(
         "Replicas behind their leader",
@@ -71,15 +131,20 @@ PANELS: Final = (
     Panel(
         "Round trip to peers",
         "s",
-        (("nodedb_peer_round_trip_seconds", "{{instance}} to node {{peer}}"),),
+        (
+            (
+                "max by (instance, peer) (nodedb_peer_round_trip_seconds)",
+                "{{instance}} to node {{peer}}",
+            ),
+        ),
     ),
     Panel(
         "Members by liveness",
         "short",
         (("max by (liveness) (nodedb_swim_members)", "{{liveness}}"),),
     ),
-    Panel("Rows stored", "short", (("nodedb_group_keys", "{{instance}}"),)),
-    Panel("Log on disk", "bytes", (("nodedb_log_disk_bytes", "{{instance}}"),)),
+    Panel("Rows stored", "short", (_line("sum", "nodedb_group_keys"),)),
+    Panel("Log on disk", "bytes", (_line("sum", "nodedb_log_disk_bytes"),)),
     Panel("Flushes of the log", "ops", ((_rate("nodedb_log_flushes_total"), "{{instance}}"),)),
 )
 

@@ -1,4 +1,5 @@
-# Alerts for Prometheus. Each says what its reader should look at first.
+# Alerts for Prometheus; they expect the job "nodedb". Each ends by itself with its cause.
+# SHOW ALERTS has those that a node can judge itself, at once and without Prometheus.
 groups:
   - name: nodedb
     rules:
@@ -8,55 +9,192 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          action: "The cluster goes on without one node. nodedb node status on another one says how it sees this one."
+          action: >-
+            Start it again; its log says why it ended. If it is lost for good: nodedb node forget.
+      - alert: NodedbProcessDown
+        expr: nodedb_process_up == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "process {{ $labels.process }} of {{ $labels.instance }} does not answer"
+          action: >-
+            The supervisor starts one again that has ended; the node's log says why it does not
+            stay.
+      - alert: NodedbNotReady
+        expr: nodedb_ready == 0 unless nodedb_quorum == 0
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          action: "SHOW NODE HEALTH and /health/ready have the reasons."
       - alert: NodedbNoQuorum
         expr: nodedb_quorum == 0
         for: 30s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} reaches no leader of a group"
-          action: "Statements that need rows fail with 57P03 there. Look for a partition, or for more than one node that is down."
+          action: >-
+            Statements that need rows fail with 57P03 there. Start the nodes that are down, or
+            mend the network between them.
       - alert: NodedbGroupWithoutLeader
-        expr: min by (group) (nodedb_raft_has_leader) == 0
+        expr: max by (job, group) (nodedb_raft_has_leader) == 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "group {{ $labels.group }} has no leader as a replica sees it"
-          action: "SHOW RAFT GROUP {{ $labels.group }} on each node shows the terms, and who is missing."
+          summary: "no replica of group {{ $labels.group }} knows a leader"
+          action: >-
+            SHOW RAFT GROUP with its number shows on each node the term, and who is missing.
       - alert: NodedbReplicaBehind
-        expr: nodedb_raft_peer_lag_entries > 10000
+        expr: max by (job, group, peer) (nodedb_raft_peer_lag_entries) > 10000
         for: 5m
         labels: {severity: warn}
         annotations:
-          summary: "node {{ $labels.peer }} is {{ $value }} entries behind in group {{ $labels.group }}"
-          action: "A slow disk or network there; until it has caught up, the loss of another node may cost the majority."
+          summary: >-
+            node {{ $labels.peer }} is {{ $value }} entries behind in group {{ $labels.group }}
+          action: >-
+            A slow disk or network there; until it has caught up, the loss of another node may
+            cost the majority.
       - alert: NodedbMemberDead
-        expr: max by (liveness) (nodedb_swim_members{liveness="dead"}) > 0
+        expr: max by (job, liveness) (nodedb_swim_members{liveness="dead"}) > 0
         for: 5m
         labels: {severity: warn}
         annotations:
           summary: "a member is dead"
-          action: "Start it again, or have its place taken: nodedb node forget."
+          action: >-
+            SHOW NODES names it. Start it again, or have its place taken: nodedb node forget.
+      - alert: NodedbPeerUnreachable
+        expr: max by (job, instance, peer) (nodedb_peer_circuit{state="closed"}) == 0
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach node {{ $labels.peer }}"
+          action: >-
+            SHOW PEER HEALTH there has the last error: the network, a certificate, or a node that
+            is down.
       - alert: NodedbSubsystemStopped
-        expr: nodedb_subsystem_running == 0
+        expr: nodedb_subsystem_running{subsystem!="raft"} == 0
         for: 1m
         labels: {severity: warn}
         annotations:
           summary: "{{ $labels.subsystem }} does not run on {{ $labels.instance }}"
           action: "The node's log says why; /health/ready has the last failure."
+      - alert: NodedbDiskFillsUp
+        expr: >-
+          predict_linear(nodedb_disk_free_bytes[1h], 6 * 3600) < 0 and nodedb_disk_free_bytes <
+          0.2 * nodedb_disk_size_bytes
+        for: 15m
+        labels: {severity: warn}
+        annotations:
+          summary: "at this pace the disk of {{ $labels.instance }} is full within six hours"
+          action: >-
+            SHOW NODE HISTORY tells whether it is the store that grows. Add space, or delete rows.
       - alert: NodedbRoomLow
         expr: nodedb_store_room_level{level="ample"} == 0
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} runs out of disk"
-          action: "Free disk space there, or delete rows. At 0 nodedb_store_room_bytes statements that add rows fail with 53100."
+          action: >-
+            Free disk space there, or delete rows. When no room is left, statements that add rows
+            fail with 53100.
+      - alert: NodedbRoomFull
+        expr: nodedb_store_room_level{level="full"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for more rows"
+          action: >-
+            Free disk space there. DELETE, TRUNCATE and DROP still work; nothing needs a restart.
       - alert: NodedbCertificateExpires
         expr: nodedb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warn}
         annotations:
-          summary: "a certificate of {{ $labels.instance }} expires in less than two weeks"
+          summary: >-
+            {{ $labels.certificate }} of {{ $labels.instance }} expires in less than two weeks
           action: "nodedb cert create-node --overwrite, then SIGHUP."
+      - alert: NodedbCertificateExpiresNow
+        expr: >-
+          nodedb_certificate_expiry_timestamp_seconds{certificate=~"node.crt|ca.crt"} - time() < 2
+          * 86400
+        labels: {severity: page}
+        annotations:
+          summary: >-
+            {{ $labels.certificate }} of {{ $labels.instance }} expires in less than two days
+          action: >-
+            nodedb cert create-node --overwrite, then SIGHUP. Once it has expired, peers and
+            clients refuse the node.
+      - alert: NodedbConnectionsNearLimit
+        expr: >-
+          sum by (job, instance) (nodedb_connections) >= 0.9 * max by (job, instance)
+          (nodedb_connections_limit)
+        for: 2m
+        labels: {severity: warn}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has {{ $value }} connections, nearly all that it takes
+          action: >-
+            pg_stat_activity shows whose they are. Use a pool, or raise --max-connections.
+      - alert: NodedbDescriptorsNearLimit
+        expr: process_open_fds{job="nodedb"} >= 0.9 * process_max_fds
+        for: 2m
+        labels: {severity: warn}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has {{ $value }} file descriptors open, nearly all that it may
+          action: "Raise ulimit -n (LimitNOFILE), and restart the node."
+      - alert: NodedbMemoryShort
+        expr: nodedb_memory_room_bytes < 0.05 * nodedb_memory_limit_bytes
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} is short of memory"
+          action: >-
+            Large statements fail with 53200. End them, lower query_memory_limit, or add memory.
+      - alert: NodedbStarvedOfCpu
+        expr: nodedb_processor_is_short == 1
+        for: 2m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} is starved of CPU"
+          action: >-
+            Leaders may be lost. Give it more CPU, move other programs away, or raise
+            election_timeout_min.
+      - alert: NodedbLockWaitLong
+        expr: nodedb_longest_lock_wait_seconds >= 5
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: >-
+            a session at {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for a
+            lock
+          action: >-
+            SHOW LOCK WAITS names the blocker; pg_terminate_backend(blocker_pid) ends his session.
+      - alert: NodedbTransactionLong
+        expr: nodedb_longest_transaction_seconds >= 600
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: >-
+            a transaction at {{ $labels.instance }} began {{ $value | humanizeDuration }} ago
+          action: >-
+            It keeps its locks, and old versions of rows. pg_stat_activity shows it; set
+            idle_in_transaction_session_timeout.
+      - alert: NodedbStatementsFail
+        expr: >-
+          rate(nodedb_statement_errors_total[5m]) > 0.1 * rate(nodedb_statements_total[5m]) and
+          rate(nodedb_statement_errors_total[5m]) > 0.2
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "more than one statement in ten fails at {{ $labels.instance }}"
+          action: "With log_min_error_statement = error the log has each."
+      - alert: NodedbLoginsFail
+        expr: sum by (job, instance) (rate(nodedb_login_failures_total[5m])) > 1
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} refuses more than one client a second"
+          action: >-
+            The label reason of nodedb_login_failures_total says why, the node's log whom.
       - alert: NodedbTimestampsLead
         expr: nodedb_timestamp_lead_seconds > 2
         for: 5m
@@ -64,3 +202,27 @@ groups:
         annotations:
           summary: "timestamps are {{ $value }} s ahead of the clock of {{ $labels.instance }}"
           action: "Its clock was set back, or is slow. Set it right."
+      - alert: NodedbClockOffset
+        expr: abs(nodedb_time_seconds - timestamp(nodedb_time_seconds)) > 2
+        for: 5m
+        labels: {severity: warn}
+        annotations:
+          summary: >-
+            the clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off that of
+            Prometheus
+          action: "Have NTP keep the clocks of all nodes."
+      - alert: NodedbMetricsMissing
+        expr: increase(nodedb_metrics_failures_total[5m]) > 0
+        for: 10m
+        labels: {severity: warn}
+        annotations:
+          summary: >-
+            the metrics of {{ $labels.subsystem }} cannot be collected at {{ $labels.instance }}
+          action: "Alerts that go by them are blind. The node's log has the error."
+      - alert: NodedbJobInTrouble
+        expr: nodedb_alert > 0
+        for: 1m
+        # The severity is the metric's.
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.name }}"
+          action: "SHOW ALERTS says what is wrong, and what to do."

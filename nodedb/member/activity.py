@@ -10,6 +10,7 @@ left.
 from __future__ import annotations
 
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Final, cast, get_args
 
 import msgspec
@@ -46,6 +47,8 @@ if TYPE_CHECKING:
 
 DEADLINE_SECONDS: Final = 1.0
 GRACE_SECONDS: Final = 0.05
+SILENCE_SECONDS: Final = 10.0
+"""An older silence says nothing: by then the node is taken for dead, or is back."""
 TRY_PERIOD_SECONDS: Final = 1.0
 _UNKNOWN_SUBJECT: Final = "0A000"
 _DRAINING: Final = b"draining"
@@ -69,8 +72,8 @@ class Activity:
         self._transport = transport
         self._address_of = address_of
         self._leaving = leaving
-        self._silent: dict[int, str] = {}
-        """Who has not answered the last quick question, and why."""
+        self._silent: dict[int, tuple[float, str]] = {}
+        """Who has not answered the last quick question: when, and why."""
         transport.on_call(STATUS, self._on_call)
         node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
         node.colleagues = self
@@ -106,8 +109,8 @@ class Activity:
         for node_id, address in self._members():
             waiter: Waiter[PeerAnswer] = Waiter()
             waiters.append(waiter)
-            if node_id in self._silent or node_id in dead:
-                reason = self._silent.get(node_id, "it is taken for dead")
+            silent_at, reason = self._silent.get(node_id, (-inf, "it is taken for dead"))
+            if node_id in dead or self._node.clock.monotonic() - silent_at < SILENCE_SECONDS:
                 missing = PeerAnswer(node_id, address, None, reason)
                 self._node.schedule.later(GRACE_SECONDS, partial(_give_up, waiter, missing))
             in_background(self._ask_one(node_id, address, payload, waiter))
@@ -125,7 +128,7 @@ class Activity:
             self._silent.pop(node_id, None)
             answer = blank._replace(reason=str(error), is_older=error.code == _UNKNOWN_SUBJECT)
         except TransportError as error:
-            self._silent[node_id] = str(error)
+            self._silent[node_id] = clock.monotonic(), str(error)
             answer = blank._replace(reason=str(error))
         else:
             self._silent.pop(node_id, None)

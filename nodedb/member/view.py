@@ -129,15 +129,20 @@ class LiveClusterView:
         return [_group_status(replica) for _, replica in sorted(self._replicator.replicas.items())]
 
     def peers(self) -> list[PeerStatus]:
-        """Return all other members, and whoever else was dialled, by id and address."""
+        """Return all other members, and whoever else was dialled, by id and address.
+
+        One that is no member is left out once its circuit is open: a seed that was decommissioned
+        will never answer again, and nothing is wrong with that.
+        """
         by_address = {peer.address: peer for peer in self._peers.health()}
         found = []
         for node_id, record in self._metadata.cluster.nodes.items():
-            if node_id == self.node_id:
+            if node_id == self.node_id or record.state == "decommissioned":
                 continue
             health = by_address.pop(record.rpc_address, None)
             found.append(_peer_status(node_id, record.rpc_address, health))
-        found += [_peer_status(peer.node_id, peer.address, peer) for peer in by_address.values()]
+        strangers = [peer for peer in by_address.values() if peer.circuit == "closed"]
+        found += [_peer_status(peer.node_id, peer.address, peer) for peer in strangers]
         return sorted(found)
 
     def refusals(self) -> list[tuple[str, str]]:

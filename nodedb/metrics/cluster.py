@@ -20,6 +20,21 @@ if TYPE_CHECKING:
 _LIVENESS: Final = ("alive", "suspect", "dead", "left")
 _STATES: Final = ("joining", "learner", "active", "draining", "decommissioned")
 _CIRCUITS: Final = ("closed", "half-open", "OPEN")
+_SWIM_SIGNS: Final = {
+    "probes": "one a second is normal",
+    "probe_timeouts": "without probe failures, a firewall between two nodes drops datagrams",
+    "refutes": "members are suspected wrongly: loss, or processes that stand still",
+    "pauses": "this process did not run for half a second: too little CPU, or swapping",
+    "bad_authentication": "somebody sends with another secret",
+    "bad_cluster": "nodes of another cluster have this one's address",
+    "bad_boot": "a few follow a restart from an old disk image",
+    "bad_replay": "a stream of them is a recording played back",
+    "bad_recipient": "addresses are reused, or NAT leads to the wrong node",
+    "identity_conflicts": "another node uses this one's id; SHOW NODES has its address",
+    "boots_raised": "the store is an old disk image, or empty",
+    "faults_dropped": "only with --fault-injection",
+}
+"""What it means when a counter grows."""
 
 
 def collect_raft(view: ClusterView) -> Iterator[Metric]:
@@ -80,7 +95,8 @@ def collect_transport(view: ClusterView) -> Iterator[Metric]:
         "Last measured round trip to the peer",
         labels=["peer", "address"],
     )
-    for peer in view.peers():
+    members = {node.rpc_address for node in view.nodes() if node.state != "decommissioned"}
+    for peer in (each for each in view.peers() if each.address in members):
         labels = [str(peer.node_id), peer.address]
         for state in _CIRCUITS:
             circuit.add_metric([*labels, state.lower()], int(peer.circuit == state))
@@ -109,10 +125,10 @@ def collect_membership(view: ClusterView) -> Iterator[Metric]:
     )
     yield _counted(
         "nodedb_swim_members",
-        "Nodes of the topology by what the failure detector says of them",
+        "Members by what the failure detector says of them; not the decommissioned",
         "liveness",
         _LIVENESS,
-        Counter(node.liveness for node in nodes if node.liveness),
+        Counter(n.liveness for n in nodes if n.liveness and n.state != "decommissioned"),
     )
     yield GaugeMetricFamily(
         "nodedb_topology_version",
@@ -135,14 +151,15 @@ def collect_membership(view: ClusterView) -> Iterator[Metric]:
 def collect_swim(counters: SwimCounters, awareness_score: Callable[[], int]) -> Iterator[Metric]:
     """Yield the failure detector's counters (``cluster.swim.counters``), and its own health."""
     for field in dataclasses.fields(counters):
+        sign = f"; {_SWIM_SIGNS[field.name]}" if field.name in _SWIM_SIGNS else ""
         yield CounterMetricFamily(
             f"nodedb_swim_{field.name}",
-            f"Failure detector, since the start: {field.name.replace('_', ' ')}",
+            f"Failure detector: {field.name.replace('_', ' ')}{sign}",
             value=getattr(counters, field.name),
         )
     yield GaugeMetricFamily(
         "nodedb_swim_awareness_score",
-        "0 is well; higher while this node has signs that it is itself slow",
+        "0 is well; up to 8 while this node has signs that it is itself slow, and probes less",
         value=awareness_score(),
     )
 

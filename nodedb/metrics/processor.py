@@ -28,11 +28,12 @@ def collect_processor(watch: ProcessorWatch) -> Iterator[Metric]:
     )
     yield GaugeMetricFamily(
         "nodedb_loop_late_seconds",
-        "How late the event loop was at most, in ten seconds",
+        "How late the event loop was at most, in ten seconds; near election_timeout_min leaders "
+        "change",
         value=watch.late_seconds,
     )
     yield GaugeMetricFamily(
         "nodedb_processor_is_short",
-        "1 while this node lacks processor time",
+        "1 while the node is starved of CPU: its loop waits for it 30 % of the time",
         value=bool(watch.trouble),
     )

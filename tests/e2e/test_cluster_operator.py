@@ -9,7 +9,6 @@ from pathlib import Path
 
 import psycopg
 import pytest
-import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from cluster.transport.config import WIRE_VERSION
@@ -17,7 +16,6 @@ from tests.deploy.conftest import make_secrets
 from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess, run_to_end
 from tests.e2e.test_health import ask
-from tools.make_dashboard import TARGET, dashboard, text
 
 READY_AGAIN_SECONDS = 15.0
 
@@ -232,35 +230,6 @@ def test_metrics_of_the_cluster(cluster: ClusterProcess) -> None:
         assert not [
             name for name in one if name[0] == "nodedb_metrics_failures_total" and one[name]
         ]
-
-
-def test_alerts_and_dashboard_ask_for_what_there_is(cluster: ClusterProcess) -> None:
-    """Every metric and label in them is one that a node has."""
-    assert TARGET.read_text(encoding="utf-8") == text(), "run tools/make_dashboard.py"
-    rules = yaml.safe_load((TARGET.parent / "alerts.yml").read_text(encoding="utf-8"))
-    expressions = [rule["expr"] for group in rules["groups"] for rule in group["rules"]]
-    expressions += [
-        target["expr"] for panel in dashboard()["panels"] for target in panel["targets"]
-    ]
-    known = {"instance", "job", "le"}
-    samples = {}
-    for family in text_string_to_metric_families(ask(cluster.leader(), "/metrics")[1]):
-        for sample in family.samples:
-            samples[sample.name] = set(sample.labels)
-    # Nodes without certificates have nothing to say about them.
-    samples["nodedb_certificate_expiry_timestamp_seconds"] = {"name"}
-    for expression in expressions:
-        names = re.findall(r"\bnodedb_\w+", expression)
-        labels = {
-            name
-            for found in re.findall(r"by \(([^)]*)\)", expression)
-            for name in found.split(", ")
-        }
-        labels |= set(re.findall(r"(\w+)=", expression.replace("==", "")))
-        assert names or expression.startswith("up{"), expression
-        for name in names:
-            assert name in samples, f"{expression}: no node has {name}"
-            assert labels - known <= samples[name], f"{expression}: {name} has {samples[name]}"
 
 
 def test_a_drained_leader_hands_over_and_clients_of_the_others_go_on(tmp_path: Path) -> None:

@@ -41,6 +41,7 @@ GENERATED = {
     "docs/compatibility.md": "tests/oracle/test_oracle.py",
     "docs/differences.md": "tests/tidy/test_differences.py",
     "docs/commands.md": "tests/manual/test_reference.py",
+    "docs/metrics.md": "tests/e2e/test_metrics.py",
     "docs/settings.md": "tests/manual/test_reference.py",
 }
 RUN_KINDS = ("sh", "console", "sql", "psql", "python")

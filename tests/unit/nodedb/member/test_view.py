@@ -121,6 +121,14 @@ def test_a_node_is_draining_until_it_has_left_or_comes_back(cluster: SmallCluste
     assert [node.state for node in view.nodes()] == ["active", "active", "active"]
 
 
+def test_who_has_gone_for_good_is_no_peer(cluster: SmallCluster) -> None:
+    peers = Peers()
+    peers.known = [health("n3:9400", 3, 7, "refused"), health("seed:1", 0, 7, "refused")]
+    nodes = cluster.node(1).metadata.cluster.nodes
+    nodes[3] = replace(nodes[3], state="decommissioned")
+    assert [peer.address for peer in view_of(cluster.node(1), peers).peers()] == ["n2:9400"]
+
+
 def test_peers_are_all_other_members_and_whoever_was_dialled(cluster: SmallCluster) -> None:
     peers = Peers()
     peers.known = [health("n3:9400", 3, 7, "connection refused"), health("x:1", 0, 1, "no")]
