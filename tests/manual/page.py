@@ -37,7 +37,7 @@ ROOT = Path(__file__).parents[2]
 PRELUDES = ROOT / "tests/manual/pages"
 # Pages that a program writes, each with the test that fails when it is not current.
 GENERATED = {
-    "docs/clients.md": "tests/clients/conftest.py",
+    "docs/clients.md": "tests/manual/test_reference.py",
     "docs/compatibility.md": "tests/oracle/test_oracle.py",
     "docs/differences.md": "tests/tidy/test_differences.py",
     "docs/commands.md": "tests/manual/test_reference.py",

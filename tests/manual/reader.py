@@ -20,7 +20,8 @@ PORTS = re.compile(r"(?<![\w.,-])(?:543\d|64[38]\d|94[0-3]\d|9000|3306)(?![\w]|[
 STARTS_NODE = re.compile(r"^(?:\w+=\S* +)*(?:\S*/)?nodedb start\b(?!.*--help)", re.M)
 # Where a command or a statement would connect to.
 HOSTS = re.compile(
-    r"(?:\bhost(?:addr)?(?:=| +')|--host[= ]|(?<!\S)-h +|\b(?:postgres(?:ql)?|mysql)://(?:[^\s/@]*@)?"
+    r"(?:\bhost(?:addr)?(?:=| +')|--host[= ]|(?<!\S)-h +"
+    r"|\b(?:postgres(?:ql)?|mysql)://(?:[^\s/@]*@)?"
     r"|\bcurl\b.*?https?://)['\"]?([a-z0-9][\w.-]*)"
 )
 EXPECTED_ERROR = re.compile(r"-- ERROR: +(.+)")
@@ -34,7 +35,7 @@ class NotAsWritten(AssertionError):
 
 
 def fits(shown: str, printed: str) -> bool:
-    """Tell whether output is as shown: ``...`` is anything, and blanks and rules have any length."""
+    """Tell whether output is as shown: ``...`` is anything; blanks and rules may be longer."""
 
     def even(text: str) -> str:
         return re.sub(r"-{2,}", "-", " ".join(text.split()))
@@ -56,7 +57,8 @@ def _is_free(port: int) -> bool:
 class Reader:
     """A shell, with what it has started."""
 
-    def __init__(self, directory: Path, *, wait_seconds: float = WAIT_SECONDS) -> None:
+    def __init__(self, directory: Path, *, wait_seconds: float, has_nodedb: bool) -> None:
+        self._has_nodedb = has_nodedb
         self.directory = directory / "reader"
         self._notes = directory / "notes"
         self.directory.mkdir()
@@ -96,8 +98,10 @@ class Reader:
 
     def _environment(self) -> dict[str, str]:
         kept = {k: v for k, v in os.environ.items() if not k.startswith(("NODEDB_", "PG", "AWS_"))}
+        ours = str(Path(sys.executable).parent)
+        others = [path for path in kept["PATH"].split(os.pathsep) if path != ours]
         return kept | {
-            "PATH": os.pathsep.join((str(Path(sys.executable).parent), kept["PATH"], "/usr/sbin")),
+            "PATH": os.pathsep.join([ours] * self._has_nodedb + [*others, "/usr/sbin"]),
             "PYTHONPATH": str(ROOT / "tests/manual/site"),
             "PYTHON": sys.executable,
             "REPOSITORY": str(ROOT),
@@ -200,14 +204,15 @@ class Reader:
 
     def _await_nodes(self) -> None:
         while self._starting:
-            command, pid, log = self._starting.pop()
+            self._await_node(*self._starting.pop())
 
-            def is_ready(log: Path = log) -> bool:
-                return re.search(r"^ready ", log.read_text(errors="replace"), re.M) is not None
+    def _await_node(self, command: str, pid: int, log: Path) -> None:
+        def is_ready() -> bool:
+            return re.search(r"^ready ", log.read_text(errors="replace"), re.M) is not None
 
-            self._await(lambda pid=pid: is_ready() or not Path(f"/proc/{pid}/cwd").exists())  # type: ignore[misc]
-            if not is_ready():
-                raise NotAsWritten(f"{command}\ndoes not become ready:\n{log.read_text()}")
+        self._await(lambda: is_ready() or not Path(f"/proc/{pid}/cwd").exists())
+        if not is_ready():
+            raise NotAsWritten(f"{command}\ndoes not become ready:\n{log.read_text()}")
 
     def _await(self, condition: Callable[[], bool]) -> bool:
         deadline = time.monotonic() + self._wait_seconds
@@ -243,6 +248,10 @@ class Reader:
 
 
 @contextlib.contextmanager
-def reading(directory: Path, *, wait_seconds: float = WAIT_SECONDS) -> Iterator[Reader]:
-    with contextlib.closing(Reader(directory, wait_seconds=wait_seconds)) as reader:
+def reading(
+    directory: Path, *, wait_seconds: float = WAIT_SECONDS, has_nodedb: bool = True
+) -> Iterator[Reader]:
+    """Yield a reader; unless ``has_nodedb``, one who has yet to install it."""
+    reader = Reader(directory, wait_seconds=wait_seconds, has_nodedb=has_nodedb)
+    with contextlib.closing(reader):
         yield reader

@@ -192,7 +192,8 @@ def test_flags_settings_metrics_and_names_of_the_code_exist() -> None:
     """Each word that can only be a name is one in the code, or in a block of the same page."""
     known = source_words() | FOREIGN_NAMES
     name = re.compile(
-        r"(?<![\w-])(?:--[a-z][a-z-]+|[A-Za-z]\w*_[A-Za-z][A-Za-z0-9]*|(?:[A-Z][a-z]+){2,})(?![\w*-])"
+        r"(?<![\w-])(?:--[a-z][a-z-]+|[A-Za-z]\w*_[A-Za-z][A-Za-z0-9]*"
+        r"|(?:[A-Z][a-z]+){2,})(?![\w*-])"
     )
     wrong = []
     for document in (*MANUAL, *RECORDS):
@@ -210,7 +211,7 @@ def test_flags_settings_metrics_and_names_of_the_code_exist() -> None:
 
 
 def _is_metric(word: str) -> bool:
-    """Tell whether the generated page of metrics, which a node's own are checked against, has it."""
+    """Tell whether the generated page of metrics has it: the source puts names together."""
     return "docs/metrics.md" in pages() and f"`{word}`" in text_of("docs/metrics.md")
 
 

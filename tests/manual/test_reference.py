@@ -1,7 +1,10 @@
 """The pages that are made from the code's own data are current."""
 
+import re
+
 import pytest
 
+from tests.clients.conftest import HEADER, TITLES
 from tests.manual.page import text_of
 from tools.make_reference import PAGES
 
@@ -13,3 +16,14 @@ def test_page_is_current(page: str) -> None:
 
 def test_the_limit_of_a_query_is_documented() -> None:
     assert "| `query_memory_limit` |" in text_of("docs/settings.md")
+
+
+def test_the_matrix_of_clients_has_a_cell_for_each_test_of_a_driver() -> None:
+    page = text_of("docs/clients.md")
+    assert page.startswith(HEADER)
+    rows = [line.split("|")[1:-1] for line in page.removeprefix(HEADER).splitlines()[2:]]
+    for column, driver in enumerate(TITLES, 1):
+        source = text_of(f"tests/clients/test_{driver}.py")
+        tried = {name.replace("_", " ") for name in re.findall(r"def test_(\w+)", source)}
+        shown = {row[0].strip() for row in rows if row[column].strip() == "yes"}
+        assert shown == tried, "run: CLIENT_MATRIX=write make test ARGS=tests/clients"

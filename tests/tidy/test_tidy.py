@@ -16,9 +16,11 @@ from pathlib import Path
 import pytest
 
 from sql import errors as sql_errors
+from tests.manual.page import GENERATED
 
 ROOT = Path(__file__).parents[2]
 LINE_MAX = 100
+MANUAL_WORDS_MAX = 20_000
 FILE_LINES_MAX = {"nodedb": 699, "sql": 800, "cluster": 800}
 PACKAGES = ("nodedb", "sql", "cluster")
 
@@ -323,6 +325,43 @@ def test_rules_of_the_protocol_are_there_and_tested() -> None:
             file = ROOT / path if path.startswith("tests/") else ROOT / "tests" / "unit" / path
             assert file.exists(), f"rule {number}: {path}"
         assert tests in ("canary", "the same") or "`" in tests, f"rule {number}: no test"
+
+
+def written_pages() -> list[str]:
+    """Return the pages of ``docs/`` that are neither decision records, rules nor generated."""
+    return [
+        name
+        for name in markdown_files()
+        if name.startswith("docs/") and not name.startswith("docs/adr/")
+        if name not in {*GENERATED, "docs/protocol.md"}
+    ]
+
+
+def test_the_manual_is_short() -> None:
+    words = {name: len(text_of(name).split()) for name in written_pages()}
+    assert len(words) > 20
+    assert sum(words.values()) < MANUAL_WORDS_MAX, words
+
+
+def test_a_test_keeps_each_generated_page_current() -> None:
+    for page, test in GENERATED.items():
+        assert page in tracked_files()
+        assert re.search(r"^def test_", text_of(test), re.M), f"{page}: {test}"
+
+
+def test_documents_keep_no_diary() -> None:
+    """No dated runs, and nothing that waits for a next step. Examples may have dates."""
+    diary = re.compile(
+        r"\b20\d\d-\d\d-\d\d\b|\bNot (?:there )?yet:|\b(?:next step of the design|later issue)\b"
+        r"|\bissue #?\d+|\(unreleased\)"
+    )
+    found = [
+        f"{name}: {said}"
+        for name in markdown_files()
+        if name not in GENERATED
+        for said in diary.findall(re.sub(r"(`+).*?\1", "", text_of(name), flags=re.S))
+    ]
+    assert not found
 
 
 def test_one_title_per_page() -> None:
