@@ -42,6 +42,7 @@ _MODULES: Final = (
     "cert",
     "backup",
     "restore",
+    "import",
     "debug",
     "workload",
     "reset-password",
@@ -60,7 +61,8 @@ def _parser(only: str = "") -> argparse.ArgumentParser:
         _add_start(commands)
     for name in (only,) if only else _MODULES:
         if name in _MODULES:
-            module = importlib.import_module(f"nodedb.cli.{name.replace('-', '_')}")
+            file = "import_command" if name == "import" else name.replace("-", "_")
+            module = importlib.import_module(f"nodedb.cli.{file}")
             module.add_parser(commands)
             commands.choices[name].set_defaults(run_command=module.run)
     if only in {"", "version"}:

@@ -1,0 +1,20 @@
+"""What the operator has chosen about an import."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True, slots=True)
+class ImportChoices:
+    """The flags that sources look at; ``nodedb import --help`` explains them."""
+
+    kind: str | None = None
+    encoding: str | None = None
+    only_database: str | None = None
+    has_owners: bool = True
+    is_case_sensitive: bool = False
+    numeric_dates: str | None = None
+    types: Mapping[str, str] = field(default_factory=dict)
+    """Types here, by ``table.column`` or by the source's type, in lower case."""

@@ -1,0 +1,314 @@
+"""PostgreSQL's plain dumps and scripts: run as they are, in their order.
+
+Only rows and the indexes that follow each other go side by side. Whatever would reach beyond the
+staging database is turned to it, or listed.
+"""
+
+from __future__ import annotations
+
+import codecs
+import functools
+import re
+from collections import Counter, defaultdict
+from typing import TYPE_CHECKING, Final
+
+from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace, excerpt
+from nodedb.cli.importer.quoting import NULL_FIELD, quoted_name, text_field
+from nodedb.cli.importer.script import (
+    ESCAPED_STRING,
+    NUMBER,
+    PLAIN_STRING,
+    ScriptReader,
+    ScriptSyntax,
+)
+from nodedb.cli.importer.staging import ImportStep
+from nodedb.cli.splitter import find_end
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.cli.importer.choices import ImportChoices
+    from nodedb.cli.importer.staging import StagingDatabase
+    from nodedb.cli.importer.stream import DumpStream
+
+_COMMENT: Final = rb"--[^\n]*\n|/\*.*?\*/"
+_TAG: Final = rb"(?:[A-Za-z_\x80-\xff][\w\x80-\xff]*)?"
+SYNTAX: Final = ScriptSyntax(
+    blank=_COMMENT,
+    hiding=rb"""(?<![\w$])(?:[eE]%b|\$(?P<tag>%b)\$.*?\$(?P=tag)\$)|%b|"[^"]*"|%b"""
+    % (ESCAPED_STRING, _TAG, PLAIN_STRING, _COMMENT),
+    opening=rb"""['"]|(?<![\w$])(?:[eE]'|\$%b\$)|--|/\*""" % _TAG,
+    constant=rb"%b|%b|NULL|true|false|B'[01]*'" % (PLAIN_STRING, NUMBER),
+)
+_META_COMMAND: Final = re.compile(rb"\\(\w*)([^\n]*)\n")
+_NAME: Final = r'(?:(?:"[^"]*")+|[\w$]+)'
+_PATH: Final = rf"{_NAME}(?:\.{_NAME})*"
+
+
+def _statement(pattern: str) -> re.Pattern[str]:
+    return re.compile(pattern.replace(" ", r"\s+"), re.I | re.S)
+
+
+_COPY: Final = _statement(rf"COPY ({_PATH})\s*(?:\((.*)\))?\s*FROM stdin\b(.*)")
+_SETTING: Final = _statement(r"(?:SET|RESET) |SELECT pg_catalog\.set_config\(")
+_OF_DATABASE: Final = _statement(
+    rf"((?:ALTER|COMMENT ON|(?:GRANT|REVOKE) [\w,\s]+ ON|ALTER ROLE {_NAME} IN) DATABASE ){_NAME}"
+)
+_OF_CLUSTER: Final = _statement(
+    r"(?:CREATE|ALTER|DROP|COMMENT ON) (?:ROLE|USER(?! MAPPING)|GROUP|TABLESPACE|SYSTEM)\b"
+    rf"|(?:GRANT|REVOKE) {_NAME} (?:TO|FROM) "
+)
+_OF_ROLES: Final = _statement(
+    rf"ALTER .* OWNER TO {_NAME}$|GRANT |REVOKE |ALTER DEFAULT PRIVILEGES |ALTER ROLE "
+    r"|(?:RE)?SET SESSION AUTHORIZATION"
+)
+_INDEX: Final = _statement(
+    rf"CREATE (?:UNIQUE )?INDEX {_NAME} ON (?:ONLY )?({_PATH})"
+    rf"|ALTER TABLE (?:ONLY )?({_PATH}) ADD CONSTRAINT {_NAME} (?:PRIMARY KEY|UNIQUE|EXCLUDE)\b"
+)
+_DISPENSABLE: Final = _statement(
+    r"(?:CREATE (?:OR REPLACE )?|ALTER )(?:INDEX|(?:MATERIALIZED )?VIEW|FUNCTION|PROCEDURE"
+    r"|AGGREGATE|(?:CONSTRAINT |EVENT )?TRIGGER|RULE|EXTENSION|STATISTICS|PUBLICATION|OPERATOR|CAST"
+    r"|TEXT SEARCH|SERVER|USER MAPPING|FOREIGN|CONVERSION|(?:PROCEDURAL )?LANGUAGE|TRANSFORM"
+    r"|ACCESS METHOD)\b|COMMENT |SECURITY LABEL |REFRESH |GRANT |ALTER .* OWNER TO "
+    r"|ALTER TABLE .* (?:CLUSTER ON|REPLICA IDENTITY) "
+)
+_WRITES: Final = _statement(
+    r"(?:INSERT|UPDATE|DELETE|TRUNCATE|MERGE|DO|CALL|WITH|DROP|ALTER .* RENAME)\b"
+)
+_ORDERS_ROWS: Final = _statement(r"CREATE .*\bTRIGGER |.*\bREFERENCES ")
+_ENCODINGS: Final = {"sql_ascii": "utf-8", "unicode": "utf-8", "koi8r": "koi8-r", "koi8u": "koi8-u"}
+
+
+def _is_whole(text: bytes) -> bool:
+    return text[:6].upper() != b"CREATE" or find_end(text.decode(errors="replace")) is not None
+
+
+class PostgresqlDump:
+    """Reads a script. Raises ImportStopped."""
+
+    syntax = SYNTAX
+
+    def __init__(
+        self, stream: DumpStream, staging: StagingDatabase, choices: ImportChoices
+    ) -> None:
+        self._reader = ScriptReader(stream, self.syntax)
+        self._staging = staging
+        self._findings = staging.findings
+        self._choices = choices
+        self._locate = functools.partial(SourcePlace, stream.name)
+        self._is_recoded = stream.is_recoded
+        self._codec = "utf-8"
+        self._is_end_due = b"-- PostgreSQL database dump" in stream.head[:200]
+        # Only pg_dump's INSERTs are sure to mean what COPY makes of their values.
+        self._has_plain_inserts = self._is_end_due
+        self._has_created = False
+        self._is_in_order = False
+        """Whether foreign keys or triggers exist already, which see the rows arrive."""
+        self._database = ""
+        self._indexes: defaultdict[str, list[ImportStep]] = defaultdict(list)
+        self._missing_roles: dict[str, SourcePlace] = {}
+        self._missing_counts: Counter[str] = Counter()
+        self._widths: dict[bytes, int] = {}
+        self._last_table = ""
+        if b"-- PostgreSQL database cluster dump" in stream.head[:200]:
+            raise ImportStopped(
+                f"{stream.name}: pg_dumpall wrote it, and an import makes one database: run "
+                "pg_dumpall --roles-only through psql, then import each database's pg_dump"
+            )
+
+    def run(self) -> None:
+        """Import it."""
+        reader = self._reader
+        while self._has_more():
+            place = reader.place
+            if found := reader.take_if(_META_COMMAND):
+                self._meta_command(found[1].decode(), self._text(found[2], place).strip(), place)
+            elif self._has_plain_inserts and (found := reader.take_insert_head()):
+                self._insert(found, place)
+            else:
+                self._take(self._text(reader.statement(_is_whole), place).strip(), place)
+        if self._is_end_due:
+            raise ImportStopped(
+                f"{reader.place.below(-1)}: the dump is cut: it ends without "
+                '"PostgreSQL database dump complete"'
+            )
+        self._build_indexes()
+        for role, place in self._missing_roles.items():
+            reason = (
+                f"it does not exist here, so {self._missing_counts[role]} statements about owners "
+                "and rights are not run, and what it owned is yours: create it first, or give "
+                "--no-owner"
+            )
+            self._findings.add(Grade.LEFT_OUT, place, f'role "{role}"', reason)
+
+    def _has_more(self) -> bool:
+        has_more = self._reader.has_more()
+        marks = re.findall(rb"-- PostgreSQL database dump( complete)?", self._reader.last_comments)
+        if marks:
+            self._is_end_due = not marks[-1]
+        return has_more
+
+    def _text(self, written: bytes, place: SourcePlace) -> str:
+        try:
+            return written.decode(self._codec)
+        except UnicodeDecodeError as error:
+            where = place.below(written.count(b"\n", 0, error.start))
+            raise ImportStopped(f"{where}: not in {self._codec}: give its --encoding") from None
+
+    def _meta_command(self, name: str, argument: str, place: SourcePlace) -> None:
+        if name in ("connect", "c"):
+            if self._database not in ("", argument):
+                raise ImportStopped(f"{place}: the dump has several databases: dump each by itself")
+            self._database = argument
+        elif name not in ("restrict", "unrestrict", "echo", "encoding", "set"):
+            self._findings.add(Grade.REFUSED, place, f"\\{name}", "psql's commands are not run")
+
+    # Statements
+
+    def _take(self, sql: str, place: SourcePlace) -> None:
+        if found := _COPY.match(sql):
+            self._copy(found, place)
+        elif _OF_ROLES.match(sql) and not self._choices.has_owners:
+            return
+        elif _SETTING.match(sql):
+            self._set(sql, place)
+        elif found := _INDEX.match(sql):
+            self._indexes[found[1] or found[2]].append(self._step(sql, place))
+        elif not self._is_skipped(sql, place):
+            self._build_indexes()
+            self._staging.settle()
+            self._run(sql, place)
+
+    def _is_skipped(self, sql: str, place: SourcePlace) -> bool:
+        if re.match(r"(?i)(BEGIN|COMMIT|END|START\s+TRANSACTION|DROP\s+DATABASE)\b", sql):
+            return True
+        if re.match(r"(?i)CREATE\s+DATABASE\b", sql):
+            locale = re.search(r"\b(?:ICU_LOCALE|LC_COLLATE|LOCALE) = '(?!C\b|POSIX)([^']+)'", sql)
+            if locale:
+                reason = f"texts are ordered by code point, not as in {locale[1]}"
+                self._findings.add(Grade.CHANGED, place, "the database's locale", reason)
+            return True
+        if _OF_CLUSTER.match(sql) and not _OF_DATABASE.match(sql):
+            what = " ".join(sql.split()[:3])  # No more: a password may follow.
+            self._findings.add(Grade.LEFT_OUT, place, what, "it is not about one database")
+            return True
+        if re.match(r"(?i)(CREATE|ALTER|COMMENT ON)\s+SUBSCRIPTION\b", sql):
+            what = " ".join(sql.split()[:3])
+            self._findings.add(Grade.LEFT_OUT, place, what, "it would take the source's changes")
+            return True
+        # What pg_dump --clean begins with finds nothing in a new database.
+        self._has_created |= sql[:6].upper() == "CREATE" and "OR REPLACE VIEW" not in sql[:30]
+        is_cleaning = re.match(
+            r"(?is)DROP\s|ALTER\s+TABLE\s.*\sDROP\s|CREATE OR REPLACE VIEW|SELECT.*lo_unlink", sql
+        )
+        return is_cleaning is not None and not self._has_created and self._has_plain_inserts
+
+    def _step(self, sql: str, place: SourcePlace) -> ImportStep:
+        grade = Grade.LEFT_OUT if _DISPENSABLE.match(sql) else Grade.REFUSED
+        what = excerpt(re.split(r"(?i)\sOPTIONS\s", sql[:500])[0])
+        return ImportStep(sql, place, what, grade)
+
+    def _run(self, sql: str, place: SourcePlace) -> None:
+        step = self._step(sql, place)
+        if found := _OF_DATABASE.match(sql):
+            sql = found[1] + quoted_name(self._staging.name) + sql[found.end() :]
+        elif re.match(r"(?i)(ROLLBACK|ABORT|SAVEPOINT|PREPARE\s+TRANSACTION)\b", sql):
+            self._findings.add(Grade.REFUSED, place, step.what, "an import has no transactions")
+            return
+        if sql.startswith("SELECT pg_catalog.lo_open("):  # A descriptor lasts for a transaction.
+            self._staging.query("BEGIN")
+        self._staging.are_counts_known &= _WRITES.match(sql) is None
+        self._is_in_order |= _ORDERS_ROWS.match(sql) is not None
+        error = self._staging.attempt(sql)
+        if sql.startswith("SELECT pg_catalog.lo_close("):
+            self._staging.query("COMMIT")
+        if error is not None:
+            self._list(step, error.fields, error.whole_message)
+
+    def _list(self, step: ImportStep, fields: dict[str, str], reason: str) -> None:
+        role = re.fullmatch(r'role "(.*)" does not exist', fields.get("M", ""))
+        if role and _OF_ROLES.match(step.sql):
+            self._missing_roles.setdefault(role[1], step.place)
+            self._missing_counts[role[1]] += 1
+            return
+        place = step.place.below(step.sql.count("\n", 0, int(fields.get("P", 0))))
+        self._findings.add(step.grade, place, step.what, reason)
+
+    def _set(self, sql: str, place: SourcePlace) -> None:
+        if found := re.match(r"(?i)SET\s+client_encoding\s*(?:=|TO)\s*'?([\w-]+)", sql):
+            name = re.sub("^win", "cp", found[1].lower())
+            try:
+                codec = codecs.lookup(_ENCODINGS.get(name, name)).name
+            except LookupError:
+                raise ImportStopped(f"{place}: dump again with --encoding=UTF8") from None
+            self._codec = "utf-8" if self._is_recoded else codec
+            return
+        if re.match(r"(?i)SET\s+standard_conforming_strings\W+off", sql):
+            raise ImportStopped(f"{place}: dump again with standard_conforming_strings = on")
+        # Where and how PostgreSQL stores a table means nothing here.
+        if re.match(r"(?i)SET\s+(default_table|default_with_oids|transaction_timeout)", sql):
+            return
+        self._build_indexes()
+        if error := self._staging.set_everywhere(sql):
+            step = ImportStep(sql, place, excerpt(sql), Grade.LEFT_OUT)
+            self._list(step, error.fields, error.whole_message)
+
+    def _build_indexes(self) -> None:
+        if self._indexes:
+            lanes = list(self._indexes.values())
+            self._indexes.clear()
+            self._staging.define_side_by_side("indexes", lanes)
+
+    # Rows
+
+    def _begin_rows(self, table: str, columns: str) -> None:
+        self._build_indexes()
+        if self._is_in_order and table != self._last_table:
+            self._staging.settle()
+        self._last_table = table
+        self._staging.rows_into(table, columns, self._locate)
+
+    def _copy(self, head: re.Match[str], place: SourcePlace) -> None:
+        if head[3].strip():
+            reason = "only COPY's text format without options is taken"
+            self._findings.add(Grade.REFUSED, place, f"the rows of {head[1]}", reason)
+        self._begin_rows(head[1], head[2] or "")
+        add_row = self._staging.add_row
+        for rows, first in self._reader.copied_lines():
+            for line, row in enumerate(() if head[3].strip() else rows, first):
+                add_row(row if self._codec == "utf-8" else self._recoded(row, line), line)
+            if self._is_in_order:
+                self._staging.settle()
+
+    def _recoded(self, row: bytes, line: int) -> bytes:
+        return self._text(row, self._locate(line)).encode()
+
+    def _insert(self, head: re.Match[bytes], place: SourcePlace) -> None:
+        table = self._text(head["table"], place)
+        self._begin_rows(table, self._text(head["columns"] or b"", place))
+        width = self._widths.get(head[0], 1)
+        for values, line, is_plain in self._reader.rows(width):
+            if not values:
+                clause = self._reader.statement().decode(errors="replace")
+                if clause.upper().split() != ["ON", "CONFLICT", "DO", "NOTHING"]:
+                    reason = "an INSERT is taken only with nothing behind its rows"
+                    self._findings.add(Grade.REFUSED, self._locate(line), excerpt(clause), reason)
+            elif is_plain or all(re.fullmatch(self.syntax.constant, v, re.S) for v in values):
+                self._widths[head[0]] = len(values)
+                row = b"\t".join(map(self._field, values))
+                self._staging.add_row(
+                    row if self._codec == "utf-8" else self._recoded(row, line), line
+                )
+            else:
+                self._insert_by_itself(head[0], values, self._locate(line))
+
+    def _insert_by_itself(self, head: bytes, values: Sequence[bytes], place: SourcePlace) -> None:
+        self._run(self._text(b"%b (%b)" % (head, b", ".join(values)), place), place)
+
+    def _field(self, constant: bytes) -> bytes:
+        if constant[0] == 39:  # a quote
+            return text_field(constant[1:-1].replace(b"''", b"'"))
+        if constant[0] == 66:  # B, of bits
+            return constant[2:-1]
+        return NULL_FIELD if constant == b"NULL" else constant

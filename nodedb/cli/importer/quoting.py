@@ -1,0 +1,43 @@
+"""Names, constants and fields of COPY as nodedb reads them."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+NULL_FIELD: Final = b"\\N"
+NAME_BYTES_MAX: Final = 63
+_NEEDS_ESCAPE: Final = re.compile(rb"[\\\t\n\r]")
+
+
+def quoted_name(name: str) -> str:
+    """Return a name in double quotes."""
+    return '"' + name.replace('"', '""') + '"'
+
+
+def quoted_names(names: list[str]) -> str:
+    """Return names with commas between them."""
+    return ", ".join(map(quoted_name, names))
+
+
+def quoted_text(text: str) -> str:
+    """Return a string constant, for ``standard_conforming_strings``."""
+    return "'" + text.replace("'", "''") + "'"
+
+
+def clipped_name(name: str, room: int = NAME_BYTES_MAX) -> str:
+    """Return as much of a name as the server keeps."""
+    return name.encode()[:room].decode(errors="ignore")
+
+
+def text_field(value: bytes) -> bytes:
+    """Return a text as a field of COPY."""
+    if _NEEDS_ESCAPE.search(value) is None:
+        return value
+    value = value.replace(b"\\", b"\\\\").replace(b"\t", b"\\t")
+    return value.replace(b"\n", b"\\n").replace(b"\r", b"\\r")
+
+
+def bytea_field(value: bytes) -> bytes:
+    """Return bytes as a field of COPY."""
+    return b"\\\\x" + value.hex().encode()

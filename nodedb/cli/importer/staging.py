@@ -1,0 +1,242 @@
+"""The database that an import fills: out of sight until it is renamed, and dropped otherwise.
+
+An advisory lock on the name keeps a second import out. Who holds it may therefore drop what an
+import that was killed has left.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import hashlib
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from nodedb.cli.importer.findings import Grade, ImportFindings, ImportStopped, SourcePlace
+from nodedb.cli.importer.loader import (
+    BATCH_BYTES_MAX,
+    BATCH_ROWS_MAX,
+    LoadBatch,
+    LoaderPool,
+    patiently,
+)
+from nodedb.cli.importer.quoting import clipped_name, quoted_name, quoted_text
+from nodedb.cli.sql_client import ConnectionFailed, SqlClient, SqlFailed
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from nodedb.cli.address import SqlTarget
+    from nodedb.cli.importer.progress import ImportProgress
+
+PREFIX: Final = "nodedb_import_"
+_SESSION: Final = (
+    "SET statement_timeout = 0; SET lock_timeout = 0; SET idle_session_timeout = 0; "
+    "SET client_min_messages = error; SET standard_conforming_strings = on; "
+    "SET timezone = 'UTC'; SET datestyle = ISO"
+)
+
+
+class ImportStep(NamedTuple):
+    """A statement for nodedb, and how it is listed if it fails."""
+
+    sql: str
+    place: SourcePlace
+    what: str
+    grade: Grade
+
+
+class StagingDatabase:
+    """What a source defines and loads through."""
+
+    def __init__(
+        self, target: SqlTarget, name: str, findings: ImportFindings, progress: ImportProgress
+    ) -> None:
+        self.findings = findings
+        self.progress = progress
+        self.final_name = name
+        digest = hashlib.sha256(name.encode()).hexdigest()
+        self.name = f"{PREFIX}{clipped_name(name, 40)}_{digest[:8]}"
+        self.are_counts_known = True
+        """False once a statement of the dump may have written rows by itself."""
+        self.is_left_behind = False
+        self.table_count = 0
+        self._lock_key = int(digest[:15], 16)
+        self._target = target
+        self._batch: LoadBatch | None = None
+        self._client: SqlClient
+        self._pool: LoaderPool
+
+    @contextlib.contextmanager
+    def opened(self, jobs: int) -> Iterator[None]:
+        """Make the database; it is dropped after the block unless ``publish`` was called."""
+        with contextlib.ExitStack() as stack:
+            self._outside = self._connect(self._target.database)
+            stack.callback(self._outside.close)
+            self._claim()
+            stack.callback(self._discard)
+            self._outside.run(f"DROP DATABASE IF EXISTS {quoted_name(self.name)} WITH (FORCE)")
+            self._outside.run(f"CREATE DATABASE {quoted_name(self.name)} TEMPLATE template0")
+            self.is_left_behind = True
+            self._inside = stack.enter_context(contextlib.ExitStack())
+            self._client = self._connect(self.name)
+            self._inside.callback(self._client.close)
+            clients = [self._connect(self.name, turn) for turn in range(jobs)]
+            self._pool = LoaderPool(clients, self.findings, self.show_progress)
+            self._inside.callback(self._pool.close)
+            yield
+
+    @property
+    def row_count(self) -> int:
+        """How many rows are loaded."""
+        return self._pool.loaded_count
+
+    def show_progress(self) -> None:
+        """Bring the display up to date."""
+        self.progress.show(self.row_count)
+
+    # Statements
+
+    def query(self, sql: str) -> list[list[str | None]]:
+        """Run a statement and return its rows. Raises SqlFailed."""
+        return patiently(lambda: self._client.run(sql)).rows
+
+    def attempt(self, sql: str, client: SqlClient | None = None) -> SqlFailed | None:
+        """Run a statement and return its error."""
+        try:
+            patiently(lambda: (client or self._client).run(sql))
+        except SqlFailed as error:
+            return error
+        return None
+
+    def define(self, step: ImportStep, client: SqlClient | None = None) -> bool:
+        """Run a step, and list it if it fails."""
+        error = self.attempt(step.sql, client)
+        if error is not None:
+            self.findings.add(step.grade, step.place, step.what, error.whole_message)
+        return error is None
+
+    def set_everywhere(self, sql: str) -> SqlFailed | None:
+        """Change a setting in all connections."""
+        self.settle()
+        error = self.attempt(sql)
+        if error is None:
+            self._pool.settings.append(sql)
+        return error
+
+    def define_side_by_side(self, title: str, lanes: list[list[ImportStep]]) -> None:
+        """Run the steps of each lane in order, and the lanes at the same time."""
+        self.settle()
+        done: list[bool] = []
+        self.progress.begin(title, sum(map(len, lanes)), "", done.__len__)
+
+        def run(lane: list[ImportStep], client: SqlClient) -> None:
+            for step in lane:
+                done.append(self.define(step, client))  # noqa: PERF401  counted meanwhile
+
+        for lane in lanes:
+            self._pool.submit(functools.partial(run, lane))
+        self._pool.drain()
+
+    # Rows
+
+    def rows_into(
+        self, table: str, columns: str, locate: Callable[[int], SourcePlace], hint: str = ""
+    ) -> None:
+        """Say where the next rows go; both are SQL, and no columns means all."""
+        statement = f"COPY {table} {f'({columns}) ' if columns else ''}FROM STDIN"
+        if self._batch is None or self._batch.statement != statement:
+            self._send()
+            self._batch = LoadBatch(table, statement, locate, hint)
+
+    def add_row(self, row: bytes, origin: int) -> None:
+        """Add a line of COPY's text format, without its line feed."""
+        batch = self._batch
+        assert batch is not None
+        batch.rows.append(row)
+        batch.origins.append(origin)
+        batch.size += len(row)
+        if batch.size > BATCH_BYTES_MAX or len(batch.rows) >= BATCH_ROWS_MAX:
+            self._send()
+
+    def settle(self) -> None:
+        """Wait until all rows that were added are loaded."""
+        self._send()
+        self._pool.drain()
+
+    def _send(self) -> None:
+        batch = self._batch
+        if batch is not None and batch.rows:
+            self._batch = LoadBatch(batch.table, batch.statement, batch.locate, batch.hint)
+            self._pool.load(batch)
+
+    # The end
+
+    def check(self) -> None:
+        """Compare the tables' counts with what was read, and gather statistics."""
+        self.settle()
+        expected = list(self._pool.loaded.items()) if self.are_counts_known else []
+        done: list[str] = []
+        self.progress.begin("counting", len(expected), "", done.__len__)
+
+        def compare(table: str, count: int, client: SqlClient) -> None:
+            kind = f"SELECT relkind FROM pg_class WHERE oid = {quoted_text(table)}::regclass"
+            only = "" if client.run(kind).rows == [["p"]] else "ONLY"
+            found = patiently(lambda: client.run(f"SELECT count(*) FROM {only} {table}")).rows[0][0]
+            if found != str(count):
+                raise ImportStopped(f"{table} has {found} rows, but {count} were read for it")
+            done.append(table)
+
+        for table, count in expected:
+            self._pool.submit(functools.partial(compare, table, count))
+        self._pool.drain()
+        self.progress.begin("statistics", 1, "", int)
+        self._pool.submit(lambda client: patiently(lambda: client.run("ANALYZE")))
+        self._pool.drain()
+        self.table_count = len(
+            self.query(
+                "SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+                "WHERE relkind IN ('r', 'p') AND nspname NOT IN "
+                "('pg_catalog', 'information_schema', 'nodedb_internal')"
+            )
+        )
+
+    def publish(self) -> None:
+        """Give the database its name."""
+        self._inside.close()
+        self._outside.run(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+            f"WHERE datname = {quoted_text(self.name)} AND usename = current_user"
+        )
+        rename = f"ALTER DATABASE {quoted_name(self.name)} RENAME TO {quoted_name(self.final_name)}"
+        patiently(lambda: self._outside.run(rename))
+        self.is_left_behind = False
+
+    def _claim(self) -> None:
+        name = self.final_name
+        if self._outside.run(f"SELECT pg_try_advisory_lock({self._lock_key})").rows != [["t"]]:
+            raise ImportStopped(f'another import into "{name}" is running')
+        if self._outside.run(f"SELECT 1 FROM pg_database WHERE datname = {quoted_text(name)}").rows:
+            raise ImportStopped(
+                f'database "{name}" exists: an import makes a new one; name it by --database'
+            )
+
+    def _discard(self) -> None:
+        """Drop the database, by a new connection: the others may stand amid an answer."""
+        with contextlib.suppress(ConnectionFailed, SqlFailed, ImportStopped):
+            with contextlib.closing(self._connect(self._target.database)) as client:
+                drop = f"DROP DATABASE IF EXISTS {quoted_name(self.name)} WITH (FORCE)"
+                patiently(lambda: client.run(drop))
+            self.is_left_behind = False
+
+    def _connect(self, database: str, turn: int = 0) -> SqlClient:
+        hosts = self._target.hosts
+        turn %= len(hosts)
+        client = SqlClient(
+            self._target._replace(
+                hosts=hosts[turn:] + hosts[:turn],
+                database=database,
+                options={"application_name": "nodedb import", **self._target.options},
+            )
+        )
+        client.run(_SESSION)
+        return client
