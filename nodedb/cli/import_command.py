@@ -206,7 +206,11 @@ def _import(arguments: argparse.Namespace, database: StagingDatabase) -> int:
         reason = str(error)
     except SqlFailed as error:
         reason = error.whole_message
+    except OSError as error:
+        reason = f"{error.filename}: {error.strerror}" if error.filename else str(error)
     else:
+        for what in chosen.unused_types():
+            print(visible(f"nodedb: --type {what}: no column was found for it"), file=sys.stderr)
         return 0
     finally:
         for number, handler in handlers.items():

@@ -18,3 +18,14 @@ class ImportChoices:
     numeric_dates: str | None = None
     types: Mapping[str, str] = field(default_factory=dict)
     """Types here, by ``table.column`` or by the source's type, in lower case."""
+    _used: set[str] = field(default_factory=set)
+
+    def type_for(self, *names: str) -> str:
+        """Return the type that was chosen for the first of these names; else nothing."""
+        found = [name.lower() for name in names if name.lower() in self.types]
+        self._used.update(found)
+        return self.types[found[0]] if found else ""
+
+    def unused_types(self) -> list[str]:
+        """Return what a type was chosen for, and no column has asked for."""
+        return sorted(self.types.keys() - self._used)

@@ -199,15 +199,16 @@ class CockroachDump(postgresql.PostgresqlDump):
     def _create(self, table: SourceTable) -> None:
         _without_own_columns(table)
         for column in table.columns:
-            chosen = self._choices.types
-            column.type = chosen.get(f"{table.name}.{column.name}".lower(), "")
-            column.type = column.type or chosen.get(column.base) or self._type(column)
+            chosen = self._choices.type_for(f"{table.name}.{column.name}", column.base)
+            column.type = chosen or self._type(column)
             if _ROW_ID.fullmatch(column.default) or column.base.startswith("serial"):
                 column.default, column.is_counter = "", True
         self._builder.create(table)
 
     def _type(self, column: SourceColumn) -> str:
         if column.base in ("geometry", "geography"):
+            reason = f"{column.base} becomes text"
+            self._findings.add(Grade.CHANGED, column.place, f'column "{column.name}"', reason)
             return "text"
         if column.base == "vector":
             self._builder.need_extension("vector")

@@ -131,7 +131,7 @@ class LoaderPool:
             with self._changed:
                 self._changed.notify()
             try:
-                if self._failure is None:
+                if self._failure is None and not self._is_closed:
                     for setting in self.settings[applied:]:
                         client.run(setting)
                         applied += 1

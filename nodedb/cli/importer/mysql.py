@@ -252,7 +252,9 @@ class MysqlDump:
         self._only = (choices.only_database or "").lower()
         self._database = ""
         self._has_seen_only = False
-        self._codec = self._names_codec = ""
+        self._is_codec_given = stream.is_recoded or choices.encoding is not None
+        given = "" if stream.is_recoded or choices.encoding == "utf-8" else choices.encoding
+        self._codec = self._names_codec = given or ""
         self._has_zone = self._is_end_due = False
         self._inserted: dict[tuple[bytes, str], _InsertedRows | None] = {}
         if named := re.search(rb"^-- Host: .* Database: (\S+)$", stream.head[:2000], re.M):
@@ -313,7 +315,7 @@ class MysqlDump:
     def _set(self, text: str, place: SourcePlace) -> None:
         text = text.lower()
         found = re.match(r"""(names\s+|character_set_client\s*=\s*)['"]?(@?\w+)""", text)
-        if found and not self._is_recoded:
+        if found and not self._is_codec_given:
             if found[2].startswith("@"):
                 self._codec = self._names_codec
             else:
@@ -331,8 +333,6 @@ class MysqlDump:
             self._is_end_due = True
         elif re.match(r"(sql_mode|character_set_client)\s*=.*@old_", text):
             self._is_end_due = False
-        if re.match(r"character_set_client\s*=\s*@old_", text):
-            self._is_end_due = False
 
     def _insert(self, head: re.Match[bytes], place: SourcePlace) -> None:
         key = (head[0], self._codec)
@@ -342,13 +342,14 @@ class MysqlDump:
         if inserted is not None:
             self._staging.rows_into(inserted.table.sql, inserted.columns, self._locate, TYPE_HINT)
         add_row = self._staging.add_row
-        for values, line, is_plain in self._reader.rows(len(inserted.given) if inserted else 1):
+        for values, line, is_plain in self._reader.rows(len(inserted.given) if inserted else 0):
             if not values:
                 what = excerpt(self._reader.statement().decode(errors="replace"), 40)
                 reason = "an INSERT is taken only with nothing behind its rows"
                 self._staging.findings.add(Grade.REFUSED, self._locate(line), what, reason)
             elif inserted is not None:
-                constants = values if is_plain else self._computed(inserted, values, line)
+                is_ready = is_plain and not self._is_recoded
+                constants = values if is_ready else self._computed(inserted, values, line)
                 if constants:
                     add_row(inserted.line(constants), line)
 
@@ -393,6 +394,12 @@ class MysqlDump:
     def _constant(
         self, table: SourceTable, column: SourceColumn, value: bytes, place: SourcePlace
     ) -> bytes:
+        is_bytes = column.type == "bytea" or column.base == "bit"
+        if self._is_recoded and is_bytes and not value.isascii():
+            raise NotUnderstood(
+                f"the bytes of column {column.name} were changed with the dump's encoding: "
+                "dump again with --hex-blob"
+            )
         if re.fullmatch(mysql_columns.CONSTANT, value, re.S):
             return value
         sql = column.default_sql or "NULL"

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 DOUBLE_QUOTED: Final = ESCAPED_STRING.replace(b"'", b'"')
 CONSTANT: Final = (
     rb"%b|(?:_binary ?)?0x[0-9A-Fa-f]*|%b|NULL|_\w+ ?%b|[xX]'[0-9A-Fa-f]*'|[bB]'[01]*'|%b"
-    rb"|(?i:null|true|false)" % (ESCAPED_STRING, NUMBER, ESCAPED_STRING, DOUBLE_QUOTED)
+    rb"|null|(?i:true|false)" % (ESCAPED_STRING, NUMBER, ESCAPED_STRING, DOUBLE_QUOTED)
 )
 ZERO_DATE: Final = b"0000-00-00"
 _INTEGERS: Final = {
@@ -80,6 +80,11 @@ def codec_of(charset: str) -> str:
     return _CHARSETS[charset]
 
 
+def is_read_by_bytes(codec: str) -> bool:
+    """Tell whether no character of an encoding has a byte that looks like a quote or backslash."""
+    return codec.startswith(("utf-8", "iso8859", "cp125", "koi8", "euc", "mac", "cp85", "cp866"))
+
+
 def decoded(text: bytes, codec: str) -> str:
     """Return bytes of one of the character sets as a text."""
     return text.decode(codec, "nodedb-as-latin1") if codec else text.decode()
@@ -95,8 +100,7 @@ def choose_types(table: SourceTable, choices: ImportChoices, findings: ImportFin
             column.base = column.declared = "json"
             table.checks = checks
         declared = column.declared.lower() + " unsigned" * column.is_unsigned
-        for name in (f"{table.name}.{column.name}", declared, column.base):
-            column.type = column.type or choices.types.get(name, "")
+        column.type = choices.type_for(f"{table.name}.{column.name}", declared, column.base)
         if not column.type and _OPAQUE.fullmatch(column.base):
             column.type = "bytea"
             reason = f"{column.base} becomes bytea, with MySQL's own bytes"

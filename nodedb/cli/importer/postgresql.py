@@ -71,12 +71,14 @@ _DISPENSABLE: Final = _statement(
     r"|AGGREGATE|(?:CONSTRAINT |EVENT )?TRIGGER|RULE|EXTENSION|STATISTICS|PUBLICATION|OPERATOR|CAST"
     r"|TEXT SEARCH|SERVER|USER MAPPING|FOREIGN|CONVERSION|(?:PROCEDURAL )?LANGUAGE|TRANSFORM"
     r"|ACCESS METHOD)\b|COMMENT |SECURITY LABEL |REFRESH |GRANT |ALTER .* OWNER TO "
-    r"|ALTER TABLE .* (?:CLUSTER ON|REPLICA IDENTITY) "
+    r"|ALTER TABLE .* (?:CLUSTER ON|REPLICA IDENTITY) |SELECT [^(]*pg_restore_\w+_stats"
 )
 _WRITES: Final = _statement(
     r"(?:INSERT|UPDATE|DELETE|TRUNCATE|MERGE|DO|CALL|WITH|DROP|ALTER .* RENAME)\b"
 )
-_ORDERS_ROWS: Final = _statement(r"CREATE .*\bTRIGGER |.*\bREFERENCES ")
+_ORDERS_ROWS: Final = _statement(
+    r"CREATE (?:OR REPLACE )?(?:CONSTRAINT )?TRIGGER |(?:CREATE|ALTER) TABLE .*\bREFERENCES "
+)
 _ENCODINGS: Final = {"sql_ascii": "utf-8", "unicode": "utf-8", "koi8r": "koi8-r", "koi8u": "koi8-u"}
 
 
@@ -211,7 +213,9 @@ class PostgresqlDump:
 
     def _run(self, sql: str, place: SourcePlace) -> None:
         step = self._step(sql, place)
-        if found := _OF_DATABASE.match(sql):
+        if re.match(r'(?i)CREATE\s+SCHEMA\s+"?public"?$', sql):
+            sql = "CREATE SCHEMA IF NOT EXISTS public"
+        elif found := _OF_DATABASE.match(sql):
             sql = found[1] + quoted_name(self._staging.name) + sql[found.end() :]
         elif re.match(r"(?i)(ROLLBACK|ABORT|SAVEPOINT|PREPARE\s+TRANSACTION)\b", sql):
             self._findings.add(Grade.REFUSED, place, step.what, "an import has no transactions")
@@ -287,14 +291,13 @@ class PostgresqlDump:
     def _insert(self, head: re.Match[bytes], place: SourcePlace) -> None:
         table = self._text(head["table"], place)
         self._begin_rows(table, self._text(head["columns"] or b"", place))
-        width = self._widths.get(head[0], 1)
-        for values, line, is_plain in self._reader.rows(width):
+        for values, line, is_plain in self._reader.rows(self._widths.get(head[0], 0)):
             if not values:
                 clause = self._reader.statement().decode(errors="replace")
                 if clause.upper().split() != ["ON", "CONFLICT", "DO", "NOTHING"]:
                     reason = "an INSERT is taken only with nothing behind its rows"
                     self._findings.add(Grade.REFUSED, self._locate(line), excerpt(clause), reason)
-            elif is_plain or all(re.fullmatch(self.syntax.constant, v, re.S) for v in values):
+            elif is_plain:
                 self._widths[head[0]] = len(values)
                 row = b"\t".join(map(self._field, values))
                 self._staging.add_row(

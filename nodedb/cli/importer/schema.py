@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 
 TYPE_HINT: Final = ". --type TABLE.COLUMN=TYPE gives a column another type"
 INTEGER_TYPES: Final = ("smallint", "integer", "bigint")
+_NEXT_COLUMN: Final = "\n\t "
 _TRIAL: Final = quoted_name("nodedb import trial")
 
 
@@ -92,7 +93,11 @@ class SchemaBuilder:
             self.tables[table.sql] = table
             return
         self.refused.add(table.sql)
-        self._findings.add(Grade.REFUSED, table.place, what, error.whole_message)
+        places = [table.place, *(column.place for column in table.columns), table.place]
+        sql = self._creation(table, table.sql, clauses)
+        line = sql.count(_NEXT_COLUMN, 0, int(error.fields.get("P", 0)))
+        place = places[min(line, len(places) - 1)]
+        self._findings.add(Grade.REFUSED, place, what, error.whole_message)
 
     def extend(self, addition: SourceTable) -> None:
         """Add the keys and constraints of a later statement. Raises NotUnderstood."""
@@ -185,7 +190,7 @@ class SchemaBuilder:
         ]
         if table.primary_key is not None:
             lines.append(_primary_key(table.primary_key))
-        return f"CREATE TABLE {name} ({', '.join(lines)})"
+        return f"CREATE TABLE {name} ({','.join(_NEXT_COLUMN + line for line in lines)})"
 
     def _translate(self, text: str, table: SourceTable, wanted: str = "") -> str:
         return self._with_extensions(self._translator.expression(text, table, wanted))

@@ -46,7 +46,8 @@ class ScriptSyntax:
     opening: bytes
     """What those begin with."""
     constant: bytes = b""
-    """A value of INSERT that needs no parser; it has no groups."""
+    """A value of INSERT that needs no parser. It has no groups, and matches a text in one way only:
+    else a row that fails would be tried in two ways for each such value."""
 
 
 @functools.cache
@@ -110,10 +111,11 @@ class ScriptReader:
     def rows(self, width: int) -> Iterator[tuple[tuple[bytes, ...], int, bool]]:
         """Yield each row's values as written, its line, and whether it is ``width`` constants.
 
+        A width of 0 stands for that of the first row.
         If the list of rows is followed by a clause, that comes last, as a row without values, and
         is left to ``statement``.
         """
-        match = _row(self.syntax, width).match
+        match = _row(self.syntax, width or 1).match
         is_constant = re.compile(self.syntax.constant, re.S).fullmatch
         while True:
             if found := match(self._buffer, self._at):
@@ -127,6 +129,8 @@ class ScriptReader:
                 continue
             self._skip_space()
             line, values = self.line, self._values()
+            width = width or len(values)
+            match = _row(self.syntax, width).match
             yield values, line, len(values) == width and all(map(is_constant, values))
             self._skip_space()
             following = self._buffer[self._at : self._at + 1]

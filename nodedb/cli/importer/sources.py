@@ -14,6 +14,7 @@ from nodedb.cli.importer import postgresql_programs
 from nodedb.cli.importer.cockroach import CockroachDump
 from nodedb.cli.importer.findings import ImportStopped
 from nodedb.cli.importer.mysql import MysqlDump
+from nodedb.cli.importer.mysql_columns import is_read_by_bytes
 from nodedb.cli.importer.mysql_live import LiveMysql
 from nodedb.cli.importer.postgresql import PostgresqlDump
 from nodedb.cli.importer.sqlite import SqliteSource
@@ -110,10 +111,13 @@ def _read_file(
         return
     if stream.head.startswith(b"PK\3\4") or stream.head[257:262] == b"ustar":
         raise ImportStopped(f"{name}: it is an archive of files: unpack the dump from it")
-    stream.as_text(choices.encoding)
+    stream.as_text()
     if not stream.head.strip():
         raise ImportStopped(f"{name}: it is empty")
     kind = choices.kind or detect(stream.head, name)
+    # MySQL's blobs stand among its texts, so there only the texts are converted, if that can be.
+    if choices.encoding and not (kind == "mysql" and is_read_by_bytes(choices.encoding)):
+        stream.recode(choices.encoding)
     staging.progress.begin("reading", stream.size, "B", stream.position)
     if kind == "sqlite":
         SqliteSource(name, staging, choices).read_dump(stream, folder)

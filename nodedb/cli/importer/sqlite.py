@@ -10,6 +10,7 @@ import contextlib
 import functools
 import re
 import sqlite3
+import threading
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.cli.importer import sqlite_columns, table_reader
@@ -75,6 +76,7 @@ class SqliteSource:
         self._aside: list[tuple[str, SourcePlace]] = []
         """A dump's triggers and virtual tables, which are not made again."""
         self._lines: sqlite3.Connection | None = None
+        self._lines_lock = threading.Lock()
         self._database: sqlite3.Connection
 
     def read_file(self, path: Path) -> None:
@@ -290,7 +292,9 @@ class SqliteSource:
         """Return where a row is from; the loading threads call it."""
         if self._lines is not None and has_rowid:
             sql = "SELECT line FROM origin WHERE name = ? AND number = ?"
-            if found := self._lines.cursor().execute(sql, (table, number)).fetchall():
+            with self._lines_lock:
+                found = self._lines.execute(sql, (table, number)).fetchall()
+            if found:
                 return SourcePlace(self._place.source, found[-1][0])
         return SourcePlace(f"{self._place}, {'rowid' if has_rowid else 'row'} {number} of {table}")
 

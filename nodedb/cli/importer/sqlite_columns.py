@@ -119,8 +119,7 @@ def _choose_type(
     findings: ImportFindings,
 ) -> None:
     what = f"{table.name}.{column.name}"
-    for name in (what, column.declared.lower(), column.base):
-        column.type = column.type or choices.types.get(name, "")
+    column.type = choices.type_for(what, column.declared, column.base)
     if column.type:
         return
     column.type = next(candidate for candidate, fit in fits.items() if fit != 0)

@@ -181,7 +181,13 @@ class StagingDatabase:
         def compare(table: str, count: int, client: SqlClient) -> None:
             kind = f"SELECT relkind FROM pg_class WHERE oid = {quoted_text(table)}::regclass"
             only = "" if client.run(kind).rows == [["p"]] else "ONLY"
-            found = patiently(lambda: client.run(f"SELECT count(*) FROM {only} {table}")).rows[0][0]
+            sql = f"SELECT count(*) FROM {only} {table}"
+            try:
+                found = patiently(lambda: client.run(sql)).rows[0][0]
+            except SqlFailed as error:  # Row security may hide rows from their owner too.
+                what = f"the rows of {table} are not counted"
+                self.findings.add(Grade.CHANGED, SourcePlace("nodedb"), what, error.whole_message)
+                return
             if found != str(count):
                 raise ImportStopped(f"{table} has {found} rows, but {count} were read for it")
             done.append(table)

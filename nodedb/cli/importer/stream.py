@@ -95,19 +95,24 @@ class DumpStream:
             file.writelines(self.chunks())
         return path
 
-    def as_text(self, encoding: str | None) -> None:
+    def as_text(self) -> None:
         """Undo what an editor or a shell of another system has done to it."""
         marked = [name for mark, name in _MARKS if self.head.startswith(mark)]
         if re.match(rb"(?:[^\0]\0){4}|(?:\0[^\0]){4}", self.head):
             marked.append("utf-16-le" if self.head[0] else "utf-16-be")
-        if encoding := (marked[0] if marked else encoding):
-            self.is_recoded = True
-            self._pass_through(lambda chunks: self._recoded(chunks, encoding))
+        if marked:
+            self.recode(marked[0])
         self.head = self.head.removeprefix(codecs.BOM_UTF8)
         # A dump's first line has no values. If it ends so, then every line's end was converted.
         found = re.search(rb"\r*\n|\r", self.head)
         if found and found[0] != b"\n":
             self._pass_through(lambda chunks: _with_line_feeds(chunks, found[0]))
+
+    def recode(self, encoding: str) -> None:
+        """Turn it into UTF-8, unless its own mark has seen to that."""
+        if not self.is_recoded:
+            self.is_recoded = True
+            self._pass_through(lambda chunks: self._recoded(chunks, encoding))
 
     def _pass_through(self, convert: Callable[[Iterator[bytes]], Iterator[bytes]]) -> None:
         head, rest = self.head, self._rest
