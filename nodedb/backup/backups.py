@@ -101,29 +101,19 @@ def list_backups(repository: Repository) -> BackupListing:
     return BackupListing(sorted(backups, key=lambda each: each.timestamp), damaged)
 
 
-def find_backup(
-    repository: Repository, backup_id: str | None = None, *, at: int | None = None
-) -> BackupSummary:
-    """Return the backup of an id, or the newest, or the newest not after a packed timestamp.
+def find_backup(repository: Repository, backup_id: str | None = None) -> BackupSummary:
+    """Return the backup of an id, or the newest.
 
     A damaged one is not passed over: who asks for the newest must not get an older one unawares.
     """
-    where = repository.location
     ids = backup_ids(repository)
     if not ids:
-        raise BackupFailed(f"{where} has no backup yet")
-    if backup_id is not None:
-        if backup_id not in ids:
-            raise BackupFailed(f"{where} has no backup {backup_id}: see nodedb backup list")
-        return repository.get_record(BACKUPS + backup_id, BackupSummary)
-    latest = None if at is None else id_start(at)
-    for each in reversed(ids):
-        if latest is None or each[: len(latest)] <= latest:
-            summary = repository.get_record(BACKUPS + each, BackupSummary)
-            if at is None or summary.timestamp <= at:
-                return summary
-    oldest = repository.get_record(BACKUPS + ids[0], BackupSummary)
-    raise BackupFailed(f"{where} has no backup that old: its oldest is as of {oldest.taken_at}")
+        raise BackupFailed(f"{repository.location} has no backup yet")
+    if backup_id is not None and backup_id not in ids:
+        raise BackupFailed(
+            f"{repository.location} has no backup {backup_id}: see nodedb backup list"
+        )
+    return repository.get_record(BACKUPS + (backup_id or ids[-1]), BackupSummary)
 
 
 def id_start(timestamp: int) -> str:

@@ -1,7 +1,8 @@
 """A repository: the backups of one cluster and its archived log, as sealed objects in a store.
 
-* ``repository.json``: format, cluster, and the repository's key, wrapped. The only object that is
-  not sealed; format, id and cluster are authenticated with the key.
+* ``repository.json``: format, cluster, and the repository's key, wrapped. It is not sealed;
+  format, id and cluster are authenticated with the key. Nothing can be read without it, so
+  ``repository.copy.json`` is a spare.
 * ``backups/ID``: a ``BackupSummary``. Written last and removed first: a backup exists when it does.
 * ``manifests/ID``: its ``RepositoryManifest``, which names all its pieces.
 * ``pieces/SERIES/HASH``: rows and catalogs (``nodedb.backup.pieces``).
@@ -11,6 +12,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import secrets
 from pathlib import Path
@@ -33,6 +35,8 @@ if TYPE_CHECKING:
 
 REPOSITORY_FORMAT: Final = 1
 DESCRIPTION: Final = "repository.json"
+SPARE_DESCRIPTION: Final = "repository.copy.json"
+_USE_SPARE: Final = f"put a copy of {SPARE_DESCRIPTION} in its place"
 _Record = TypeVar("_Record")
 
 
@@ -109,6 +113,7 @@ class Repository:
             _create(store, secret, cluster)
             repository = cls(store, secret)  # Of two who make it at once, one has won.
         repository.require_cluster(cluster)
+        repository.keep_spare()
         return repository
 
     @property
@@ -139,6 +144,14 @@ class Repository:
                 f"{cluster}): give each cluster, a restored one too, a location of its own"
             )
 
+    def keep_spare(self) -> None:
+        """Write the spare of the description, unless it is right."""
+        text = self._description.encode()
+        with contextlib.suppress(ObjectMissing):
+            if self.store.get(SPARE_DESCRIPTION) == text:
+                return
+        self.store.put(SPARE_DESCRIPTION, text)
+
     def change_secret(self, secret: BackupSecret) -> None:
         """Have another key or passphrase open it from now on."""
         if not self.is_encrypted:
@@ -147,6 +160,7 @@ class Repository:
         changed = msgspec.structs.replace(self._description, key=wrapped)
         self.store.put(DESCRIPTION, changed.encode())
         self._description = changed
+        self.keep_spare()
 
     def put(self, name: str, data: bytes) -> int:
         """Compress, seal and write an object, over one of that name; returns its stored size."""
@@ -222,13 +236,13 @@ def _read_description(store: ObjectStore) -> _RepositoryDescription:
         description = msgspec.json.decode(text, type=_RepositoryDescription)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ObjectDamaged(
-            f"{where}/{DESCRIPTION} is damaged, or not nodedb's: {error}"
+            f"{where}/{DESCRIPTION} is damaged, or not nodedb's: {error}; {_USE_SPARE}"
         ) from error
     key = description.key
     if description.sha256 != description.checksum or (
         key is not None and not 1 <= key.scrypt_cost <= SCRYPT_COST_MAX
     ):
-        raise ObjectDamaged(f"{where}/{DESCRIPTION} is damaged: its checksum is another")
+        raise ObjectDamaged(f"{where}/{DESCRIPTION} is damaged: its checksum is another; {_USE_SPARE}")
     return description
 
 

@@ -1,4 +1,26 @@
-"""One backup, from a connection to a cluster into its repository."""
+"""One backup, from a connection to a cluster into its repository.
+
+Limits and differences: Backups
+
+* A repository belongs to one cluster. A restored cluster is another one, and needs a new location.
+* Until a table's rows have been sent, DDL that needs it for itself waits, and versions that are
+  replaced are kept; a slow store prolongs both. When the leader changes a backup begins again,
+  twice at most; a lost connection ends it.
+* An incremental backup reads all rows from the cluster, and from the repository the pieces that
+  have changed. Unchanged pieces it checks by name and size only: a flipped bit in one is for
+  ``nodedb backup verify`` to find, and harms its whole series.
+* The store sees the times of backups, the cluster's identifier, and the number and sizes of
+  objects. Who can write there can remove backups, but not forge or swap them.
+* ``nodedb backup rekey`` changes what opens the repository, not the key of its data: after a leak,
+  begin a new repository.
+* A restore needs only the right to read, but nothing keeps its backup from being pruned then.
+* A pruning that was killed holds up backups for five minutes. Nothing is pruned of a series that a
+  backup is adding to.
+* The bucket must exist, have listings that are up to date, and no rule that expires its objects.
+* A directory of ``nodedb backup DIR`` is written as ``DIR.incomplete``, which the next run
+  replaces. Only its owner can read it; it has the password hashes. To name it like an action,
+  write ``./list``.
+"""
 
 from __future__ import annotations
 

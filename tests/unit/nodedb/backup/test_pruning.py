@@ -41,7 +41,7 @@ def names(repository: Repository) -> set[str]:
 
 
 def needed(repository: Repository) -> set[str]:
-    found = {"repository.json"}
+    found = {"repository.json", "repository.copy.json"}
     for each in list_backups(repository).backups:
         found |= {f"backups/{each.id}", f"manifests/{each.id}"}
         found |= StoredBackup(repository, each).stored.objects().keys()
@@ -182,7 +182,7 @@ def test_a_lease_is_renewed(repository: Repository, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(repository.store, "put", lambda *a: (put(*a), written.release()))
     with RepositoryLease(repository, LeaseRecord("backup", "series")):
         assert all(written.acquire(timeout=30) for _ in range(3))
-    assert names(repository) == {"repository.json"}
+    assert names(repository) == {"repository.json", "repository.copy.json"}
 
 
 @pytest.mark.parametrize("removals", range(7))

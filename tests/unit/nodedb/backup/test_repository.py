@@ -164,6 +164,17 @@ def test_a_description_that_is_damaged_or_newer(tmp_path: Path) -> None:
             new(tmp_path)
 
 
+def test_the_spare_description_has_the_newest_key(tmp_path: Path) -> None:
+    repository = new(tmp_path)
+    repository.put("a", b"data")
+    repository.change_secret(OTHER_KEY)
+    (tmp_path / "repository.json").write_bytes(b"")
+    with pytest.raises(BackupFailed, match=r"put a copy of repository\.copy\.json in its place"):
+        Repository.open(str(tmp_path), OTHER_KEY)
+    shutil.copy(tmp_path / "repository.copy.json", tmp_path / "repository.json")
+    assert Repository.open(str(tmp_path), OTHER_KEY).get("a") == b"data"
+
+
 def test_who_make_it_at_once_get_the_same(tmp_path: Path) -> None:
     made = list(map_ahead(lambda _: new(tmp_path / "r"), range(TRANSFERS_MAX)))
     assert len({each.keyed_hash(b"") for each in made}) == 1

@@ -60,7 +60,7 @@ def test_nothing_of_the_rows_shows(repository: Repository, tmp_path: Path) -> No
     digest = hashlib.sha256(join_rows(ROWS[:2]))
     files = [path for path in tmp_path.rglob("*") if path.is_file()]
     seen = b"".join(str(path).encode() + path.read_bytes() for path in files)
-    assert len(files) == 5
+    assert len(files) == 6
     for secret in (
         b"customer",
         b"table_1",
@@ -196,12 +196,9 @@ def test_a_backup_that_breaks_off_is_none(repository: Repository) -> None:
         find_backup(repository)
 
 
-def test_a_backup_is_found_by_id_and_time(repository: Repository) -> None:
+def test_a_backup_is_found_by_its_id(repository: Repository) -> None:
     old, new = (take_backup(repository, SendingCluster({}, age_seconds=age)) for age in (60, 0))
-    assert find_backup(repository) == find_backup(repository, at=new.timestamp) == new
-    assert find_backup(repository, old.id) == find_backup(repository, at=new.timestamp - 1) == old
-    with pytest.raises(BackupFailed, match=f"its oldest is as of {old.taken_at}"):
-        find_backup(repository, at=old.timestamp - 1)
+    assert (find_backup(repository), find_backup(repository, old.id)) == (new, old)
     with pytest.raises(BackupFailed, match=r"has no backup \.\./x"):
         find_backup(repository, "../x")
     with pytest.raises(BackupFailed, match=r"format 2: release 9\.9 wrote it"):
