@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
@@ -20,6 +21,8 @@ if TYPE_CHECKING:
 
 BACKUPS: Final = "backups/"
 MANIFESTS: Final = "manifests/"
+_ID: Final = re.compile(r"[0-9]{8}-[0-9]{6}\.[0-9]{3}-[0-9a-f]+")
+"""File managers and copying tools leave files of their own in a folder."""
 
 
 class BackupSummary(msgspec.Struct, frozen=True):
@@ -80,7 +83,8 @@ class BackupListing(NamedTuple):
 
 def backup_ids(repository: Repository) -> list[str]:
     """Return the ids of all backups, oldest first."""
-    return [each.name.removeprefix(BACKUPS) for each in repository.list(BACKUPS)]
+    names = (each.name.removeprefix(BACKUPS) for each in repository.list(BACKUPS))
+    return list(filter(_ID.fullmatch, names))
 
 
 def list_backups(repository: Repository) -> BackupListing:

@@ -65,6 +65,7 @@ def prune(
     progress: Progress = SILENT,
 ) -> Pruned:
     """Remove what the retention does not keep, or tell what that is. Raises BackupFailed."""
+    repository.require_in_place()
     record = LeaseRecord("dry run" if is_dry_run else PRUNE)
     with RepositoryLease(repository, record, progress) as lease:
         return _Pruning(repository, lease, progress, is_dry_run=is_dry_run).run(retention)

@@ -144,6 +144,11 @@ class Repository:
                 f"{cluster}): give each cluster, a restored one too, a location of its own"
             )
 
+    def require_in_place(self) -> None:
+        """Refuse to go on where it was removed or replaced: nobody could read what we write."""
+        if _read_description(self.store).id != self.id:
+            raise BackupFailed(f"{self.location} is another repository than it was a while ago")
+
     def keep_spare(self) -> None:
         """Write the spare of the description, unless it is right."""
         text = self._description.encode()
@@ -242,7 +247,9 @@ def _read_description(store: ObjectStore) -> _RepositoryDescription:
     if description.sha256 != description.checksum or (
         key is not None and not 1 <= key.scrypt_cost <= SCRYPT_COST_MAX
     ):
-        raise ObjectDamaged(f"{where}/{DESCRIPTION} is damaged: its checksum is another; {_USE_SPARE}")
+        raise ObjectDamaged(
+            f"{where}/{DESCRIPTION} is damaged: its checksum is another; {_USE_SPARE}"
+        )
     return description
 
 

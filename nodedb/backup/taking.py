@@ -78,6 +78,7 @@ def take_backup(
     """
     began = boot_seconds()
     repository.require_cluster(cluster_of(connection))
+    repository.require_in_place()
     previous = None if is_full else _newest(repository, progress)
     series = secrets.token_hex(8) if previous is None else previous.summary.series
     with RepositoryLease(repository, LeaseRecord("backup", series), progress) as lease:
@@ -107,6 +108,7 @@ def take_backup(
             uploaded_bytes=uploader.uploaded_bytes + manifest_bytes,
             seconds=round(boot_seconds() - began, 3),
         )
+        repository.require_in_place()
         lease.require_held()
         repository.put_record(BACKUPS + backup_id, summary)
     return summary

@@ -2,6 +2,7 @@
 
 import hashlib
 import random
+import shutil
 from pathlib import Path
 
 import msgspec
@@ -194,6 +195,26 @@ def test_a_backup_that_breaks_off_is_none(repository: Repository) -> None:
     assert list(repository.list("leases/")) == []
     with pytest.raises(BackupFailed, match="has no backup yet"):
         find_backup(repository)
+
+
+def test_a_repository_that_was_replaced_gets_no_backup(
+    repository: Repository, tmp_path: Path
+) -> None:
+    shutil.rmtree(tmp_path)
+    Repository.open_or_create(str(tmp_path), None, CLUSTER)
+    with pytest.raises(BackupFailed, match="is another repository than it was"):
+        take_backup(repository, SendingCluster({}))
+    cluster, opened = SendingCluster({}), Repository.open(str(tmp_path), None)
+    cluster.amid = (tmp_path / "repository.json").unlink
+    with pytest.raises(BackupFailed, match="is no repository"):
+        take_backup(opened, cluster)
+    assert list(opened.list(BACKUPS)) == []
+
+
+def test_a_strange_file_is_no_backup(repository: Repository, tmp_path: Path) -> None:
+    summary = take_backup(repository, SendingCluster({}))
+    (tmp_path / BACKUPS / "Thumbs.db").touch()
+    assert list_backups(repository) == ([summary], {})
 
 
 def test_a_backup_is_found_by_its_id(repository: Repository) -> None:
