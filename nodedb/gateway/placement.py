@@ -154,6 +154,8 @@ _RUN_QUERIES: Final = ("table_to_xml", "schema_to_xml", "database_to_xml")
 # System views of what the leader's sessions and sequences are doing.
 _LEADER_VIEWS: Final = frozenset(
     (
+        "all_schedule_runs",
+        "all_schedules",
         "pg_cursors",
         "pg_locks",
         "pg_sequences",

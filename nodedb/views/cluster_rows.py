@@ -429,6 +429,8 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "ranges": range_rows,
     "schedules": object_rows.schedule_rows,
     "schedule_history": object_rows.history_rows,
+    "all_schedules": object_rows.all_schedule_rows,
+    "all_schedule_runs": object_rows.all_run_rows,
     "node_health": health_rows.node_health_rows,
     "alerts": health_rows.alert_rows,
     "node_history": past_rows.node_history_rows,

@@ -1,19 +1,21 @@
 """Rows of SHOW SCHEDULES, SHOW SCHEDULE HISTORY, SHOW COLLECTIONS and DESCRIBE.
 
 A role sees the schedules that it owns, for a command may hold what is secret. Their runs are shown
-as they are now, whatever the transaction's snapshot.
+as they are now, whatever the transaction's snapshot. ``all_schedules`` and ``all_schedule_runs``
+are for pg_monitor: they have those of every role and database, but not others' commands.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
 from nodedb.catalog.cron_times import time_after
 from nodedb.catalog.session_catalog import undefined_relation
 from nodedb.txn import run_records
 from sql.catalog.collections import collection_created_at
-from sql.catalog.descriptor import Schema, Table
+from sql.catalog.descriptor import Database, Schema, Table
 from sql.catalog.schedules import CronSchedule
 from sql.errors import InsufficientPrivilege, UndefinedObject, WrongObjectType
 from sql.functions.reg import RegResolver
@@ -22,6 +24,10 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from sql.ast.query import QualifiedName
     from sql.types.base import Row
+
+
+RECENT_RUNS: Final = 20
+"""Of each schedule, in ``all_schedule_runs``."""
 
 
 async def schedule_rows(session: SessionContext) -> list[Row]:
@@ -89,6 +95,43 @@ async def history_rows(session: SessionContext, name: str | None = None) -> list
         ]
         await session.checkpoint()
     return rows
+
+
+async def all_schedule_rows(session: SessionContext) -> list[Row]:
+    """Return the schedules of all databases."""
+    await _settle(session)
+    catalog, group = session.catalog(), session.node.transactions.group
+    rows: list[Row] = []
+    for database, schedule in _all_schedules(session):
+        last = next(run_records.history(group, schedule.id), None)
+        coming = time_after(schedule.cron, schedule.time_zone, session.now())
+        state = None if last is None else last.status, coming if schedule.is_enabled else None
+        owner = acl.role_name(catalog.snapshot, schedule.owner)
+        command = schedule.command if catalog.owns(schedule) else None
+        rows.append((database, schedule.name, schedule.cron, *state, owner, command))
+        await session.checkpoint()
+    return rows
+
+
+async def all_run_rows(session: SessionContext) -> list[Row]:
+    """Return the runs of those that go on, and the last that have ended."""
+    await _settle(session)
+    group = session.node.transactions.group
+    claims = list(run_records.claims(group))
+    rows: list[Row] = []
+    for database, schedule in _all_schedules(session):
+        going = (run for run in claims if run.schedule_id == schedule.id)
+        for run in chain(going, islice(run_records.history(group, schedule.id), RECENT_RUNS)):
+            outcome = run.started_at, run.ended_at, run.status, run.message, run.node_id
+            rows.append((database, schedule.name, run.run_id, *outcome))
+        await session.checkpoint()
+    return rows
+
+
+def _all_schedules(session: SessionContext) -> list[tuple[str, CronSchedule]]:
+    snapshot = session.catalog().snapshot
+    names = {database.id: database.name for database in snapshot.all(Database)}
+    return [(names[s.database_id], s) for s in snapshot.all(CronSchedule) if s.database_id in names]
 
 
 async def _settle(session: SessionContext) -> None:

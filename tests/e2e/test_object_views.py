@@ -3,6 +3,9 @@
 from functools import partial
 from pathlib import Path
 
+import psycopg
+import pytest
+
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
 from tests.e2e.cluster_process import wait_for
 from tests.e2e.node_process import running
@@ -24,3 +27,11 @@ def test_a_role_sees_its_own(tmp_path: Path) -> None:
         for view in ("schedules", "schedule_history", "collections"):
             row = wait_for(partial(first_row, view), 20, f"row in {view}")
             assert (row[0], len(row)) == ("mine", len(INTERNAL_VIEWS[view]))
+        for view in ("all_schedules", "all_schedule_runs"):
+            with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                first_row(view)
+        node.connect().execute("CREATE ROLE watcher LOGIN IN ROLE pg_monitor")
+        watcher = node.connect(user="watcher", dbname="postgres")
+        seen = "SELECT database, name, owner, command FROM nodedb_internal.all_schedules"
+        assert watcher.execute(seen).fetchall() == [("nodedb", "mine", "clerk", None)]
+        assert watcher.execute("TABLE nodedb_internal.all_schedule_runs").fetchall()[0][1] == "mine"

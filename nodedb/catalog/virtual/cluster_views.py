@@ -283,6 +283,25 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("failures", INT8),
         ("error", TEXT),
     ),
+    "all_schedules": (
+        ("database", TEXT),
+        ("name", TEXT),
+        ("cron", TEXT),
+        ("last_status", TEXT),
+        ("next_run", TIMESTAMPTZ),
+        ("owner", TEXT),
+        ("command", TEXT),
+    ),
+    "all_schedule_runs": (
+        ("database", TEXT),
+        ("name", TEXT),
+        ("run_id", INT8),
+        ("started_at", TIMESTAMPTZ),
+        ("ended_at", TIMESTAMPTZ),
+        ("status", TEXT),
+        ("message", TEXT),
+        ("node_id", INT8),
+    ),
 }
 """By name; the order gives the OIDs, so new views come last."""
 

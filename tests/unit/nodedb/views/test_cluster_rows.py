@@ -232,7 +232,14 @@ def test_connections_of_this_node() -> None:
 
 
 # These need a catalog and rows: tests/e2e/test_object_views.py asks the same of them.
-OF_OBJECTS = ("schedules", "schedule_history", "collections", "lock_waits", "statements")
+OF_OBJECTS: tuple[str, ...] = (
+    "schedules",
+    "schedule_history",
+    "collections",
+    "lock_waits",
+    "statements",
+)
+OF_OBJECTS += ("all_schedules", "all_schedule_runs")
 CLUSTER_VIEWS = {name: each for name, each in INTERNAL_VIEWS.items() if name not in OF_OBJECTS}
 
 
