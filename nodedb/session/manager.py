@@ -15,6 +15,7 @@ from nodedb.context.client import ClientIdentity, SessionCensus
 from nodedb.context.context import SessionContext
 from nodedb.context.node_services import FrontEnd, NodeServices, StoreRoom
 from nodedb.context.system_defaults import SystemDefaults
+from nodedb.latency import Latency
 from nodedb.programs.background import BackgroundCaller
 from nodedb.session.services import Services
 from nodedb.session.session import Session
@@ -185,6 +186,9 @@ class SessionManager(NodeServices[SessionContext]):
             connected_at=sql_timestamp(self.clock.wall_us()),
         )
         opened = self._open(client, self._start_settings(role, found.id), self.leadership)
+        if is_console:
+            # Or to look at a node's rate and times of statements would change them.
+            opened.request.latency = Latency()
         session, settings = opened.context, opened.context.settings
         asked = {name: text for name, text in parameters.items() if name not in _NOT_SETTINGS}
         assignment.start(session, role, found, asked)

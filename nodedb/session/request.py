@@ -28,6 +28,7 @@ class Request:
         "_has_executed",
         "_node",
         "_session",
+        "latency",
         "log",
         "statistics_text",
         "trace_context",
@@ -38,6 +39,7 @@ class Request:
         self._node = session.node
         self._clock = session.node.clock
         self._has_executed = False
+        self.latency = session.node.latency
         self.log = StatementLog(session)
         self.statistics_text = ""
         """What the running statement is counted as, "" for the text of the request."""
@@ -137,7 +139,7 @@ class Request:
         node, session = self._node, self._session
         seconds = now - session.work_start
         session.block.times.active_seconds += seconds
-        bucket = node.latency.record(seconds)
+        bucket = self.latency.record(seconds)
         text = self.statistics_text or session.query_text
         # What was only prepared is no call; its execution may be counted by another node.
         is_call = has_run or has_failed
