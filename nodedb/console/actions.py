@@ -1,4 +1,4 @@
-"""What a superuser may do from the console: each is a statement that psql could send as well."""
+"""What may be done from the console: each is a statement, run as the visitor, that SQL judges."""
 
 from __future__ import annotations
 

@@ -1,34 +1,42 @@
-"""The console's paths at the HTTP port; ``docs/console.md`` lists them.
+"""The console's paths at the HTTP port, all below ``/console/api``.
+
+    GET  sections/NAME        a section as JSON: columns, rows, notices; ``?database=`` for some
+    GET  stream?sections=A,B  the same as server-sent events, and a ``tick`` each second
+    GET  plan/QUERYID         the plan of a statement that the statistics know
+    POST actions/NAME         see ``nodedb.console.actions``
+    POST query, query/cancel  see ``nodedb.console.queries``
 
 Pages and their files are for everybody: they hold nothing. All data come from ``/console/api``, to
 whoever is signed in (``nodedb.console.visits``), as answers of SQL statements that run as that role
-(``nodedb.console.sections``). Streams are server-sent events. A watcher holds a piece of one
-section at most, and is let go when it has not taken that for ``WRITE_SECONDS``.
+(``nodedb.console.sections``). So do actions, and what is typed into the query page
+(``nodedb.console.queries``): both need the proof that only the console's own pages can read.
 """
 
 from __future__ import annotations
 
 import asyncio
 import secrets
+import weakref
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 from aiohttp import web
 
-from nodedb.console import rules, visits
+from nodedb.console import queries, roles, rules, visits
 from nodedb.console.actions import ACTIONS, statement_of
-from nodedb.console.client import ClientUsage, ConsoleClient, StatementFailed
+from nodedb.console.client import ClientLogin, ClientUsage, ConsoleClient, StatementFailed
 from nodedb.console.direct import MARK
 from nodedb.console.feed import Feed
 from nodedb.console.files import DOCUMENT, PAGES, files
 from nodedb.console.plans import plan_of
+from nodedb.console.replies import ConsoleRefusal, EventWriter, body_of, json_reply
 from nodedb.console.sections import SECTIONS
 from nodedb.console.sign_in import SignInRefused, SignIns, TooManyAttempts, Visitor
+from nodedb.console.streams import PageStream
 from nodedb.console.superusers import Superusers
 from nodedb.http import health
 from nodedb.http.services import TokenRefused
-from sql.catalog.descriptor import Database
-from sql.errors import SqlError
+from sql.errors import InsufficientPrivilege, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -45,8 +53,9 @@ if TYPE_CHECKING:
 SECTION_SECONDS: Final = 4.0
 """A minority waits longer for a leader, but the page must not."""
 ACTION_SECONDS: Final = 20.0
-TICK_SECONDS: Final = 1.0
-WRITE_SECONDS: Final = 20.0
+LATE_SECONDS_MAX: Final = 120.0
+SESSIONS_MAX: Final = 4
+"""Of one role's sections at a time, and again of its queries."""
 STREAMS_MAX: Final = 32
 TOKEN_SECONDS: Final = 3600.0
 DATABASE: Final = "nodedb"
@@ -65,15 +74,6 @@ HEADERS: Final = {
 }
 
 
-class ConsoleRefusal(Exception):
-    """Ends a request with a status and a sentence."""
-
-    def __init__(self, status: int, reason: str, headers: dict[str, str] | None = None) -> None:
-        super().__init__(reason)
-        self.status = status
-        self.headers = headers
-
-
 class Console:
     """The console of one node; ``install`` before the HTTP port starts, ``open`` when SQL runs."""
 
@@ -84,6 +84,9 @@ class Console:
         """What visitors without a cookie prove themselves by."""
         self._usage = ClientUsage()
         self._streams = 0
+        self._turns = weakref.WeakValueDictionary[str, asyncio.Semaphore]()
+        self._queries: dict[str, tuple[str, queries.QueryRun]] = {}
+        """Those that run, with their roles, by the names that their pages cancel them by."""
         self._is_open = False
         self._is_ending = asyncio.Event()
         self._sessions: SessionManager
@@ -107,7 +110,7 @@ class Console:
             ("GET", "/console", self._home),
             ("GET", "/console/", self._page),
             ("GET", "/console/{page}", self._page),
-            ("GET", "/console/static/{digest}/{name}", self._file),
+            ("GET", "/console/static/{digest}/{name:.+}", self._file),
             ("GET", "/console/api/visitor", self._visitor),
             ("POST", "/console/api/sign-in", self._begin_sign_in),
             ("POST", "/console/api/sign-in/proof", self._finish_sign_in),
@@ -117,6 +120,8 @@ class Console:
             ("GET", "/console/api/plan/{statement}", self._plan),
             ("GET", "/console/api/join", self._join),
             ("POST", "/console/api/actions/{action}", self._act),
+            ("POST", "/console/api/query", self._query),
+            ("POST", "/console/api/query/cancel", self._cancel_query),
         )
         for method, path, handler in routes:
             application.router.add_route(method, path, self._answering(handler))
@@ -132,7 +137,7 @@ class Console:
                     raise ConsoleRefusal(503, "the node does not serve")
                 return await handler(request)
             except ConsoleRefusal as error:
-                response = _json({"error": str(error)})
+                response = json_reply({"error": str(error)})
                 response.set_status(error.status)
                 response.headers.update(error.headers or {})
                 return response
@@ -147,6 +152,8 @@ class Console:
     async def _end_streams(self, application: web.Application) -> None:
         del application
         self._is_ending.set()
+        for _, run in self._queries.values():
+            run.cancel()
 
     # Pages
 
@@ -192,26 +199,27 @@ class Console:
             raise ConsoleRefusal(401, "sign in first")
         return visitor
 
-    def _require_superuser(self, request: web.Request, *, proof: bool) -> Visitor:
+    def _require_proof(self, request: web.Request) -> Visitor:
+        """Return who asks for something to be done; only the console's pages know the proof."""
         visitor = self._require(request)
         given = request.headers.get(visits.PROOF_HEADER, "")
-        if proof and not secrets.compare_digest(
-            given.encode(errors="replace"), visitor.proof.encode()
-        ):
+        if not secrets.compare_digest(given.encode(errors="replace"), visitor.proof.encode()):
             raise ConsoleRefusal(
                 403, f"needs the header {visits.PROOF_HEADER} of the console's pages"
             )
+        return visitor
+
+    def _require_superuser(self, visitor: Visitor) -> None:
         if not self._is_superuser(visitor.role):
             raise ConsoleRefusal(403, "only superusers may do that")
-        return visitor
 
     def _is_superuser(self, role: str) -> bool:
         found = self._sessions.metadata.catalog.role(role)
         return found is not None and found.superuser
 
-    def _check_rules(self, role: str, address: str) -> str:
+    def _check_rules(self, role: str, address: str, database: str = DATABASE) -> str:
         hba = self._sql.settings.hba
-        return rules.refusal(hba, user=role, database=DATABASE, address=address)
+        return rules.refusal(hba, user=role, database=database, address=address)
 
     def _note_failure(self, address: str, reason: str) -> None:
         self._sql.login_failures.note("password", f"console: {reason}", peer=f"{address}:")
@@ -219,15 +227,20 @@ class Console:
     async def _visitor(self, request: web.Request) -> web.Response:
         """Tell a page who its visitor is, and what it shows without asking SQL."""
         visitor = self._find(request)
-        if visitor is None:
-            return _json({"role": None})
-        return _json(
+        catalog = self._sessions.metadata.catalog
+        role = None if visitor is None else catalog.role(visitor.role)
+        if visitor is None or role is None:
+            return json_reply({"role": None})
+        databases = roles.databases_of(catalog, role)
+        return json_reply(
             {
                 "role": visitor.role,
-                "is_superuser": self._is_superuser(visitor.role),
+                **roles.offers(catalog, role),
+                "databases": [d for d in databases if not self._refusal(request, visitor, d)],
                 "is_signed_in": bool(visitor.secret),
                 "proof": visitor.proof,
                 "node_id": self._services.node_id(),
+                "now": self._clock.wall_us() / 1e6,
             }
         )
 
@@ -240,7 +253,7 @@ class Console:
             raise ConsoleRefusal(429, str(error), {"Retry-After": seconds}) from None
         except SignInRefused as error:
             raise ConsoleRefusal(403, str(error)) from None
-        return _json({"exchange": name, "message": challenge})
+        return json_reply({"exchange": name, "message": challenge})
 
     async def _finish_sign_in(self, request: web.Request) -> web.Response:
         name, final = await self._texts(request, "exchange", "message")
@@ -249,7 +262,7 @@ class Console:
         except SignInRefused as error:
             self._note_failure(request.remote or "", str(error))
             raise ConsoleRefusal(403, str(error)) from None
-        response = _json({"message": signature})
+        response = json_reply({"message": signature})
         response.set_cookie(
             visits.cookie_name(request.host),
             token,
@@ -264,7 +277,7 @@ class Console:
         """Return texts of a JSON body. Another site's page cannot send one without asking first."""
         if not visits.is_own_page(request.host, request.headers):
             raise ConsoleRefusal(403, "only the console's own pages may do that")
-        body = await _body(request)
+        body = await body_of(request)
         values = [body.get(name) for name in names]
         if not all(isinstance(value, str) for value in values):
             raise ConsoleRefusal(400, f"expected texts: {', '.join(names)}")
@@ -275,86 +288,102 @@ class Console:
             raise ConsoleRefusal(403, "only the console's own pages may do that")
         name = visits.cookie_name(request.host)
         self._sign_ins.end(request.cookies.get(name, ""))
-        response = _json({})
+        response = json_reply({})
         response.del_cookie(name, path="/console/")
         return response
 
     # Data
 
-    async def _ask_section(self, role: str, section: Section) -> StatementAnswer:
+    async def _ask_section(self, role: str, section: Section, database: str) -> StatementAnswer:
         """Return what a section shows to a role. Raises StatementFailed."""
+        seconds = LATE_SECONDS_MAX if section.is_late else SECTION_SECONDS
         try:
-            async with asyncio.timeout(SECTION_SECONDS), self._client(role) as client:
+            async with (
+                asyncio.timeout(seconds),
+                self._turn_of(role),
+                self._client(ClientLogin(role, database or self._home_of(role))) as client,
+            ):
                 if section.read is not None:
                     return await section.read(client.session)
                 return await client.run(f"{MARK} {section.text}")
         except SqlError as error:
             raise StatementFailed(error.sqlstate, error.message) from None
         except TimeoutError:
-            raise StatementFailed("57014", f"no answer in {SECTION_SECONDS:.0f} s") from None
+            raise StatementFailed("57014", f"no answer in {seconds:.0f} s") from None
 
-    def _client(self, role: str, peer: str = "", database: str = "") -> ConsoleClient:
-        """Return a session to be opened, by default of any database that can be connected to."""
-        if not database:
-            names = [
-                d.name for d in self._sessions.metadata.catalog.all(Database) if d.allow_connections
-            ]
-            database = DATABASE if DATABASE in names or not names else names[0]
-        return ConsoleClient(
-            self._sessions, self._sql.settings, self._usage, role=role, database=database, peer=peer
-        )
+    def _turn_of(self, role: str) -> asyncio.Semaphore:
+        """Return what bounds the sessions that a role's sections have at a time."""
+        turn = self._turns.get(role)
+        if turn is None:
+            found = self._sessions.metadata.catalog.role(role)
+            is_limited = found is not None and found.connection_limit >= 0
+            turn = self._turns[role] = asyncio.Semaphore(1 if is_limited else SESSIONS_MAX)
+        return turn
+
+    def _client(self, login: ClientLogin) -> ConsoleClient:
+        """Return a session to be opened. What visitors type counts as any client's statements."""
+        usage = ClientUsage() if login.application == queries.APPLICATION_NAME else self._usage
+        return ConsoleClient(self._sessions, self._sql.settings, usage, login)
+
+    def _home_of(self, role: str) -> str:
+        """Return the database for what is the same in all."""
+        catalog = self._sessions.metadata.catalog
+        found = catalog.role(role)
+        names = [] if found is None else roles.databases_of(catalog, found)
+        return DATABASE if DATABASE in names or not names else names[0]
+
+    def _database(self, request: web.Request, visitor: Visitor, asked: str) -> str:
+        """Return the database that a visitor means, if the rules of ``--hba`` let them in."""
+        name = asked or self._home_of(visitor.role)
+        if self._sessions.metadata.catalog.database(name) is None:
+            raise ConsoleRefusal(404, f'database "{name}" does not exist')
+        if reason := self._refusal(request, visitor, name):
+            raise ConsoleRefusal(403, reason)
+        return name
+
+    def _refusal(self, request: web.Request, visitor: Visitor, database: str) -> str:
+        if not visitor.secret:  # Whom --insecure trusts is not asked.
+            return ""
+        return self._check_rules(visitor.role, request.remote or "", database)
+
+    def _database_for(self, request: web.Request, visitor: Visitor, names: list[str]) -> str:
+        if not any(SECTIONS[name].is_of_database for name in names):
+            return ""
+        return self._database(request, visitor, request.query.get("database", ""))
+
+    def _is_still(self, request: web.Request, role: str) -> bool:
+        visitor = self._find(request)
+        return visitor is not None and visitor.role == role
 
     async def _section(self, request: web.Request) -> web.Response:
         visitor = self._require(request)
         name = request.match_info["name"]
         if name not in SECTIONS:
             raise ConsoleRefusal(404, f"there is no section {name}")
-        return _json_body(await self._feed.get(visitor.role, name))
+        database = self._database_for(request, visitor, [name])
+        return json_reply(await self._feed.get(visitor.role, name, database))
 
     async def _stream(self, request: web.Request) -> web.StreamResponse:
         """Send sections as they change, and a tick each second."""
         visitor = self._require(request)
-        names = request.query.get("sections", "").split(",")
+        role, names = visitor.role, request.query.get("sections", "").split(",")
         if not all(name in SECTIONS for name in names) or len(set(names)) < len(names):
             raise ConsoleRefusal(400, f"expected sections: some of {', '.join(SECTIONS)}")
+        database = self._database_for(request, visitor, names)
         if self._streams >= STREAMS_MAX:
             raise ConsoleRefusal(503, f"{STREAMS_MAX} pages are open already", {"Retry-After": "5"})
-        response = web.StreamResponse()
-        response.content_type = "text/event-stream"
+        writer = EventWriter(request)
+        stream = PageStream(
+            writer,
+            lambda name: self._feed.get(role, name, database),
+            lambda: self._figures() if self._is_still(request, role) else None,
+        )
         self._streams += 1
         try:
-            await response.prepare(request)
-            await self._feed_stream(request, response, visitor.role, names)
-        except ConnectionResetError:
-            pass  # The page was closed.
-        except TimeoutError:
-            # It does not read. An orderly end would wait for it once more.
-            if request.transport is not None:
-                request.transport.abort()
+            await stream.run(names, self._is_ending)
         finally:
             self._streams -= 1
-        return response
-
-    async def _feed_stream(
-        self, request: web.Request, response: web.StreamResponse, role: str, names: list[str]
-    ) -> None:
-        sent: dict[str, bytes] = {}
-        while not self._is_ending.is_set():
-            visitor = self._find(request)
-            if visitor is None or visitor.role != role:
-                await _write(response, b"event: signed-out\ndata: {}\n\n")
-                return
-            for name in names:
-                body = await self._feed.get(role, name)
-                if sent.get(name) is not body:
-                    sent[name] = body
-                    await _write(response, b"event: %s\ndata: %s\n\n" % (name.encode(), body))
-            tick = msgspec.json.encode(self._figures())
-            await _write(response, b"event: tick\ndata: %s\n\n" % tick)
-            try:
-                await asyncio.wait_for(self._is_ending.wait(), TICK_SECONDS)
-            except TimeoutError:
-                continue
+        return writer.response
 
     def _figures(self) -> dict[str, Any]:
         """Return counters of this node, for rates; the console's own statements are left out."""
@@ -364,8 +393,8 @@ class Console:
             "seconds": round(self._clock.monotonic(), 3),
             "lifecycle": health.lifecycle_of(self._services),
             "connections": self._services.connection_count(),
-            "statements": latency.count - self._usage.statements,
-            "statement_seconds": max(latency.total_seconds - self._usage.seconds, 0.0),
+            "statements": latency.count,
+            "statement_seconds": latency.total_seconds,
             "errors": self._sessions.error_count - self._usage.errors,
         }
 
@@ -378,42 +407,76 @@ class Console:
             raise ConsoleRefusal(400, "expected the number of a statement") from None
 
         def connect(database: str) -> ConsoleClient:
-            return self._client(visitor.role, database=database)
+            return self._client(
+                ClientLogin(visitor.role, self._database(request, visitor, database))
+            )
 
         try:
             async with asyncio.timeout(SECTION_SECONDS):
-                return _json({"plan": await plan_of(connect, number)})
+                return json_reply(await plan_of(connect, number))
         except TimeoutError:
-            return _json({"error": f"no answer in {SECTION_SECONDS:.0f} s"})
+            return json_reply({"error": f"no answer in {SECTION_SECONDS:.0f} s"})
         except StatementFailed as error:
-            return _json({"error": error.message})
+            return json_reply({"error": error.message})
+
+    # Queries
+
+    async def _query(self, request: web.Request) -> web.StreamResponse:
+        visitor = self._require_proof(request)
+        role = visitor.role
+        try:
+            query = msgspec.convert(await body_of(request), queries.TypedQuery)
+        except msgspec.ValidationError as error:
+            raise ConsoleRefusal(400, f"no query: {error}") from None
+        database = self._database(request, visitor, query.database)
+        if sum(whose == role for whose, _ in self._queries.values()) >= SESSIONS_MAX:
+            raise ConsoleRefusal(429, f"{SESSIONS_MAX} queries of this role are running already")
+        client = self._client(ClientLogin(role, database, _peer(request), queries.APPLICATION_NAME))
+        writer, name = EventWriter(request), secrets.token_urlsafe(16)
+        run = queries.QueryRun(
+            query, client, writer, self._clock, lambda: self._is_still(request, role)
+        )
+        self._queries[name] = role, run
+        try:
+            await run.run(name)
+        finally:
+            del self._queries[name]
+        return writer.response
+
+    async def _cancel_query(self, request: web.Request) -> web.Response:
+        visitor = self._require_proof(request)
+        (name,) = await self._texts(request, "name")
+        role, run = self._queries.get(name, ("", None))
+        if run is not None and role == visitor.role:
+            run.cancel()
+        return json_reply({})
 
     # Actions
 
     async def _join(self, request: web.Request) -> web.Response:
         """Tell what another node needs to join this one's cluster."""
-        self._require_superuser(request, proof=False)
-        return _json(health.node_info(self._services))
+        self._require_superuser(self._require(request))
+        return json_reply(health.node_info(self._services))
 
     async def _act(self, request: web.Request) -> web.Response:
-        visitor = self._require_superuser(request, proof=True)
+        visitor = self._require_proof(request)
         action = request.match_info["action"]
+        if action in ("drain", "token"):
+            self._require_superuser(visitor)
         if action == "drain":
             self._services.drain.start(f"asked by {visitor.role!r} in the console")
-            return _json({"said": ["The node drains, and stops then."]})
+            return json_reply({"said": ["The node drains, and stops then."]})
         if action == "token":
             return await self._issue_token()
         if action not in ACTIONS:
             raise ConsoleRefusal(404, f"there is no action {action}")
         try:
-            text = statement_of(action, await _body(request))
+            text = statement_of(action, await body_of(request))
         except ValueError as error:
             raise ConsoleRefusal(400, str(error)) from None
+        login = ClientLogin(visitor.role, self._home_of(visitor.role), _peer(request))
         try:
-            async with (
-                asyncio.timeout(ACTION_SECONDS),
-                self._client(visitor.role, peer=request.remote or "") as client,
-            ):
+            async with asyncio.timeout(ACTION_SECONDS), self._client(login) as client:
                 answer = await client.run(text)
         except TimeoutError:
             raise ConsoleRefusal(
@@ -421,34 +484,27 @@ class Console:
             ) from None
         except StatementFailed as error:
             said = " ".join(filter(None, (error.message, error.detail, error.hint)))
-            return _json({"error": said})
+            if error.sqlstate == InsufficientPrivilege.sqlstate:
+                raise ConsoleRefusal(403, said) from None
+            return json_reply({"error": said})
         rows = [" ".join(map(str, row)) for row in answer.rows]
-        return _json({"said": [*answer.notices, *rows]})
+        return json_reply({"said": [*answer.notices, *rows]})
 
     async def _issue_token(self) -> web.Response:
         issue = self._services.issue_token
         if issue is None:
-            return _json({"error": "this node is no member of a cluster: it issues no tokens"})
+            return json_reply({"error": "this node is no member of a cluster: it issues no tokens"})
         try:
             issued = await issue(0, TOKEN_SECONDS)
         except TokenRefused as error:
-            return _json({"error": str(error)})
-        return _json({"said": [issued.token]})
+            return json_reply({"error": str(error)})
+        return json_reply({"said": [issued.token]})
 
 
-async def _write(response: web.StreamResponse, data: bytes) -> None:
-    async with asyncio.timeout(WRITE_SECONDS):
-        await response.write(data)
-
-
-async def _body(request: web.Request) -> dict[str, Any]:
-    """Return a JSON object; none is an empty one."""
-    if request.content_type != "application/json":
-        raise ConsoleRefusal(415, "expected application/json")
-    try:
-        return msgspec.json.decode(await request.read() or b"{}", type=dict[str, Any])
-    except (msgspec.MsgspecError, UnicodeDecodeError):
-        raise ConsoleRefusal(400, "expected a JSON object") from None
+def _peer(request: web.Request) -> str:
+    """Return the browser's address and port, as pg_stat_activity takes them."""
+    name = request.get_extra_info("peername")
+    return f"{name[0]}:{name[1]}" if isinstance(name, tuple) else ""
 
 
 def _send(name: str, headers: dict[str, str]) -> web.Response:
@@ -458,11 +514,3 @@ def _send(name: str, headers: dict[str, str]) -> web.Response:
     return web.Response(
         body=file.body, content_type=file.content_type, charset="utf-8", headers=headers
     )
-
-
-def _json(value: dict[str, Any]) -> web.Response:
-    return _json_body(msgspec.json.encode(value))
-
-
-def _json_body(body: bytes) -> web.Response:
-    return web.Response(body=body, content_type="application/json")

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 FORGET_SECONDS: Final = 60.0
 _EARLY: Final = 0.9
 """A watcher comes back a little earlier than after a full period now and then."""
+_LATE_REST: Final = 20
+"""A late section may be much work: it rests so many times as long as it took."""
 _encode = msgspec.json.encode
 
 
@@ -40,37 +42,39 @@ class SectionView:
 
 
 class Feed:
-    """The pieces of one node, by role and section."""
+    """The pieces of one node, by role, section and database."""
 
     def __init__(
-        self, ask: Callable[[str, Section], Awaitable[StatementAnswer]], clock: Clock
+        self, ask: Callable[[str, Section, str], Awaitable[StatementAnswer]], clock: Clock
     ) -> None:
-        """``ask`` runs a section's statement as a role; it raises StatementFailed."""
+        """``ask`` runs a section as a role, in a database; it raises StatementFailed."""
         self._ask = ask
         self._now = clock.monotonic
-        self._pieces: dict[tuple[str, str], SectionView] = {}
+        self._pieces: dict[tuple[str, str, str], SectionView] = {}
 
-    async def get(self, role: str, name: str) -> bytes:
+    async def get(self, role: str, name: str, database: str = "") -> bytes:
         """Return a section's JSON: columns, rows and notices, or the error."""
         now = self._now()
-        key = role, name
+        section = SECTIONS[name]
+        key = role, name, database if section.is_of_database else ""
         piece = self._pieces.get(key)
         if piece is None:
             self._forget_unused(now)
             piece = self._pieces[key] = SectionView()
         piece.used = now
-        section = SECTIONS[name]
         async with piece.lock:
             if self._now() >= piece.due:
-                body = await self._make(role, section)
-                piece.due = self._now() + _EARLY * section.period_seconds
+                began = self._now()
+                body = await self._make(role, section, key[2])
+                rest = (self._now() - began) * _LATE_REST if section.is_late else 0.0
+                piece.due = self._now() + max(_EARLY * section.period_seconds, rest)
                 if body != piece.body:
                     piece.body = body
         return piece.body
 
-    async def _make(self, role: str, section: Section) -> bytes:
+    async def _make(self, role: str, section: Section, database: str) -> bytes:
         try:
-            return _encode((await self._ask(role, section))._asdict())
+            return _encode((await self._ask(role, section, database))._asdict())
         except StatementFailed as error:
             return _encode({"error": error.message, "sqlstate": error.sqlstate})
 

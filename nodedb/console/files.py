@@ -8,15 +8,9 @@ from importlib import resources
 from typing import Final, NamedTuple
 
 PAGES: Final = (
-    "overview",
-    "nodes",
-    "groups",
-    "sessions",
-    "statements",
-    "slow",
-    "locks",
-    "settings",
-    "join",
+    *("overview", "alerts", "events", "history", "nodes", "groups"),
+    *("sessions", "locks", "statements", "slow", "query"),
+    *("tables", "indexes", "backups", "jobs", "settings", "join"),
 )
 """Below ``/console/``; one document shows them all."""
 _TYPES: Final = {
@@ -49,10 +43,11 @@ def files() -> Files:
     """Return the files. The document names the others with the digest in their paths."""
     found: dict[str, File] = {}
     folder = resources.files("nodedb.console").joinpath("static")
-    for entry in sorted(folder.iterdir(), key=lambda entry: entry.name):
-        content_type = _TYPES.get(entry.name.rpartition(".")[2])
-        if content_type is not None:
-            found[entry.name] = File(content_type, entry.read_bytes())
+    for path, place in (("", folder), ("pages/", folder.joinpath("pages"))):
+        for entry in sorted(place.iterdir(), key=lambda entry: entry.name):
+            content_type = _TYPES.get(entry.name.rpartition(".")[2])
+            if content_type is not None:
+                found[path + entry.name] = File(content_type, entry.read_bytes())
     digest = hashlib.sha256(b"".join(file.body for file in found.values())).hexdigest()[:16]
     document = found[DOCUMENT]
     body = document.body.replace(b"/console/static/", b"/console/static/%s/" % digest.encode())

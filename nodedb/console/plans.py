@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
 
 from nodedb.console.client import StatementFailed
 from nodedb.console.direct import MARK
@@ -13,9 +15,8 @@ if TYPE_CHECKING:
     from nodedb.console.client import ConsoleClient
 
 _FIND: Final = (
-    "SELECT s.query, d.datname FROM pg_catalog.pg_stat_statements s"
-    " JOIN pg_database d ON d.oid = s.dbid"
-    " WHERE s.queryid = {} AND s.query <> '<insufficient privilege>' LIMIT 1"
+    "SELECT query, database FROM nodedb_internal.statements"
+    " WHERE queryid = {} AND query <> '<insufficient privilege>' LIMIT 1"
 )
 _COUNT: Final = (
     "SELECT coalesce(cardinality(parameter_types), 0) FROM pg_prepared_statements"
@@ -23,8 +24,8 @@ _COUNT: Final = (
 )
 
 
-async def plan_of(connect: Callable[[str], ConsoleClient], query_id: int) -> list[str]:
-    """Return the lines of EXPLAIN. Raises StatementFailed, also for a statement without a plan.
+async def plan_of(connect: Callable[[str], ConsoleClient], query_id: int) -> dict[str, Any]:
+    """Return EXPLAIN as lines and as a tree. Raises StatementFailed, also where there is no plan.
 
     The text is the server's own, and PREPARE takes only what has a plan: nothing else can be run
     through here.
@@ -39,4 +40,5 @@ async def plan_of(connect: Callable[[str], ConsoleClient], query_id: int) -> lis
         count = (await client.run(f"{MARK} {_COUNT}")).rows[0][0]
         values = f"({', '.join(['NULL'] * count)})" if count else ""
         lines = await client.run(f"{MARK} EXPLAIN EXECUTE console_plan{values}")
-    return [line for (line,) in lines.rows]
+        tree = await client.run(f"{MARK} EXPLAIN (FORMAT JSON) EXECUTE console_plan{values}")
+    return {"plan": [line for (line,) in lines.rows], "tree": msgspec.Raw(tree.rows[0][0])}

@@ -101,9 +101,29 @@ class Page:
         self.wait(f"document.querySelector({json.dumps(selector)}) !== null")
         self.evaluate(f"document.querySelector({json.dumps(selector)}).click()")
 
+    def tap(self, selector: str) -> None:
+        """Click with the mouse on the middle of an element, once it is there and can be seen."""
+        x, y = self.wait(
+            f"""(() => {{
+                const element = document.querySelector({json.dumps(selector)});
+                element.scrollIntoView({{ block: "nearest" }});
+                const box = element.getClientRects()[0];
+                const place = [box.x + box.width / 2, box.y + box.height / 2];
+                return element.contains(document.elementFromPoint(...place)) && place;
+            }})()"""
+        )
+        for kind in ("mousePressed", "mouseReleased"):
+            self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+
+    def wait_text(self, selector: str, text: str) -> str:
+        """Wait until an element of a selector shows a text; returns all that it shows."""
+        shown = f"[...document.querySelectorAll({json.dumps(selector)})].map((e) => e.innerText)"
+        return str(self.wait(f"{shown}.find((each) => each.includes({json.dumps(text)}))"))
+
     def press(self, key: str, text: str = "", *, code: int = 0) -> None:
         """Press and release a key, as a person would."""
-        key_codes = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowRight": 39, "ArrowDown": 40}
+        key_codes = {"Tab": 9, "Enter": 13, "Escape": 27}
+        key_codes |= {"ArrowLeft": 37, "ArrowRight": 39, "ArrowDown": 40}
         parameters = {"key": key, "code": key, "windowsVirtualKeyCode": code or key_codes[key]}
         text = text or ("\r" if key == "Enter" else "")
         self.call("Input.dispatchKeyEvent", type="keyDown", **parameters, text=text)

@@ -57,6 +57,21 @@ class Browser:
     def post(self, path: str, body: object = None, **headers: str) -> tuple[int, Any]:
         return self.ask("POST", f"/console/api/{path}", {} if body is None else body, **headers)
 
+    def query(self, text: str, **more: object) -> dict[str, list[Any]]:
+        """Run a text as the query page does; returns the data of the events by their names."""
+        status, stream = self.post("query", {"text": text, **more})
+        assert status == 200, stream
+        events: dict[str, list[Any]] = {"result": [], "failure": []}
+        for name, data in re.findall(r"event: (.*)\ndata: (.*)\n\n", stream):
+            events.setdefault(name, []).append(json.loads(data))
+        assert len(events["end"]) == 1
+        return events
+
+    def trust(self) -> Browser:
+        """Take the proof as a page of an --insecure node does."""
+        self.headers["X-Console-Proof"] = self.get("visitor")[1]["proof"]
+        return self
+
     def sign_in(self, role: str, password: str) -> tuple[int, Any]:
         """Run SCRAM with a client that is not ours; on success cookie and proof are kept."""
         client = ScramClient(["SCRAM-SHA-256"], role, password)
@@ -105,6 +120,7 @@ def test_pages_hold_nothing_and_data_want_a_sign_in(guarded: NodeProcess) -> Non
     assert browser.get("visitor") == (200, {"role": None})
     assert browser.post("actions/cancel", {"target": 1})[0] == 401
     assert browser.post("actions/drain")[0] == 401
+    assert browser.post("query", {"text": "SELECT 1"})[0] == 401
 
 
 def test_headers_forbid_what_the_pages_do_not_need(guarded: NodeProcess) -> None:
@@ -195,6 +211,61 @@ def test_others_see_what_sql_lets_them_see(guarded: NodeProcess) -> None:
     assert boss.execute("SELECT 1").fetchone() == (1,)
 
 
+def test_a_monitor_sees_all_and_ends_only_whom_sql_lets_him(guarded: NodeProcess) -> None:
+    boss = guarded.connect(password=PASSWORD)
+    boss.execute("CREATE ROLE watcher LOGIN PASSWORD 'eyes' IN ROLE pg_monitor")
+    boss.execute("CREATE SCHEDULE yearly CRON '0 0 1 1 *' AS $$SELECT 1$$")
+    boss.execute("SELECT 'seen by the watcher'")
+    clerk = guarded.connect(user="clerk", password="paper")
+    watcher = Browser(guarded)
+    watcher.sign_in("watcher", "eyes")
+    seen = {name: watcher.get(f"sections/{name}")[1] for name in SECTIONS}
+    assert {name: each["error"] for name, each in seen.items() if "error" in each} == {}
+    assert "seen by the watcher" in str(seen["sessions"])
+    assert "yearly" in str(seen["schedules"])
+    assert "insufficient privilege" not in str(seen)
+    assert {"clerk", "nodedb", "watcher"} & set(watcher.get("visitor")[1]["may_end"]) == {"watcher"}
+    for action in ("terminate", "cancel", "decommission", "forget", "drain", "token"):
+        assert watcher.post(f"actions/{action}", {"target": clerk.info.backend_pid})[0] == 403
+    boss.execute("GRANT pg_signal_backend TO watcher")
+    assert {"clerk", "nodedb"} & set(watcher.get("visitor")[1]["may_end"]) == {"clerk"}
+    assert watcher.post("actions/terminate", {"target": boss.info.backend_pid})[0] == 403
+    assert watcher.post("actions/terminate", {"target": clerk.info.backend_pid})[0] == 200
+    with pytest.raises(Exception, match="terminating connection"):
+        clerk.execute("SELECT 1")
+
+
+def test_a_query_has_the_rights_of_its_visitor(guarded: NodeProcess) -> None:
+    with guarded.connect(password=PASSWORD) as boss:
+        boss.execute("CREATE TABLE salary (amount int)")
+        boss.execute("CREATE DATABASE vault")
+        boss.execute("REVOKE CONNECT ON DATABASE vault FROM PUBLIC")
+    clerk = Browser(guarded)
+    clerk.sign_in("clerk", "paper")
+    answer = clerk.query("RESET SESSION AUTHORIZATION; SELECT session_user, inet_client_addr()")
+    assert answer["result"][1]["rows"] == [["clerk", "127.0.0.1"]]
+    for text in ("TABLE salary", "SET ROLE nodedb", "SET SESSION AUTHORIZATION nodedb"):
+        assert clerk.query(text)["failure"][0]["sqlstate"] == "42501", text
+    assert clerk.query("TABLE salary", mode="plan")["failure"][0]["sqlstate"] == "42501"
+    assert clerk.query("SELECT 1", database="vault")["failure"][0]["sqlstate"] == "42501"
+    assert clerk.get("sections/tables?database=vault")[1]["sqlstate"] == "42501"
+    assert "vault" not in clerk.get("visitor")[1]["databases"]
+
+
+def test_the_rules_of_hba_hold_for_each_database(tmp_path: Path) -> None:
+    (tmp_path / "password").write_text(PASSWORD)
+    flags = ["--superuser-password-file", str(tmp_path / "password")]
+    flags += ["--hba", "host closed all all reject", "--hba", "host all all all scram-sha-256"]
+    with running(tmp_path / "store", *flags, insecure=False) as node:
+        browser = Browser(node)
+        browser.sign_in("nodedb", PASSWORD)
+        assert browser.query("CREATE DATABASE closed")["failure"] == []
+        assert browser.post("query", {"text": "SELECT 1", "database": "closed"})[0] == 403
+        assert browser.get("sections/tables?database=closed")[0] == 403
+        assert browser.get("stream?sections=tables&database=closed")[0] == 403
+        assert "closed" not in browser.get("visitor")[1]["databases"]
+
+
 def test_who_may_not_log_in_and_wrong_passwords(guarded: NodeProcess) -> None:
     browser = Browser(guarded)
     refused = 'password authentication failed for user "{}"'
@@ -232,6 +303,7 @@ def test_failures_are_limited(tmp_path: Path) -> None:
 def test_an_insecure_node_trusts_this_machine_but_no_foreign_page(node: NodeProcess) -> None:
     browser = Browser(node)
     assert browser.get("visitor")[1]["role"] == "nodedb"
+    proof = browser.get("visitor")[1]["proof"]
     port = browser.address.rpartition(":")[2]
     browser.headers = {}
     assert browser.get("sections/nodes")[0] == 200  # Programs, curl for example.
@@ -247,15 +319,23 @@ def test_an_insecure_node_trusts_this_machine_but_no_foreign_page(node: NodeProc
         assert browser.get("visitor") == (200, {"role": None}), headers
         assert browser.get("sections/nodes")[0] == 401, headers
         assert browser.post("actions/drain")[0] == 401, headers
+        assert browser.post("query", {"text": "SELECT 1"}, X_Console_Proof=proof)[0] == 401, headers
     browser.headers = {"Host": f"localhost:{port}", "Origin": f"http://localhost:{port}"}
     assert browser.get("sections/nodes")[0] == 200
     assert browser.post("actions/drain")[0] == 403  # Without the proof.
+    assert browser.post("query", {"text": "SELECT 1"})[0] == 403
+    assert browser.post("query/cancel", {"name": ""})[0] == 403
+    assert browser.get("query?text=SELECT+1", X_Console_Proof=proof)[0] == 405
 
 
 def test_there_is_room_for_the_console_when_all_connections_are_taken(store: Path) -> None:
     with running(store, "--max-connections", "2") as node, node.connect() as one, node.connect():
         browser = Browser(node)
         assert len(browser.get("sections/sessions")[1]["rows"]) == 2
+        one.execute("CREATE ROLE watcher LOGIN PASSWORD 'eyes' IN ROLE pg_monitor")
+        watcher = Browser(node)
+        watcher.sign_in("watcher", "eyes")
+        assert len(watcher.get("sections/sessions")[1]["rows"]) == 2
         browser.headers["X-Console-Proof"] = browser.get("visitor")[1]["proof"]
         target = {"target": one.info.backend_pid}
         assert browser.post("actions/terminate", target)[1] == {"said": ["True"]}
@@ -297,10 +377,13 @@ def test_a_stream_sends_what_has_changed(node: NodeProcess) -> None:
     with contextlib.closing(Events(node, "cluster_settings,sessions")) as events:
         assert events.status == 200
         assert events.headers["Content-Type"] == "text/event-stream"
-        assert [events.next()[0] for _ in range(3)] == ["cluster_settings", "sessions", "tick"]
+        first = sorted(events.next()[0] for _ in range(3))
+        assert first == ["cluster_settings", "sessions", "tick"]
         name, figures = events.next()  # Nothing has changed but the time.
         assert name == "tick"
         assert figures["lifecycle"] == "ready"
+        for _ in range(2):  # The sessions are asked for meanwhile.
+            assert events.next()[1]["statements"] == figures["statements"]
         with node.connect(application_name="newcomer"):
             found: list[str] = []
             while "newcomer" not in json.dumps(found):

@@ -21,11 +21,15 @@ _BOTH = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
 class Authority:
     """``root`` is what clients and nodes trust; ``issue`` writes a leaf with what is between."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, days: int = 10) -> None:
         self._root_key = ec.generate_private_key(ec.SECP256R1())
         self._key = ec.generate_private_key(ec.SECP256R1())
-        self.root = _sign(f"{name} root", self._root_key, f"{name} root", self._root_key, ca=True)
-        self.intermediate = _sign(f"{name} 1", self._key, f"{name} root", self._root_key, ca=True)
+        self.root = _sign(
+            f"{name} root", self._root_key, f"{name} root", self._root_key, ca=True, days=days
+        )
+        self.intermediate = _sign(
+            f"{name} 1", self._key, f"{name} root", self._root_key, ca=True, days=days
+        )
         self._name = f"{name} 1"
 
     def issue(

@@ -11,15 +11,15 @@ function show(title, content, buttons) {
   return dialog;
 }
 
-/** Show lines of text; `lines` may be a promise of them. */
-export async function tell(title, lines) {
-  const text = h("pre", { tabIndex: 0 }, "…");
+/** Show elements, of which `content` is a promise. */
+export async function tell(title, content) {
+  const place = h("div", {}, h("p", { className: "note" }, "…"));
   const close = h("button", { type: "button", onclick: () => dialog.close() }, "Close");
-  const dialog = show(title, [text], [close]);
+  const dialog = show(title, [place], [close]);
   try {
-    text.textContent = (await lines).join("\n");
+    place.replaceChildren(...(await content));
   } catch (error) {
-    text.textContent = error.message;
+    place.replaceChildren(h("p", { className: "bad", role: "alert" }, error.message));
   }
 }
 

@@ -7,7 +7,7 @@ export function h(tag, properties = {}, ...children) {
     if (name in element) element[name] = value;
     else element.setAttribute(name, value);
   }
-  element.append(...children.flat().filter((child) => child !== null && child !== undefined));
+  element.append(...children.flat(2).filter((child) => child !== null && child !== undefined));
   return element;
 }
 
@@ -49,6 +49,35 @@ export function bytes(value) {
   return `${number(value)} ${units[unit]}`;
 }
 
+let nodeTime = Date.now() / 1000;
+
+/** Take the node's time, for what is shown as an age: the browser's clock may be wrong. */
+export function setNow(seconds) {
+  nodeTime = seconds;
+}
+
+export const now = () => nodeTime;
+export const since = (moment) => (moment === null ? "" : duration(nodeTime - moment));
+
+const two = (value) => String(value).padStart(2, "0");
+
+/** Hours and minutes in the browser's time zone. */
+export function clock(seconds) {
+  const at = new Date(seconds * 1000);
+  return `${two(at.getHours())}:${two(at.getMinutes())}`;
+}
+
+/** Day and time in the browser's time zone. */
+export function moment(seconds) {
+  if (seconds === null || seconds === undefined) return "";
+  const at = new Date(seconds * 1000);
+  return `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} ${clock(seconds)}:${two(at.getSeconds())}`;
+}
+
+export const percent = (value) => (value === null ? "" : `${value < 10 ? number(Math.round(value * 10) / 10) : Math.round(value)} %`);
+
+export const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}${/[.!?]$/.test(text) ? "" : "."}`;
+
 export function plural(count, one, many = `${one}s`) {
   return `${number(count)} ${count === 1 ? one : many}`;
 }
@@ -67,11 +96,20 @@ const signs = {
   refused: ["✕", "bad"],
   left: ["○", "quiet"],
   decommissioned: ["○", "quiet"],
+  running: ["▶", "good"],
+  succeeded: ["●", "good"],
+  waiting: ["○", "quiet"],
+  failed: ["✕", "bad"],
+  interrupted: ["▲", "doubtful"],
+  info: ["○", "quiet"],
+  warning: ["▲", "doubtful"],
+  error: ["✕", "bad"],
 };
+const signOfKind = { good: "●", doubtful: "▲", bad: "✕", quiet: "○" };
 
 /** A word with a sign of its own, so that colour is not all that tells it from others. */
-export function state(word) {
+export function state(word, given = null) {
   if (!word) return document.createTextNode("");
-  const [sign, kind] = signs[word] ?? ["", "quiet"];
+  const [sign, kind] = given ? [signOfKind[given], given] : (signs[word] ?? ["○", "quiet"]);
   return h("span", { className: `state ${kind}` }, h("span", { "aria-hidden": "true" }, sign), ` ${word}`);
 }

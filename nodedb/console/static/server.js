@@ -9,26 +9,51 @@ const commands = /[\0-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]/g;
 const visible = (text) =>
   text.replace(commands, (command) => `\\u${command.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}`);
 
-const parse = (json) => JSON.parse(json, (_, value) => (typeof value === "string" ? visible(value) : value));
+// How JSON has them; looking at each value takes ten times as long as reading.
+const mayHaveCommands = /\\[ubfr]|[\x7f-\x9f\u202a-\u202e\u2066-\u2069]/;
 
-/** Ask for JSON; an error is thrown with the node's sentence, also what SQL refused to do. */
-async function ask(path, options = {}) {
-  let response;
+const parse = (json) =>
+  mayHaveCommands.test(json) ? JSON.parse(json, (_, value) => (typeof value === "string" ? visible(value) : value)) : JSON.parse(json);
+
+async function send(path, options) {
   try {
-    response = await fetch(`/console/api/${path}`, options);
+    return await fetch(`/console/api/${path}`, options);
   } catch {
     throw new Error("the node does not answer");
   }
+}
+
+/** Read JSON; an error is thrown with the node's sentence, also what SQL refused to do. */
+async function read(response) {
   const body = await response.text().then(parse).catch(() => ({}));
   if (!response.ok || body.error) throw new Error(body.error ?? `the node answered ${response.status}`);
   return body;
 }
 
-export const get = (path) => ask(path);
-
-export function post(path, body = {}) {
+function posting(body) {
   const headers = { "Content-Type": "application/json", "X-Console-Proof": proof };
-  return ask(path, { method: "POST", headers, body: JSON.stringify(body) });
+  return { method: "POST", headers, body: JSON.stringify(body) };
+}
+
+export const get = (path) => send(path).then(read);
+export const post = (path, body = {}) => send(path, posting(body)).then(read);
+
+/** Post, and call `on[name](data)` for each event of the answer. */
+export async function postForEvents(path, body, on, signal) {
+  const response = await send(path, { ...posting(body), signal });
+  if (!response.ok) await read(response);
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (;;) {
+    const { value, done } = await reader.read().catch(() => ({ done: true }));
+    if (done) return;
+    const events = (rest + value).split("\n\n");
+    rest = events.pop();
+    for (const event of events) {
+      const end = event.indexOf("\n");
+      on[event.slice("event: ".length, end)]?.(parse(event.slice(end + "\ndata: ".length)));
+    }
+  }
 }
 
 /** Who looks at the page; `role` is null for nobody. */
@@ -40,11 +65,16 @@ export async function visitor() {
 
 const RETRY_MS = 3000;
 
-/** Follow sections: `on.section(name, data)`, `on.tick(figures)`, `on.lost()`, `on.signedOut()`. */
-export function follow(sections, on) {
+/**
+ * Follow sections: `on.section(name, data)`, `on.tick(figures)`, `on.lost()`, `on.signedOut()`.
+ * Returns what ends it.
+ */
+export function follow(sections, database, on) {
   let source;
+  let isOver = false;
   const open = () => {
-    source = new EventSource(`/console/api/stream?sections=${sections.join(",")}`);
+    if (isOver) return;
+    source = new EventSource(`/console/api/stream?sections=${sections.join(",")}&database=${encodeURIComponent(database)}`);
     for (const name of sections) {
       source.addEventListener(name, (event) => on.section(name, parse(event.data)));
     }
@@ -63,7 +93,8 @@ export function follow(sections, on) {
     });
   };
   open();
-  // A page that the browser keeps for its back button must not keep its stream.
-  addEventListener("pagehide", () => source.close());
-  addEventListener("pageshow", (event) => event.persisted && open());
+  return () => {
+    isOver = true;
+    source.close();
+  };
 }

@@ -4,30 +4,39 @@ import { h, number } from "./format.js";
 
 /** Turn a section's columns and rows into objects. */
 export function rowsOf(data) {
-  return data.rows.map((row) => Object.fromEntries(data.columns.map((name, place) => [name, row[place]])));
+  return data.rows.map((row) => {
+    const named = {};
+    data.columns.forEach((name, place) => (named[name] = row[place]));
+    return named;
+  });
 }
+
+const collator = new Intl.Collator("en", { numeric: true });
 
 function compare(left, right) {
   const isLeftMissing = left === null || left === undefined || left === "";
   const isRightMissing = right === null || right === undefined || right === "";
   if (isLeftMissing || isRightMissing) return isLeftMissing - isRightMissing;
   if (typeof left === "number" && typeof right === "number") return left - right;
-  return String(left).localeCompare(String(right), "en", { numeric: true });
+  return collator.compare(String(left), String(right));
 }
 
 /**
  * A table. Each of `columns` has a `name` and a `label`; `text(row)` writes the value, `node(row, text)` makes
  * more than text of it, and is asked again only when the text is another; `isNumber` aligns and
  * sorts downwards first. `key(row)` names a row. `sort` is the first order: a column's name, with "-" downwards.
+ * `step` rows are drawn at first, and as many more at a click: a thousand would take a browser half a second.
  */
 export class Table {
-  constructor({ caption, columns, key, sort = null, empty = "Nothing.", filter = false }) {
+  constructor({ caption, columns, key, sort = null, empty = "Nothing.", filter = false, step = 50 }) {
     this.columns = columns;
     this.key = key;
     this.empty = empty;
     this.sortName = sort === null ? null : sort.replace("-", "");
     this.isDescending = sort !== null && sort.startsWith("-");
     this.rows = [];
+    this.shown = [];
+    this.limit = step;
     this.lines = new Map();
     this.buttons = new Map();
     const head = columns.map((column) => this.#heading(column));
@@ -41,7 +50,13 @@ export class Table {
       h("thead", { role: "rowgroup" }, h("tr", { role: "row" }, head)),
       this.body,
     );
-    this.element = h("div", { className: "table" }, this.note, this.table);
+    this.count = h("span", { className: "note" });
+    const showMore = () => {
+      this.limit += Math.max(step, this.limit);
+      this.#show();
+    };
+    this.more = h("p", { className: "more", hidden: true }, h("button", { type: "button", onclick: showMore }, "Show more"), this.count);
+    this.element = h("div", { className: "table" }, this.note, this.table, this.more);
     if (filter) this.element.prepend(this.#filter(caption));
     this.#mark();
   }
@@ -84,12 +99,13 @@ export class Table {
   /** Show other rows, or the same with other values. */
   update(rows) {
     this.rows = rows;
+    this.note.classList.remove("failure");
     this.#show();
   }
 
   /** Write again what depends on the time. */
   refresh() {
-    for (const row of this.rows) {
+    for (const row of this.shown) {
       const line = this.lines.get(String(this.key(row)));
       if (line !== undefined) this.#fill(line, row);
     }
@@ -100,6 +116,7 @@ export class Table {
     this.rows = [];
     this.#show();
     this.note.textContent = message;
+    this.note.classList.add("failure");
   }
 
   #show() {
@@ -112,6 +129,9 @@ export class Table {
       const sign = this.isDescending ? -1 : 1;
       rows = [...rows].sort((a, b) => sign * compare(a[this.sortName], b[this.sortName]));
     }
+    this.more.hidden = rows.length <= this.limit;
+    this.count.textContent = `${number(this.limit)} of ${number(rows.length)}`;
+    this.shown = rows = rows.slice(0, this.limit);
     this.table.hidden = rows.length === 0;
     this.note.hidden = rows.length > 0;
     this.note.textContent = wanted ? "Nothing fits the filter." : this.empty;
@@ -152,7 +172,7 @@ export class Table {
       if (cell.shown === text) return;
       cell.shown = text;
       cell.classList.toggle("empty", text === "");
-      cell.replaceChildren(column.node ? column.node(row, text) : text);
+      cell.replaceChildren(column.node && text !== "" ? column.node(row, text) : text);
     });
   }
 }

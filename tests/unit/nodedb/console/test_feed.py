@@ -16,8 +16,8 @@ class Server:
         self.asked: list[str] = []
         self.value = 1
 
-    async def ask(self, role: str, section: Section) -> StatementAnswer:
-        del section
+    async def ask(self, role: str, section: Section, database: str) -> StatementAnswer:
+        del section, database
         self.asked.append(role)
         await asyncio.sleep(0)
         if role == "clerk":
@@ -45,7 +45,7 @@ async def watch() -> None:
     assert len(feed._pieces) == 2
     clock.now += FORGET_SECONDS + 1
     await feed.get("boss", "groups")
-    assert list(feed._pieces) == [("boss", "groups")]
+    assert list(feed._pieces) == [("boss", "groups", "")]
 
 
 def test_one_answer_for_all_watchers() -> None:

@@ -1,0 +1,165 @@
+"""Each page of the console in Chromium, from the click to the frame that has its data.
+
+On one node and on three, with many tables that have rows and two indexes each. A first visit has
+nothing of the page in the browser or on the node; "load" is the first page's, from the address on.
+Later visits come after the node has dropped what it kept, so they ask it anew. CPU is that of all
+nodes for a later visit, which a busy machine does not change much. The lists of tables and indexes
+are drawn with guessed sizes; when the measured ones have come is told below.
+
+Usage: ``python -m bench.console [--tables 1000] [--rows 200] [--nodes 1 3] [--visits 3]``
+"""
+
+import argparse
+import contextlib
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from statistics import median
+from typing import Final
+
+from bench.servers import cpu_seconds
+from nodedb.console.files import PAGES
+from nodedb.console.sections import SECTIONS
+from tests.browser.chromium import CHROMIUM, Page, chromium
+from tests.e2e.cluster_process import query, running_cluster, wait_for
+from tests.e2e.node_process import NodeProcess, running
+
+BOUND_MS: Final = 200.0
+BATCH_TABLES: Final = 50
+QUIET_SHARE: Final = 0.15
+KEPT_SECONDS: Final = max(section.period_seconds for section in SECTIONS.values())
+# A timer set in a frame's callback runs when that frame has been laid out and painted.
+DRAWN: Final = """
+window.drawn = () => new Promise((resolve) => {
+  const observer = new MutationObserver(() => {
+    if (document.querySelector('main')?.ariaBusy !== 'false') return;
+    observer.disconnect();
+    requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
+  });
+  observer.observe(document, { subtree: true, attributeFilter: ['aria-busy'] });
+});
+window.loaded = drawn();
+"""
+CLICK: Final = """(async () => {
+  const [done, began] = [drawn(), window.clicked = performance.now()];
+  document.querySelector("nav a[href='/console/%s']").click();
+  return await done - began;
+})()"""
+FAILURE: Final = "document.querySelector('.failure, .warnings[role=status]')?.textContent"
+
+
+def fill(node: NodeProcess, tables: int, rows: int) -> None:
+    """Make the tables, read each in a statement of its own, and count their rows."""
+    with node.connect() as connection:
+        for first in range(0, tables, BATCH_TABLES):
+            names = [f"table_{n}" for n in range(first, min(first + BATCH_TABLES, tables))]
+            connection.execute(
+                ";".join(
+                    f"CREATE TABLE {name} (id int PRIMARY KEY, owner text, amount int);"
+                    f" CREATE INDEX ON {name} (owner); CREATE INDEX ON {name} (amount)"
+                    for name in names
+                )
+            )
+            for name in names:
+                made = f"SELECT g, 'owner ' || g, g FROM generate_series(1, {rows}) g"
+                connection.execute(f"INSERT INTO {name} {made}")
+                connection.execute(f"SELECT owner FROM {name} WHERE amount = 7")
+        connection.execute("ANALYZE")
+
+
+def cpu_of(nodes: list[NodeProcess]) -> float:
+    """Return the seconds of CPU that the nodes have used."""
+    return sum(cpu_seconds(node.process_id) for node in nodes)
+
+
+def is_quiet(nodes: list[NodeProcess]) -> bool:
+    """Tell whether the nodes have done what followed from the writes."""
+    before = cpu_of(nodes)
+    time.sleep(1.0)
+    return cpu_of(nodes) - before < QUIET_SHARE * len(nodes)
+
+
+@contextlib.contextmanager
+def started(folder: Path, count: int) -> Iterator[list[NodeProcess]]:
+    """Run a node by itself, or a cluster; the first is one that does not lead, if there is one."""
+    if count == 1:
+        with running(folder / "store") as node:
+            yield [node]
+        return
+    with running_cluster(folder, count) as cluster:
+        leader = cluster.leader()
+        yield sorted(cluster.nodes, key=lambda node: node is leader)
+
+
+def visit(page: Page, name: str, nodes: list[NodeProcess]) -> tuple[float, float]:
+    """Click on a page; returns the milliseconds until it is drawn, and those of the nodes' CPU."""
+    before = cpu_of(nodes)
+    milliseconds = float(page.evaluate(CLICK % ("" if name == PAGES[0] else name)))
+    used = (cpu_of(nodes) - before) * 1000
+    if failure := page.evaluate(FAILURE):
+        raise SystemExit(f"{name}: {failure}")
+    return milliseconds, used
+
+
+def measure(page: Page, nodes: list[NodeProcess], visits: int) -> float:
+    """Print the table; returns the longest time."""
+    page.call("Page.addScriptToEvaluateOnNewDocument", source=DRAWN)
+    # Starts the browser's process for this address, and fetches nothing of the console.
+    page.open(f"{nodes[0].http_url}/health/live")
+    page.open(f"{nodes[0].http_url}/console/")
+    first = {PAGES[0]: float(page.evaluate("loaded"))}
+    measured = 0.0
+    for name in PAGES[1:]:
+        first[name] = visit(page, name, nodes)[0]
+        if name == "tables":
+            is_measured = "!document.querySelector('.figures').innerText.includes('≈')"
+            measured = page.wait(f"{is_measured} && performance.now() - clicked", 150)
+    later: dict[str, list[tuple[float, float]]] = {name: [] for name in PAGES}
+    for _ in range(visits):
+        time.sleep(KEPT_SECONDS)
+        for name in PAGES:
+            later[name].append(visit(page, name, nodes))
+            time.sleep(0.1)
+    print(f"{'page':16}{'first':>8}{'later':>8}{'longest':>9}{'CPU':>6}   (ms)")
+    for name in PAGES:
+        times, used = zip(*later[name], strict=True)
+        label = f"{name} (load)" if name == PAGES[0] else name
+        print(
+            f"{label:16}{first[name]:8.0f}{median(times):8.0f}{max(times):9.0f}{median(used):6.0f}"
+        )
+    print(f"measured sizes replace the guessed ones after {measured:.0f} ms")
+    if page.complaints:
+        raise SystemExit(f"the browser complains: {page.complaints}")
+    return max(*first.values(), *(each for times in later.values() for each, _ in times))
+
+
+def main() -> int:
+    """Measure; fails if a page has taken longer than the bound."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--tables", type=int, default=1000)
+    parser.add_argument("--rows", type=int, default=200, help="of each table")
+    parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3])
+    parser.add_argument("--visits", type=int, default=3, help="later ones, of each page")
+    arguments = parser.parse_args()
+    if CHROMIUM is None:
+        raise SystemExit("chromium is not installed")
+    longest = 0.0
+    for count in arguments.nodes:
+        with tempfile.TemporaryDirectory() as name, started(Path(name), count) as nodes:
+            fill(nodes[-1], arguments.tables, arguments.rows)
+            ((tables,),) = query(
+                nodes[0], "SELECT count(*) FROM pg_tables WHERE tablename ~ '^table_'"
+            )
+            print(f"\n{count} node(s), {tables} tables of {arguments.rows} rows", flush=True)
+            with chromium(Path(name) / "profile") as browser:
+                page = browser.page()
+                wait_for(lambda: is_quiet(nodes), 300, "quiet nodes")
+                longest = max(longest, measure(page, nodes, arguments.visits))
+    print(f"\nlongest: {longest:.0f} ms, bound {BOUND_MS:.0f} ms")
+    return int(longest > BOUND_MS)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

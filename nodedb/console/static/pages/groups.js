@@ -1,0 +1,68 @@
+// Raft groups, and the vshards as a map.
+
+import { h, milliseconds } from "../format.js";
+import { HeatMap } from "../heat_map.js";
+import { section } from "../parts.js";
+import { Table } from "../table.js";
+
+export function open() {
+  const table = new Table({
+    caption: "Raft groups with a replica on this node",
+    columns: [
+      { name: "group_id", label: "Group" },
+      { name: "role", label: "This node is" },
+      { name: "leader_id", label: "Leader", text: (row) => (row.leader_id ? `node ${row.leader_id}` : "none") },
+      { name: "members", label: "Voters", isNumber: true },
+      { name: "learners", label: "Learners", isNumber: true },
+      { name: "vshards", label: "Vshards", isNumber: true },
+      { name: "term", label: "Term", isNumber: true },
+      { name: "commit_index", label: "Committed", isNumber: true },
+      { name: "last_applied", label: "Applied", isNumber: true },
+      { name: "quiescent", label: "Rests", text: (row) => (row.quiescent ? "yes" : "no") },
+    ],
+    key: (row) => row.group_id,
+    sort: "group_id",
+  });
+  const moves = new Table({
+    caption: "Vshards that move to another group",
+    columns: [
+      { name: "source_group", label: "From group" },
+      { name: "target_group", label: "To group" },
+      { name: "vshards", label: "Still to move", isNumber: true },
+      { name: "bytes", label: "Bytes", isNumber: true },
+      { name: "phase", label: "Phase" },
+      { name: "last_error", label: "Last try", className: "wide" },
+    ],
+    key: (row) => `${row.source_group} ${row.target_group}`,
+    sort: "source_group",
+    empty: "None: every vshard is where it should be.",
+  });
+  const map = new HeatMap();
+  const busy = new Table({
+    caption: "The ten vshards with the most requests",
+    columns: [
+      { name: "vshard_id", label: "Vshard" },
+      { name: "leaseholder", label: "Leader", text: (row) => (row.leaseholder ? `node ${row.leaseholder}` : "none") },
+      { name: "requests_total", label: "Requests", isNumber: true },
+      { name: "qps", label: "A second", isNumber: true },
+      { name: "p99_latency_ms", label: "99 % within", isNumber: true, text: (row) => milliseconds(row.p99_latency_ms) },
+    ],
+    key: (row) => row.vshard_id,
+    sort: "-requests_total",
+    empty: "No requests for single rows since the nodes started.",
+  });
+  return {
+    sections: ["groups", "migrations", "vshards"],
+    elements: [section("Raft groups", table.element), section("Moves", moves.element), section("Vshards", h("div", { className: "beside" }, map.element, busy.element))],
+    tables: { groups: table, migrations: moves, vshards: busy },
+    show: {
+      groups: (rows) => table.update(rows),
+      migrations: (rows) => moves.update(rows),
+      vshards(rows) {
+        map.update(rows);
+        const asked = rows.filter((row) => row.requests_total > 0);
+        busy.update(asked.sort((a, b) => b.requests_total - a.requests_total).slice(0, 10));
+      },
+    },
+  };
+}
