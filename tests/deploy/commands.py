@@ -4,6 +4,7 @@ from typing import Any
 
 from nodedb.cli.main import _parser
 from nodedb.config.node_config import field_names
+from tests.manual.page import blocks_of
 
 
 def start_flags() -> set[str]:
@@ -25,3 +26,15 @@ def flags_of(arguments: list[str], paths: dict[str, str]) -> dict[str, Any]:
         for name in start_flags()
         if getattr(parsed, name, None) is not None
     }
+
+
+def commands_for(test: str) -> list[str]:
+    """Return the commands of docs/install.md that the page leaves to the test of that name."""
+    found = [
+        step.typed
+        for block in blocks_of("docs/install.md")
+        if block.marks.get("test", "").endswith(f"::{test}")
+        for step in block.steps()
+    ]
+    assert found
+    return found

@@ -17,6 +17,8 @@ import pytest
 import yaml
 from testcontainers.compose import DockerCompose
 
+from tests.deploy.commands import commands_for
+
 ROOT = Path(__file__).parents[2]
 NODES = ("node1", "node2", "node3")
 READY_SECONDS = 120.0
@@ -172,7 +174,10 @@ def test_nothing_in_it_is_trusted_without_a_password(project: str) -> None:
 
 def test_certificates_are_renewed_in_running_containers(project: str) -> None:
     command = [*compose_command(), "-f", ROOT / "docker-compose.yml", "-p", project]
-    subprocess.run([*command, "run", "--rm", "-e", "RENEW=yes", "certs"], check=True, timeout=120)
+    # The first one, which brings them up, is the fixture's.
+    for line in commands_for("test_certificates_are_renewed_in_running_containers")[1:]:
+        action, *words = line.removeprefix("docker compose ").split()
+        subprocess.run([*command, action, "-T", *words], check=True, timeout=120)
     for node in NODES:
 
         def has_taken_over(node: str = node) -> bool:

@@ -23,6 +23,7 @@ import pytest
 from cluster.transport.config import TlsFiles
 from cluster.transport.credentials.driver import load_credentials, refusal_by_peers
 from tests.deploy import kubernetes_model as k8s
+from tests.deploy.commands import commands_for
 from tests.deploy.conftest import ROOT, make_secrets
 from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.e2e.node_process import NODEDB, NodeProcess
@@ -133,6 +134,32 @@ def test_the_recipe_gives_certificates_that_peers_and_clients_accept(tmp_path: P
     for host in ("nodedb-1.nodedb", "nodedb-client", "nodedb-eventual"):
         assert refusal_by_peers(credentials, f"{host}:9400") == ""
     assert "Hostname mismatch" in refusal_by_peers(credentials, "nodedb-2.nodedb:9400")
+
+
+@pytest.mark.slow
+def test_the_manual_s_commands_make_and_renew_the_secret(tmp_path: Path) -> None:
+    """With a kubectl that only notes what it is given: no cluster is asked."""
+    (tmp_path / "deploy").symlink_to(ROOT / "deploy")
+    kubectl = tmp_path / "kubectl"
+    kubectl.write_text(
+        "#!/bin/sh\n"
+        'case $1 in create) cksum nodes/nodedb-2/node.* ;; replace) cat ;; apply) test -f "$3" ;; esac\n'
+    )
+    kubectl.chmod(0o755)
+    commands = commands_for("test_the_manual_s_commands_make_and_renew_the_secret")
+    assert all(command in MANIFEST for command in commands)
+    done = subprocess.run(
+        ["sh", "-ec", "\n".join(commands)],
+        cwd=tmp_path,
+        env=os.environ | {"PATH": f"{tmp_path}:{NODEDB.parent}:{os.environ['PATH']}"},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    sums = re.findall(r"^(\d+) \d+ ", done.stdout, re.M)
+    certificate, key, renewed_certificate, renewed_key = sums
+    assert certificate != renewed_certificate
+    assert key == renewed_key
 
 
 @pytest.mark.parametrize("processes", [1, pytest.param(2, marks=pytest.mark.slow)])
