@@ -43,6 +43,7 @@ _MODULES: Final = (
     "backup",
     "restore",
     "import",
+    "doctor",
     "debug",
     "workload",
     "reset-password",

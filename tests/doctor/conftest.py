@@ -1,0 +1,33 @@
+"""A doctor for each test, who has to have named what the test says it causes."""
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.doctor.practice import Doctor
+
+
+@pytest.fixture(autouse=True)
+def _no_settings_around(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in [name for name in os.environ if name.startswith(("NODEDB_", "PG"))]:
+        monkeypatch.delenv(name)
+
+
+@pytest.fixture
+def doctor() -> Doctor:
+    return Doctor()
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Path:
+    return tmp_path / "store"
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Iterator[None]:
+    result = yield
+    for mark in pyfuncitem.iter_markers("causes"):
+        assert set(mark.args) <= pyfuncitem.funcargs["doctor"].named
+    return result

@@ -1,0 +1,236 @@
+"""Faults of a cluster."""
+
+from __future__ import annotations
+
+import os
+import signal
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.doctor.practice import (
+    OF_THE_MACHINE,
+    Doctor,
+    causes,
+    flags_of,
+    make_trust,
+    restart_as_printed,
+    run_doctor,
+    shell,
+    url,
+)
+from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.e2e.node_process import running
+from tests.fault.test_cluster_upgrade import VERSION, old_release
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+FOR_TESTS = {"insecure", "flags-for-tests", "no-backup"}
+
+
+def is_well(doctor: Doctor, but: set[str] = FOR_TESTS) -> None:
+    try:
+        wait_for(lambda: doctor.checks() == but, 90, "cluster that is well")
+    except AssertionError:
+        print(doctor.report())
+        raise
+
+
+@pytest.fixture(scope="module")
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+    with running_cluster(tmp_path_factory.mktemp("cluster"), 3, "--fault-injection") as cluster:
+        query(cluster.nodes[0], "CREATE TABLE t (id serial PRIMARY KEY)")
+        yield cluster
+
+
+@pytest.fixture
+def cluster(shared: ClusterProcess, doctor: Doctor) -> Iterator[ClusterProcess]:
+    is_well(doctor.at("--url", url(shared.nodes[0])))
+    yield shared
+    for node in shared.running():
+        node.signal(signal.SIGCONT)
+        http(node, "/debug/fault", {})
+    if stopped := [n for n, node in enumerate(shared.nodes) if node not in shared.running()]:
+        shared.start(stopped)
+
+
+def test_a_cluster_as_the_manual_sets_it_up_gives_no_noise(
+    tmp_path: Path, doctor: Doctor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    make_trust(tmp_path, "certs0", "certs1", "certs2")
+    flags = ["--cluster-secret-file", str(tmp_path / "secret")]
+    flags += ["--superuser-password-file", str(tmp_path / "password")]
+    cluster = ClusterProcess(tmp_path, 3, *flags)
+    for place, node in enumerate(cluster.nodes):
+        node.flags.remove("--insecure")
+        node.flags += [
+            "--certs-dir",
+            str(tmp_path / f"certs{place}"),
+            "--locality",
+            f"zone={place}",
+        ]
+    try:
+        first = cluster.start().nodes[0]
+        assert run_doctor("--url", url(first)) == (1, ""), "it was not let in"
+        monkeypatch.setenv("PGPASSWORD", "root")
+        connection = first.connect(password="root")
+        connection.execute("CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t DEFAULT VALUES")
+        connection.execute("CREATE ROLE watcher LOGIN PASSWORD 'root' IN ROLE pg_monitor")
+        connection.execute(f"ALTER CLUSTER SET backup_location = '{tmp_path}/backups'")
+        wait_for(lambda: connection.execute("SHOW BACKUPS").fetchall(), 120, "backup")
+        skipped = [word for check in OF_THE_MACHINE for word in ("--skip", check)]
+        for node in cluster.nodes:
+            is_well(doctor.at("--url", url(node, "watcher")), set())
+            assert len(doctor.report()["not_looked_at"]) == 1
+            is_well(doctor.at("--url", node.http_url), set())
+            assert doctor.report()["looked_at"][0].startswith("3 nodes")
+        status, printed = run_doctor(*flags_of(first), *skipped)
+        assert (status, printed.count("\n")) == (0, 1), printed
+        assert printed.endswith(": nothing is wrong.\n")
+    except BaseException:
+        print(cluster.logs())
+        raise
+    finally:
+        cluster.close()
+
+
+@causes("node-down", "no-quorum")
+def test_nodes_that_are_lost(cluster: ClusterProcess, doctor: Doctor) -> None:
+    first, second, third = cluster.nodes
+    ids = cluster.node_ids()
+    third.signal(signal.SIGSTOP)
+    finding = doctor.names("node-down", f"node {ids[2]} at {cluster.rpc[2]} does not answer")
+    assert f"node forget {ids[2]}" in finding["advice"]
+    is_well(doctor, {"node-down", *FOR_TESTS})
+    assert f"of node {ids[2]}: it does not answer" in str(doctor.report()["not_looked_at"])
+    third.kill()
+    second.kill()
+    for way in (["--url", url(first)], ["--url", first.http_url], ["--store", first.store]):
+        doctor.at(*way).names("no-quorum")
+        doctor.names("node-down", f"node {ids[1]} at")
+        assert doctor.report()["findings"][0]["check"] == "no-quorum"
+        assert "node-not-ready" not in doctor.checks(), "one cause, one finding"
+    cluster.start([1, 2])
+    is_well(doctor)
+
+
+@causes("node-not-ready")
+def test_a_node_that_drains(cluster: ClusterProcess, doctor: Doctor) -> None:
+    last, node_id = cluster.nodes[2], cluster.node_ids()[2]
+    busy = last.connect(autocommit=False)
+    busy.execute("SELECT 1")
+    last.signal(signal.SIGTERM)
+    doctor.names("node-not-ready", f"node {node_id} is not ready: the node is draining")
+    busy.close()
+    assert last.wait() == 0
+    doctor.names("node-down", "was stopped")
+    last.start()
+
+
+@causes("clock-offset")
+@pytest.mark.parametrize("place", [0, 1])
+def test_a_wrong_clock_is_told_from_the_right_ones(
+    cluster: ClusterProcess, doctor: Doctor, place: int
+) -> None:
+    node_id = cluster.node_ids()[place]
+    http(cluster.nodes[place], "/debug/fault", {"clock_offset_ms": -1800})
+    for way in (url(cluster.nodes[0]), cluster.nodes[0].http_url):
+        finding = doctor.at("--url", way).names("clock-offset", "behind")
+        assert finding["node_id"] == node_id
+
+
+@causes("replication-factor")
+def test_an_even_number_of_voters_or_one(cluster: ClusterProcess, doctor: Doctor) -> None:
+    for factor, saying in ((4, "no more losses than with 3"), (1, "on one node only")):
+        query(cluster.nodes[0], f"ALTER CLUSTER SET replication_factor = {factor}")
+        doctor.mends(doctor.names("replication-factor", saying))
+
+
+@causes("settings-differ")
+def test_a_node_with_other_settings(cluster: ClusterProcess, doctor: Doctor) -> None:
+    odd, node_id = cluster.nodes[1], cluster.node_ids()[1]
+    assert odd.stop() == 0
+    odd.flags += ["--set", "timezone=Asia/Tokyo"]
+    odd.start()
+    finding = doctor.names(
+        "settings-differ", f"timezone=Asia/Tokyo on node {node_id}, but not given"
+    )
+    restart_as_printed(odd, finding)
+    is_well(doctor)
+
+
+@causes("replica-behind", "slow-network")
+def test_a_node_behind_a_slow_line(cluster: ClusterProcess, doctor: Doctor) -> None:
+    first, far, node_id = cluster.nodes[0], cluster.nodes[2], cluster.node_ids()[2]
+    query(first, f"ALTER NODE {node_id} SET may_lead = off")
+    leads = f"SELECT 1 FROM [SHOW RAFT GROUPS] WHERE leader_id = {node_id}"
+    wait_for(lambda: not query(first, leads), 60, "leads elsewhere")
+    http(far, "/debug/fault", {"delay": [{"peer": "*", "seconds": 0.4, "direction": "in"}]})
+    finding = doctor.names("slow-network", cluster.rpc[2])
+    load = first.connect()
+    load.pgconn.send_query(
+        b"DO $$ BEGIN LOOP INSERT INTO t DEFAULT VALUES; COMMIT; END LOOP; END $$"
+    )
+    try:
+        doctor.at("--url", url(first), "--threshold", "backlog_entries=5")
+        doctor.names("replica-behind", f"node {node_id} is")
+    finally:
+        query(first, "SELECT pg_terminate_backend(%s)", load.info.backend_pid)
+    doctor.mends(finding)
+    doctor.misses("replica-behind")
+
+
+@causes("majority-in-one-place")
+def test_voters_in_two_places(tmp_path: Path, doctor: Doctor) -> None:
+    cluster = ClusterProcess(tmp_path)
+    for node, zone in zip(cluster.nodes, "aab", strict=True):
+        node.flags += ["--locality", f"zone={zone}"]
+    try:
+        doctor.at("--url", url(cluster.start().nodes[0]))
+        doctor.names("majority-in-one-place", "2 of 3 voters are in zone=a")
+    finally:
+        cluster.close()
+
+
+@causes("node-not-ready")
+def test_a_frozen_process_of_a_node(store: Path, doctor: Doctor) -> None:
+    with running(store, "--processes", "2") as node:
+        is_well(doctor.at("--url", url(node)), {"insecure"})
+        is_well(doctor.at("--url", node.http_url), set())
+        is_well(doctor.at(*flags_of(node)), {"insecure"})
+        pid = http(node, "/health")[1]["processes"][1]["pid"]
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            doctor.names("node-not-ready", "does not answer")
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        is_well(doctor, {"insecure"})
+        assert node.stop() == 0
+        assert doctor.checks() == {"not-running"}
+
+
+@causes("mixed-releases", "version-not-raised")
+def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
+    old = tmp_path / "old"
+    with (
+        old_release(old, VERSION - 1),
+        running_cluster(tmp_path, 3, environment={"PYTHONPATH": str(old)}) as cluster,
+    ):
+        first = cluster.nodes[0]
+        assert doctor.at("--url", url(first)).checks() == set()
+        assert "node_health" in str(doctor.report()["not_looked_at"])
+        for node in cluster.nodes:
+            assert node.stop() == 0
+            node.environment = {}
+            node.start()
+            if node is first:
+                finding = doctor.at("--url", url(first)).names(
+                    "mixed-releases", "(version 8) on nodes"
+                )
+                assert "version-not-raised" not in doctor.checks()
+                assert "restart" in shell(finding["command"])
+        doctor.misses("mixed-releases")
+        doctor.mends(doctor.names("version-not-raised", f"all nodes know version {VERSION}"))
