@@ -138,8 +138,8 @@ def _restore_tables(
     if arguments.dry_run:
         _print_needs(source, ids)
         return 0
-    taken_at = source.outline.manifest.taken_at
-    print(f"{_amount(tables)} as of {taken_at}, from {visible(source.outline.name)}")
+    as_of = "" if arguments.at else f" as of {source.outline.manifest.taken_at},"
+    print(f"{_amount(tables)}{as_of} from {visible(source.outline.name)}")
     return 1 if report.broken and keys == "check" else 0
 
 

@@ -94,8 +94,8 @@ def node(keyed: NodeProcess) -> Iterator[NodeProcess]:
     set_up(keyed, archive_interval="200ms")
     yield keyed
     query(keyed, "ALTER CLUSTER RESET ALL")
+    wait_for(lambda: not query(keyed, SLOTS), SECONDS, "release of the slot")
     wait_for(lambda: not workers(keyed), SECONDS, "end of the backup process")
-    assert query(keyed, SLOTS) == []
     wait_for(lambda: not backup_alerts(keyed), SECONDS, "end of the alerts")
 
 
@@ -125,6 +125,11 @@ def test_a_location_is_all_that_it_takes(node: NodeProcess, tmp_path: Path) -> N
     job(node, "restore", status="succeeded", progress=1.0)
     set_up(node, archive_log="off")
     wait_for(lambda: not query(node, SLOTS), SECONDS, "release of the slot")
+    set_up(node, archive_log="on")
+    wait_until_archived(node)
+    before, after = shown(node, "SHOW BACKUPS")
+    assert before["restorable_until"] < after["taken_at"]
+    assert any(each["kind"] == "archive gap" for each in shown(node, "SHOW EVENTS"))
 
 
 def test_backups_follow_the_schedule_and_old_ones_go(node: NodeProcess, tmp_path: Path) -> None:
@@ -167,6 +172,26 @@ def test_a_killed_process_is_replaced(node: NodeProcess, tmp_path: Path) -> None
     wait_until_archived(node)
     job(node, "backup", status="waiting", failures=0)
     assert any("process failed" in each["message"] for each in shown(node, "SHOW EVENTS"))
+
+
+@pytest.mark.slow
+def test_no_backup_is_written_into_half_a_repository(node: NodeProcess, tmp_path: Path) -> None:
+    set_up(node, schedule="", location=tmp_path / "a")
+    wait_until_archived(node)
+    [first] = shown(node, "SHOW BACKUPS")
+    set_up(node, archive_interval="1h")
+    (tmp_path / "a").rename(tmp_path / "gone")
+    set_up(node, schedule="1 second")
+
+    def is_new() -> bool:
+        names = [each["name"] for each in shown(node, "SHOW BACKUPS")]
+        is_failed = bool(job(node, "backup")["failures"])
+        return is_failed or bool(names and first["name"] not in names)
+
+    wait_for(is_new, SECONDS, "backup, or its failure")
+    assert (tmp_path / "a" / "repository.json").exists() or not (
+        tmp_path / "a" / "backups"
+    ).exists()
 
 
 @pytest.mark.slow

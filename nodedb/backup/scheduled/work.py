@@ -81,6 +81,8 @@ class ScheduledWork:
         before, self._orders = self._orders, orders
         if _archiving(orders) != _archiving(before):
             self._stop_archiver.set()
+        if not orders.is_released:
+            self._dropped_slot = ""  # It may be made again under the same name.
         if orders != before:
             self._retry_us = {"backup": 0, "prune": 0}
             self._is_prune_wanted |= orders.retention_seconds != before.retention_seconds
@@ -159,7 +161,9 @@ class ScheduledWork:
             _settle(job)
             job.next_us, job.seen_us = due_us or 0, self._now()
         elif not self._waits_for_archiver(orders):
-            self._back_up(repository, orders)
+            # Nobody could read what is written where the repository has been removed since.
+            self._repository = None
+            self._back_up(self._opened(orders), orders)
 
     def _waits_for_archiver(self, orders: BackupOrders) -> bool:
         job = self._archive
@@ -230,7 +234,7 @@ class ScheduledWork:
         elif not orders.archive_seconds:
             job.started_us, job.seen_us = self._now(), 0
         elif repository is not None and slot_name(repository) == orders.own_slot:
-            self._dropped_slot, job.description = "", f"by slot {orders.own_slot}"
+            job.description = f"by slot {orders.own_slot}"
             archiver = Archiver(repository, self._connect, orders.archive_seconds)
             archiver.run(self._note_round, self._stop_archiver)
 
