@@ -113,6 +113,7 @@ class TablesRestore(StagedRestore):
         if sum(table.bytes for table in tables) >= KEPT_BYTES_MIN:
             return CommandFailed(f"{reason}; {INTERRUPTED}")
         give_up = "DROP DATABASE IF EXISTS nodedb_restore"
+        self.close()  # The last step has left its session impatient.
         self._persist(lambda client: self._is_staged(client) and client.run(give_up))
         return CommandFailed(f"{reason}. Nothing was changed")
 

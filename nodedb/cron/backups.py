@@ -62,6 +62,8 @@ class BackupKeeper:
         self._node = node
         self._is_leading = is_leading
         self._is_started = self._is_running = False
+        self._child: ChildProcess | None = None
+        self._asking = Interrupts()
         self._death = ""
         self._deaths = 0
         """Of processes, in a row."""
@@ -71,6 +73,12 @@ class BackupKeeper:
         """Begin, now that the node takes connections."""
         self._is_started = True
         self.follow()
+
+    def stop(self) -> None:
+        """End the process at once: another node leads, or this one ends."""
+        if self._child is not None:
+            self._child.kill()
+            self._asking.interrupt(ProcessEnded())
 
     def lag_seconds(self) -> float | None:
         """Return for how long commits may not have been archived; None where that is not done."""
@@ -130,20 +138,27 @@ class BackupKeeper:
 
     async def _run_process(self, location: str) -> None:
         """Have one process work, until it is not wanted or its location is not."""
-        child = ChildProcess(_WORKER, MESSAGE_BYTES_MAX)
+        child = self._child = ChildProcess(_WORKER, MESSAGE_BYTES_MAX)
         self._node.backups.scheduled, wanted_slot = BackupsReport(), ""
         try:
-            while self._is_wanted() and location == self._text("backup_location"):
+            while (
+                child.is_alive and self._is_wanted() and location == self._text("backup_location")
+            ):
                 answer = await self._ask(child, self._orders(location, wanted_slot))
                 wanted_slot = answer.wanted_slot
                 self._take(answer)
                 await self._record_slot(answer, location)
                 await self._pause(ASK_SECONDS)
+        except ProcessEnded:
+            if child.is_alive:
+                raise
         finally:
             child.kill()
+            self._child = None
 
     async def _ask(self, child: ChildProcess, orders: BackupOrders) -> WorkerAnswer:
-        interrupts, silent = Interrupts(), QueryCanceled("it does not answer")
+        interrupts = self._asking = Interrupts()
+        silent = QueryCanceled("it does not answer")
         timer = self._node.schedule.later(SILENCE_SECONDS, lambda: interrupts.interrupt(silent))
         try:
             child.send(msgspec.msgpack.encode(orders))

@@ -80,6 +80,7 @@ class Scheduler:
         """Leave everything to the next leader."""
         self.is_leading = self._is_alone = False
         self._stop_count += 1
+        self.backups.stop()
         self._sleep(None)
         for run in self.runs.values():
             run.abort(LeaderChanged())

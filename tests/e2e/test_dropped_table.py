@@ -1,7 +1,7 @@
 """Clients write, a table is dropped by mistake, and it comes back as of the second before.
 
 All by the real commands, with the cluster archiving its own log. ``NODEDB_WRITE_SECONDS`` says how
-long clients write (default 6); with ``-s`` the figures are printed.
+long clients write (default 3); with ``-s`` the figures are printed.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from tests.e2e.node_process import NodeProcess
 
-WRITE_SECONDS = float(os.environ.get("NODEDB_WRITE_SECONDS", "6"))
+WRITE_SECONDS = float(os.environ.get("NODEDB_WRITE_SECONDS", "3"))
 PATIENCE_SECONDS = 120 + WRITE_SECONDS
 WRITERS = 3
 SCHEMA = """

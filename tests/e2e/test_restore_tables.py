@@ -245,6 +245,7 @@ def test_a_copy_beside_the_table_shares_nothing_with_it(scene: Scene) -> None:
     assert_orders_work(scene, "s.back")
 
 
+@pytest.mark.slow
 def test_a_partition_under_a_new_name_is_a_table_by_itself(scene: Scene) -> None:
     scene.use("parts")
     assert "the place of table parts.public.alone in" in scene.restore("log_old=alone", "place=p")
@@ -252,6 +253,7 @@ def test_a_partition_under_a_new_name_is_a_table_by_itself(scene: Scene) -> None
     assert scene.sql("SELECT (SELECT count(*) FROM alone), count(*) FROM p") == [(31, 5)]
 
 
+@pytest.mark.slow
 def test_roles_that_are_gone_own_again_and_cannot_log_in(scene: Scene) -> None:
     scene.use("shop")
     scene.sql("DROP TABLE s.orders CASCADE; ALTER ROLE app RENAME TO former")

@@ -233,6 +233,7 @@ def test_bad_settings(keyed: NodeProcess, name: str, value: str, said: str) -> N
     assert "hush" not in str(refusal.value)
 
 
+@pytest.mark.slow
 def test_commands_are_jobs_too(keyed: NodeProcess, tmp_path: Path) -> None:
     query(keyed, "CREATE TABLE wide AS SELECT repeat('x', 1000) FROM generate_series(1, 20000)")
     seen: list[dict[str, Any]] = []
@@ -272,6 +273,7 @@ def test_a_run_that_was_missed_is_made_up(tmp_path: Path, flags: tuple[str, ...]
         set_up(node, schedule=cron)
         job(node, "backup", next_at=then)
         assert node.stop() == 0
+        assert "Traceback" not in node.log()
         wait_for(lambda: datetime.now(UTC) > then, SECONDS, "time of the run")
         node.start()
         made_up = "SELECT 1 FROM nodedb_internal.backups WHERE taken_at > %s"

@@ -151,19 +151,27 @@ class ScheduledWork:
         if job.failures:
             # Anew: the key may have been mended, or the folder is another since it was mounted.
             self._repository, self._listed_us = None, 0
-        repository = self._opened(orders)
+        if self._is_due(self._opened(orders), orders) and not self._waits_for_archiver(orders):
+            # Nobody could read what is written where the repository has been removed since.
+            self._repository = None
+            repository = self._opened(orders)
+            self._back_up(repository, orders)
+            self._is_due(repository, orders)
+            _settle(job)
+            job.seen_us = self._now()
+
+    def _is_due(self, repository: Repository, orders: BackupOrders) -> bool:
+        """Tell whether a backup is; if not, all is well, and the job says when one will be."""
         self._look(repository)
         log_since = self._log[0] if orders.archive_seconds else 0
         due_us = self._due_us = timetable.next_backup(
             self._backups, orders.cron, log_since=log_since, began_us=self._began_us
         )
-        if due_us is None or due_us > self._now():
-            _settle(job)
-            job.next_us, job.seen_us = due_us or 0, self._now()
-        elif not self._waits_for_archiver(orders):
-            # Nobody could read what is written where the repository has been removed since.
-            self._repository = None
-            self._back_up(self._opened(orders), orders)
+        if due_us is not None and due_us <= self._now():
+            return True
+        self._backup.next_us, self._backup.seen_us = due_us or 0, self._now()
+        _settle(self._backup)
+        return False
 
     def _waits_for_archiver(self, orders: BackupOrders) -> bool:
         job = self._archive
@@ -181,9 +189,6 @@ class ScheduledWork:
         self._is_prune_wanted = True
         said = f"{taken.kind} backup {taken.id}: {taken.row_count} rows in {taken.seconds:.1f} s"
         self._events.append(WorkerEvent("backup", "finished", said))
-        self._look(repository)
-        _settle(job)
-        job.seen_us = self._now()
 
     def _prune_now(self, repository: Repository, orders: BackupOrders) -> None:
         job = self._prune
