@@ -13,7 +13,7 @@ from nodedb.cli.main import main
 from nodedb.cli.restore_staged import StagedRestore
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.node_process import running
-from tests.e2e.test_backup import OBJECTS, TYPES, needs_pg_dump, url_of
+from tests.e2e.test_backup import OBJECTS, TYPES, begun, needs_pg_dump, url_of
 from tests.e2e.test_ddl_dump import dump
 
 if TYPE_CHECKING:
@@ -412,6 +412,38 @@ def test_nobody_waits_behind_it_for_a_long_transaction(scene: Scene) -> None:
         restore.join(60)
     assert "waiting for transactions" in said[0]
     assert scene.sql("SELECT convalidated FROM pg_constraint WHERE contype = 'f'") == [(True,)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("flags", [(), ("--processes", "2")], ids=["one process", "two"])
+def test_its_command_and_its_node_are_killed(tmp_path: Path, flags: tuple[str, ...]) -> None:
+    with running(tmp_path / "store", *flags) as node:
+        node.flags += ["--sql-addr", f"{node.host}:{node.port}"]
+        query(node, "CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1)")
+        query(node, "CREATE TABLE t (id serial PRIMARY KEY, p int REFERENCES p, filler text)")
+        query(
+            node,
+            "INSERT INTO t (p, filler) SELECT 1, repeat('x', 900) FROM generate_series(1, 40000)",
+        )
+        assert main(["backup", "--url", url_of(node), str(tmp_path / "backup")]) == 0
+        query(node, "DROP TABLE t")
+        restore = ["restore", "--url", url_of(node), str(tmp_path / "backup"), "--table", "t"]
+        loading = "SELECT 1 FROM nodedb_internal.backup_jobs WHERE bytes > %s"
+        with begun(*restore) as command:
+            wait_for(lambda: query(node, loading, 0), 120, "first rows")
+            command.kill()
+        assert query(node, "SELECT to_regclass('t'), to_regclass('t_id_seq')") == [(None, None)]
+        with begun(*restore) as command:
+            wait_for(lambda: query(node, loading, 12 << 20), 120, "more rows")
+            node.kill()
+            node.start()
+            complaint = command.communicate(timeout=300)[1]
+            assert command.returncode == 0, complaint
+        assert query(node, "INSERT INTO t (p) VALUES (1) RETURNING id > 40000") == [(True,)]
+        assert query(node, "SELECT count(*) FROM t") == [(40001,)]
+        assert query(node, "SELECT convalidated FROM pg_constraint WHERE contype = 'f'") == [
+            (True,)
+        ]
 
 
 @needs_pg_dump

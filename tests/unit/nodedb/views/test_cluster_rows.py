@@ -10,6 +10,7 @@ from cluster.ids import VSHARD_COUNT
 from cluster.metadata.command import Setting
 from nodedb.catalog.metadata import MetadataState
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
+from nodedb.context.backup_status import BackupBoard
 from nodedb.context.time_slice import TimeSlice
 from nodedb.context.vshard_load import VshardCounters
 from nodedb.health.alerts import AlertBook
@@ -73,6 +74,8 @@ def session(
         clock=schedule,
         events=EventLog(schedule, 1),
         alerts=AlertBook(schedule, 1),
+        backups=BackupBoard(),
+        all_sessions=list,
         history=History(1),
         vitals=lambda: Vitals(node_id=1, at_us=0),
         room=SimpleNamespace(describe=lambda: "low, 12 MiB left"),
