@@ -91,6 +91,7 @@ def nodes_of(folder: Path, size: int, *flags: str) -> Iterator[list[NodeProcess]
             yield cluster.nodes
 
 
+@pytest.mark.timeout(3 * PATIENCE_SECONDS)
 @pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)], ids=["alone", "three"])
 def test_a_dropped_table_is_back_as_of_the_second_before(tmp_path: Path, size: int) -> None:
     key, location = str(tmp_path / "key"), str(tmp_path / "backups")
