@@ -82,9 +82,11 @@ def take_backup(
     previous = None if is_full else _newest(repository, progress)
     series = secrets.token_hex(8) if previous is None else previous.summary.series
     with RepositoryLease(repository, LeaseRecord("backup", series), progress) as lease:
-        uploader = PieceUploader(repository, series, previous and previous.stored, progress)
+        uploader = PieceUploader(
+            repository, series, previous.stored if previous else None, progress
+        )
         receiver = BackupReceiver(uploader, progress)
-        progress.begin("backup", previous and previous.summary.byte_count)
+        progress.begin("backup", previous.summary.byte_count if previous else None)
         try:
             connection.receive(BACKUP_STATEMENT, lambda data: receiver.take(decode_backup(data)))
             manifest = uploader.finish(receiver.manifest(), receiver.settings)

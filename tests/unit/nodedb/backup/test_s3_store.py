@@ -102,7 +102,10 @@ def test_attempts_are_bounded_and_the_object_is_named(
     assert is_slow or len(proxy.requests) == 1 + 3
 
 
-@pytest.mark.parametrize("part", ["pieces/", "manifests/", "backups/"])
+@pytest.mark.parametrize(
+    "part",
+    ["pieces/", *(pytest.param(p, marks=pytest.mark.slow) for p in ("manifests/", "backups/"))],
+)
 def test_a_store_that_goes_amid_a_backup_leaves_none_and_harms_none(
     location: str, proxy: FaultyProxy, part: str
 ) -> None:

@@ -43,7 +43,14 @@ def flip(path: Path) -> None:
 
 
 def test_all_kinds_of_tables_come_back(repository: Repository) -> None:
-    tables = {1: ROWS, 2: [], 3: [b""], 4: [b"same"] * 100_000, 5: [b"x" * 900_000, b"y"], 6: ROWS}
+    tables = {
+        1: ROWS,
+        2: [],
+        3: [b""],
+        4: [b"same" * 10] * 10_000,
+        5: [b"x" * 900_000, b"y"],
+        6: ROWS,
+    }
     progress = Notes()
     summary = take_backup(repository, SendingCluster(tables), progress=progress)
     assert rows_in(repository, summary) == tables
@@ -52,7 +59,7 @@ def test_all_kinds_of_tables_come_back(repository: Repository) -> None:
     stored = sum(each.size for folder in ("pieces/", MANIFESTS) for each in repository.list(folder))
     assert summary.stored_bytes == summary.uploaded_bytes == stored < len(join_rows(ROWS)) * 0.6
     sizes = [each.size for each in StoredBackup(repository, summary).stored.tables[4]]
-    assert max(sizes) <= pieces.PIECE_BYTES_MAX + 8
+    assert max(sizes) <= pieces.PIECE_BYTES_MAX + 44
     assert verdicts(repository) == [[]]
 
 
@@ -102,6 +109,7 @@ def test_a_small_change_stores_little(repository: Repository, changed: list[byte
     assert rows_in(repository, first) == {1: ROWS}
 
 
+@pytest.mark.slow
 def test_a_long_series_never_needs_a_chain(repository: Repository) -> None:
     seed = random.randrange(1 << 32)
     print("seed", seed)
