@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.types.base import Row
 
+_ARCHIVING: Final = "COPY nodedb_internal.log TO STDOUT"
 ENTRIES_MAX: Final = 5000
 TEXT_LENGTH_MAX: Final = 16 * 1024
 TEXTS_LENGTH_MAX: Final = 4 * 1024 * 1024
@@ -139,7 +140,7 @@ class StatementStatistics:
             text = text[:TEXT_LENGTH_MAX]
         key = (session.user_id, session.database_id, text)
         entry = self._entries.get(key)
-        if entry is None and (shown := without_passwords(text)) != text:
+        if entry is None and (shown := _as_shown(text)) != text:
             text = shown
             key = (session.user_id, session.database_id, text)
             entry = self._entries.get(key)
@@ -245,3 +246,8 @@ class StatementStatistics:
                 )
             )
         return result
+
+
+def _as_shown(text: str) -> str:
+    """Return a text without passwords; an archiver's without its position, which is always new."""
+    return _ARCHIVING if text.startswith(_ARCHIVING) else without_passwords(text)

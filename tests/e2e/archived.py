@@ -17,6 +17,7 @@ from nodedb.catalog.saved import decode_saved
 from nodedb.cli.backup import connect
 from nodedb.copy.backup_message import split_rows
 from nodedb.storage.row_codec import decode_stored
+from nodedb.txn.sequences import PREALLOCATED_MAX
 from sql.catalog.descriptor import Table
 
 if TYPE_CHECKING:
@@ -57,12 +58,21 @@ class Archived:
         """Take a reference; returns its timestamp."""
         return self.back_up(self.references).timestamp
 
-    def compare_all(self) -> int:
-        """Assert that each reference is what backups and log make of its moment."""
+    def compare_all(self, *, was_quiet: bool = True) -> int:
+        """Assert that each reference is what backups and log make of its moment.
+
+        A backup reads its sequences after its rows: they are of its moment only if nobody drew.
+        """
         summaries = list_backups(self.references).backups
         for summary in summaries:
             with ClusterAsOf(self.repository, summary.timestamp) as moment:
-                assert_same(moment.read(), StoredBackup(self.references, summary))
+                made, taken = moment.read(), StoredBackup(self.references, summary)
+                assert_same(made, taken)
+                assert_sequences_ahead(made)
+            ours = {each.id: each for each in decode_saved(made.catalog()).sequences}
+            for each in decode_saved(taken.catalog()).sequences if was_quiet else ():
+                assert 0 <= ours[each.id].last_value - each.last_value <= PREALLOCATED_MAX
+                assert ours[each.id].is_called >= each.is_called
         return len(summaries)
 
     def rows(self, when: str | int, name: str) -> list[tuple[Any, ...]] | None:
@@ -102,19 +112,16 @@ def _shown(table: Table, data: bytes) -> list[list[Any]]:
     ]
 
 
-def assert_sequences_ahead(made: BackupSource) -> int:
-    """Assert that no serial column has a value that its sequence is yet to give; counts them."""
+def assert_sequences_ahead(made: BackupSource) -> None:
+    """Assert that no serial column has a value that its sequence is yet to give."""
     saved = decode_saved(made.catalog())
     values = {each.id: each for each in saved.sequences}
-    count = 0
     for table in saved.snapshot.all(Table):
         for column in table.visible_columns:
-            if column.sequence_id and column.name != "k":
+            if column.sequence_id:
                 pieces = made.pieces(table.id)
                 used = [
                     decode_stored(row)[column.position] for p in pieces for row in split_rows(p)
                 ]
                 value = values[column.sequence_id]
                 assert max(used, default=0) <= value.last_value - (not value.is_called), table.name
-                count += bool(used)
-    return count

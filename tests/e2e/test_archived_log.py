@@ -164,6 +164,8 @@ def test_an_idle_cluster_moves_the_end_on_without_segments_or_entries(archived: 
     assert restorable(archived.repository)[0].end == last > first
     after = segments(archived), query(node, "SELECT confirmed_flush_lsn FROM pg_replication_slots")
     assert after == before
+    counted = "SELECT query FROM nodedb_internal.statements WHERE query LIKE 'COPY%log TO%'"
+    assert query(node, counted) == [("COPY nodedb_internal.log TO STDOUT",)]
 
 
 def test_nothing_is_lost_while_the_store_fails(

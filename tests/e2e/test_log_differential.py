@@ -12,16 +12,21 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
+from nodedb.backup.keys import make_key_file
 from nodedb.backup.log.archiver import Archiver
 from nodedb.backup.log.as_of import ClusterAsOf
 from nodedb.backup.log.history import catalog_events
 from nodedb.backup.log.moments import restorable
 from nodedb.backup.log.upkeep import log_faults
+from nodedb.backup.manifest import moment_of
+from nodedb.backup.repository import Repository
+from nodedb.cli.main import main
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
-from tests.e2e.archived import Archived, assert_sequences_ahead
+from tests.e2e.archived import Archived, assert_sequences_ahead, url_of
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.log_workload import KINDS, LogWorkload, set_up
 from tests.e2e.node_process import running
+from tests.lib.object_store import ENVIRONMENT, FaultyProxy, running_s3
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,6 +34,7 @@ if TYPE_CHECKING:
 
     from nodedb.backup.log.archiver import ArchiveStatus
     from tests.e2e.cluster_process import ClusterProcess
+    from tests.e2e.node_process import NodeProcess
 
 SECONDS = 180.0
 PATIENT = "--election-timeout-ms-min", "2000", "--election-timeout-ms-max", "4000"
@@ -137,9 +143,70 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
     assert not any(each.gap for each in reports)
     assert log_faults(archived.repository) == []
     assert len(restorable(archived.repository)) == 1
-    assert archived.compare_all() == MARKS
+    assert archived.compare_all(was_quiet=False) == MARKS
     # No backup is ever of a moment between a change and its rows.
     changes = sorted({event.timestamp for event in catalog_events(archived.repository)})
     for timestamp in random.sample(changes, 15):
         with ClusterAsOf(archived.repository, timestamp) as moment:
             assert_sequences_ahead(moment.read())
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("processes", ["1", "2"])
+def test_a_moment_in_an_encrypted_store_that_was_away_is_restored_into_another_cluster(
+    tmp_path: Path, seed: int, processes: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, value in ENVIRONMENT.items():
+        monkeypatch.setenv(name, value)
+    reports: list[ArchiveStatus] = []
+    stop, key = threading.Event(), tmp_path / "key"
+    with (
+        running_s3() as s3,
+        FaultyProxy(s3.port) as proxy,
+        running(tmp_path / "source", "--processes", processes) as node,
+        running(tmp_path / "target", groups="2") as target,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        set_up(node.connect())
+        archived, workload = Archived([node], tmp_path), LogWorkload(node.connect, seed)
+        location = f"s3://{s3.new_bucket()}/c?endpoint=http://127.0.0.1:{proxy.port}&attempts=1"
+        cluster = archived.repository.cluster
+        repository = Repository.open_or_create(location, make_key_file(key), cluster)
+        archiver = Archiver(repository, archived.connect, 0.1)
+        archiver.step()
+        archived.back_up(repository)
+        following = pool.submit(archiver.run, reports.append, stop)
+        try:
+            for fault in ("", "drop", "lose", ""):
+                proxy.rule = lambda _method, _path, fault=fault: fault  # type: ignore[misc]
+                for _ in range(20):
+                    workload.step()
+                wait_for(
+                    lambda f=fault: reports and bool(reports[-1].error) == bool(f), SECONDS, fault
+                )  # type: ignore[misc]
+            workload.close()
+            expected, timestamp = contents(node), archived.mark()
+            query(node, "SELECT pg_sleep(0.002)")  # Moments are named by the millisecond.
+            query(node, "DROP TABLE parted CASCADE")
+            wait_for(lambda: reports[-1].until > timestamp + (1 << 18), SECONDS, "the archiver")
+        finally:
+            stop.set()
+        following.result()
+        where = "--repository", location, "--key-file", str(key)
+        assert main(["restore", *where, "--at", moment_of(timestamp), "--url", url_of(target)]) == 0
+        assert contents(target) == expected
+    assert not any(each.gap for each in reports)
+
+
+def contents(node: NodeProcess) -> dict[str, object]:
+    """Return what SQL shows of the roles, the large objects and each table."""
+    tables = "SELECT oid::regclass::text FROM pg_class WHERE relkind IN ('r', 'm') AND oid > 16383"
+    texts = [
+        f"SELECT md5(t::text) FROM {name} t" for (name,) in query(node, tables) if "pg_" not in name
+    ]
+    texts += (
+        "SELECT rolname FROM pg_roles",
+        "SELECT md5(lo_get(oid)) FROM pg_largeobject_metadata",
+    )
+    return {text: sorted(query(node, text)) for text in texts}

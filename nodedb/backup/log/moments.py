@@ -44,7 +44,8 @@ def parse_moment(text: str) -> int | None:
         return None
     try:
         moment = datetime.fromisoformat(re.sub(r"(?i)\s*(utc|z)$|\s+(?=[+-]\d)", _zone, text))
-    except ValueError:
+        moment = moment.astimezone(UTC) if moment.tzinfo else moment
+    except (ValueError, OverflowError):
         raise BackupFailed(f'"{text}" is no time: give one {_EXAMPLE}, or {LATEST}') from None
     if moment.tzinfo is None:
         raise BackupFailed(f'"{text}" has no time zone: give one, {_EXAMPLE}')
