@@ -11,7 +11,7 @@ import msgspec
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
 from nodedb.backup.manifest import BackupManifest, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
-from nodedb.backup.pieces import PIECES, Piece, read_piece
+from nodedb.backup.pieces import PIECES, StoredPiece, read_piece
 from nodedb.copy.backup_message import FORMAT_VERSION
 
 if TYPE_CHECKING:
@@ -57,12 +57,12 @@ class RepositoryManifest(msgspec.Struct, frozen=True):
     """All of a backup: it refers to no other. Tables without rows have no entry in ``tables``."""
 
     contents: BackupManifest
-    catalog: Piece
-    tables: dict[int, list[Piece]]
+    catalog: StoredPiece
+    tables: dict[int, list[StoredPiece]]
     settings: tuple[str, ...] = ()
     """What ALTER CLUSTER and ALTER SYSTEM had set, for people: no restore sets it."""
 
-    def all_pieces(self, table_ids: Iterable[int] | None = None) -> Iterator[Piece]:
+    def all_pieces(self, table_ids: Iterable[int] | None = None) -> Iterator[StoredPiece]:
         """Yield the catalog's piece and those of the tables, or of all tables."""
         yield self.catalog
         for table_id in self.tables if table_ids is None else table_ids:
@@ -162,7 +162,9 @@ class StoredBackup:
                     )
         return list(faults.values())
 
-    def parts(self, table_ids: Iterable[int] | None = None) -> Iterator[tuple[str, list[Piece]]]:
+    def parts(
+        self, table_ids: Iterable[int] | None = None
+    ) -> Iterator[tuple[str, list[StoredPiece]]]:
         """Yield the catalog and the tables, or all tables: what messages call each, its pieces."""
         wanted = None if table_ids is None else set(table_ids)
         yield "the catalog", [self.stored.catalog]

@@ -21,7 +21,7 @@ _REFUSALS: Final = (errno.EACCES, errno.EPERM, errno.EROFS, errno.ENOSPC, errno.
 
 
 class FolderStore:
-    """An ``ObjectStore`` in a folder."""
+    """A ``RepositoryStore`` in a folder."""
 
     def __init__(self, root: Path) -> None:
         self._root = root

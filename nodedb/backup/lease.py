@@ -23,7 +23,7 @@ import msgspec
 from nodedb.backup.backups import backup_ids
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing, StoreRefused
 from nodedb.backup.parallel import in_background
-from nodedb.backup.progress import SILENT, Progress
+from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.clock import boot_seconds
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ _RELEASE_SECONDS: Final = 5.0
 PRUNE: Final = "prune"
 
 
-class LeaseRecord(msgspec.Struct, frozen=True):
+class RepositoryUse(msgspec.Struct, frozen=True):
     """What somebody does, and holds: all pieces of a series, or a backup and the log after it."""
 
     purpose: str
@@ -54,7 +54,7 @@ class RepositoryLease:
     """One's own lease, for a ``with`` block."""
 
     def __init__(
-        self, repository: Repository, record: LeaseRecord, progress: Progress = SILENT
+        self, repository: Repository, record: RepositoryUse, progress: BackupProgress = SILENT
     ) -> None:
         self._repository = repository
         self._record = msgspec.structs.replace(record, host=socket.gethostname())
@@ -101,7 +101,7 @@ class RepositoryLease:
             self._record = msgspec.structs.replace(self._record, has_chosen=True)
             self._repository.put_record(self._name, self._record)
 
-    def others(self) -> list[LeaseRecord]:
+    def others(self) -> list[RepositoryUse]:
         """Return the others' leases that count. One that cannot be read raises BackupFailed."""
         listed = {each.name: each.modified for each in self._repository.list(LEASES)}
         if self._name not in listed:
@@ -114,7 +114,7 @@ class RepositoryLease:
         records = []
         for name in sorted(listed.keys() - self.expired):
             with contextlib.suppress(ObjectMissing):
-                records.append(self._repository.get_record(name, LeaseRecord))
+                records.append(self._repository.get_record(name, RepositoryUse))
         return records
 
     def _wait_for_pruners(self) -> None:
@@ -130,7 +130,7 @@ class RepositoryLease:
                 is_told = True
             time.sleep(_POLL_SECONDS)
 
-    def _is_in_the_way(self, other: LeaseRecord) -> bool:
+    def _is_in_the_way(self, other: RepositoryUse) -> bool:
         return other.purpose == PRUNE and not (other.has_chosen and self._record.backup_id)
 
     def _has_lapsed(self) -> bool:
@@ -153,14 +153,14 @@ class RepositoryLease:
 
 @contextlib.contextmanager
 def reading(
-    repository: Repository, backup_id: str, purpose: str, progress: Progress = SILENT
+    repository: Repository, backup_id: str, purpose: str, progress: BackupProgress = SILENT
 ) -> Iterator[None]:
     """Keep a backup, and the log after it, from being pruned.
 
     Who may only read goes on without a lease: a restore must not fail for that.
     """
     with contextlib.ExitStack() as stack:
-        record = LeaseRecord(purpose, backup_id=backup_id)
+        record = RepositoryUse(purpose, backup_id=backup_id)
         try:
             stack.enter_context(RepositoryLease(repository, record, progress))
         except (StoreRefused, ObjectDamaged) as error:

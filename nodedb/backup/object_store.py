@@ -17,7 +17,7 @@ class StoredObject(NamedTuple):
     modified: float
 
 
-class ObjectStore(Protocol):
+class RepositoryStore(Protocol):
     """A folder, or a prefix in a bucket."""
 
     @property

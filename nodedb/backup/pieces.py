@@ -30,7 +30,7 @@ HASH_BYTES: Final = 20
 _MASK: Final = (1 << 64) - 1
 
 
-class Piece(msgspec.Struct, frozen=True, omit_defaults=True):
+class StoredPiece(msgspec.Struct, frozen=True, omit_defaults=True):
     """Some rows, or a catalog. ``digest`` is the keyed hash of those ``size`` bytes.
 
     ``marks`` are the CRCs of a few rows of a whole piece, by which it is found as a base.
@@ -41,10 +41,10 @@ class Piece(msgspec.Struct, frozen=True, omit_defaults=True):
     size: int
     stored_bytes: int
     marks: tuple[int, ...] = ()
-    bases: tuple[Piece, ...] = ()
+    bases: tuple[StoredPiece, ...] = ()
 
     @property
-    def objects(self) -> tuple[Piece, ...]:
+    def objects(self) -> tuple[StoredPiece, ...]:
         """All that has to be fetched for it."""
         return (*self.bases, self)
 
@@ -100,7 +100,7 @@ def digest_of(repository: Repository, data: bytes) -> bytes:
     return repository.keyed_hash(data)[:HASH_BYTES]
 
 
-def read_piece(repository: Repository, piece: Piece) -> bytes:
+def read_piece(repository: Repository, piece: StoredPiece) -> bytes:
     """Return a piece's bytes, proven. Raises ObjectMissing, ObjectDamaged, StoreFailed."""
     base = b"".join(read_piece(repository, each) for each in piece.bases)
     data = repository.get(piece.name, base)

@@ -3,7 +3,7 @@
 from typing import Final
 
 
-class Progress:
+class BackupProgress:
     """Shows nothing; a subclass shows. Called by the thread that began the work only."""
 
     def begin(self, what: str, total_bytes: int | None) -> None:
@@ -19,4 +19,4 @@ class Progress:
         """End the phase, if there is one."""
 
 
-SILENT: Final = Progress()
+SILENT: Final = BackupProgress()

@@ -19,12 +19,12 @@ from nodedb.backup.backups import (
     list_backups,
 )
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
-from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, LeaseRecord, RepositoryLease
+from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, RepositoryLease, RepositoryUse
 from nodedb.backup.log.segments import PARTS
 from nodedb.backup.log.upkeep import needless_log
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.pieces import PIECES
-from nodedb.backup.progress import SILENT, Progress
+from nodedb.backup.progress import SILENT, BackupProgress
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -62,11 +62,11 @@ def prune(
     retention: Retention,
     *,
     is_dry_run: bool = False,
-    progress: Progress = SILENT,
+    progress: BackupProgress = SILENT,
 ) -> Pruned:
     """Remove what the retention does not keep, or tell what that is. Raises BackupFailed."""
     repository.require_in_place()
-    record = LeaseRecord("dry run" if is_dry_run else PRUNE)
+    record = RepositoryUse("dry run" if is_dry_run else PRUNE)
     with RepositoryLease(repository, record, progress) as lease:
         return _Pruning(repository, lease, progress, is_dry_run=is_dry_run).run(retention)
 
@@ -76,7 +76,7 @@ class _Pruning:
         self,
         repository: Repository,
         lease: RepositoryLease,
-        progress: Progress,
+        progress: BackupProgress,
         *,
         is_dry_run: bool,
     ) -> None:

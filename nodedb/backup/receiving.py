@@ -10,7 +10,7 @@ from nodedb.backup.manifest import BackupManifest, FileEntry, TableEntry, moment
 from nodedb.copy.backup_message import FORMAT_VERSION, End, Header, TableEnd, TableRows
 
 if TYPE_CHECKING:
-    from nodedb.backup.progress import Progress
+    from nodedb.backup.progress import BackupProgress
     from nodedb.copy.backup_message import BackupMessage, TableName
 
 BACKUP_STATEMENT: Final = "COPY nodedb_internal.backup TO STDOUT"
@@ -33,7 +33,7 @@ class BackupSink(Protocol):
 class BackupReceiver:
     """Takes the messages of one backup, and makes its manifest."""
 
-    def __init__(self, sink: BackupSink, progress: Progress) -> None:
+    def __init__(self, sink: BackupSink, progress: BackupProgress) -> None:
         self._sink = sink
         self._progress = progress
         self._header: Header | None = None

@@ -24,14 +24,14 @@ from nodedb.backup.errors import BackupFailed, NoRepository, ObjectDamaged, Obje
 from nodedb.backup.folder_store import FolderStore
 from nodedb.backup.keys import KEY_BYTES, SCRYPT_COST, SCRYPT_COST_MAX
 from nodedb.backup.location import parse_location
-from nodedb.backup.sealing import Sealer, compress, decompress
+from nodedb.backup.sealing import ObjectSealer, compress, decompress
 from nodedb.version import release_number
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.backup.keys import BackupSecret
-    from nodedb.backup.object_store import ObjectStore, StoredObject
+    from nodedb.backup.object_store import RepositoryStore, StoredObject
 
 REPOSITORY_FORMAT: Final = 1
 DESCRIPTION: Final = "repository.json"
@@ -76,7 +76,7 @@ class _RepositoryDescription(msgspec.Struct, frozen=True):
         return msgspec.json.format(msgspec.json.encode(whole), indent=1) + b"\n"
 
 
-def open_store(location: str) -> ObjectStore:
+def open_store(location: str) -> RepositoryStore:
     """Return the store at a location; nothing is asked of it yet. Raises BackupFailed."""
     place = parse_location(location)
     if isinstance(place, Path):
@@ -89,13 +89,13 @@ def open_store(location: str) -> ObjectStore:
 class Repository:
     """An open repository. Any thread may use it; all that it raises is a BackupFailed."""
 
-    def __init__(self, store: ObjectStore, secret: BackupSecret | None) -> None:
+    def __init__(self, store: RepositoryStore, secret: BackupSecret | None) -> None:
         """Open the repository in a store. NoRepository if there is none."""
         self.store = store
         self.location = store.location
         self._description = _read_description(store)
         self._key = _unwrap(self._description, secret, store.location)
-        self._sealer = Sealer(self._key, is_encrypted=self.is_encrypted)
+        self._sealer = ObjectSealer(self._key, is_encrypted=self.is_encrypted)
         self.keyed_hash = self._sealer.keyed_hash
 
     @classmethod
@@ -209,7 +209,7 @@ class Repository:
         self.store.delete(name)
 
 
-def _create(store: ObjectStore, secret: BackupSecret | None, cluster: str) -> None:
+def _create(store: RepositoryStore, secret: BackupSecret | None, cluster: str) -> None:
     found = next(store.list(""), None)
     if found is not None and not any(each.name == DESCRIPTION for each in store.list("")):
         raise BackupFailed(
@@ -225,7 +225,7 @@ def _create(store: ObjectStore, secret: BackupSecret | None, cluster: str) -> No
     store.put(DESCRIPTION, new.encode(), if_absent=True)
 
 
-def _read_description(store: ObjectStore) -> _RepositoryDescription:
+def _read_description(store: RepositoryStore) -> _RepositoryDescription:
     where = store.location
     try:
         text = store.get(DESCRIPTION)
@@ -255,7 +255,9 @@ def _read_description(store: ObjectStore) -> _RepositoryDescription:
 
 def _wrap(key: bytes, secret: BackupSecret, identity: str) -> _WrappedKey:
     salt = secrets.token_bytes(16)
-    sealed = Sealer(secret.wrapping_key(salt, SCRYPT_COST), is_encrypted=True).seal(identity, key)
+    sealed = ObjectSealer(secret.wrapping_key(salt, SCRYPT_COST), is_encrypted=True).seal(
+        identity, key
+    )
     return _WrappedKey(secret.kind, secret.key_id, SCRYPT_COST, salt, sealed)
 
 
@@ -272,7 +274,7 @@ def _unwrap(description: _RepositoryDescription, secret: BackupSecret | None, wh
     state = f"{where} is {_in_words(wrapped)}"
     if secret is None or secret.kind != wrapped.kind:
         raise BackupFailed(f"{state}: give it with --{wrapped.kind}-file")
-    sealer = Sealer(secret.wrapping_key(wrapped.salt, wrapped.scrypt_cost), is_encrypted=True)
+    sealer = ObjectSealer(secret.wrapping_key(wrapped.salt, wrapped.scrypt_cost), is_encrypted=True)
     key = sealer.open(description.identity, wrapped.sealed)
     if key is None:
         raise BackupFailed(f"{state}, which is not the one given {secret.key_id}".rstrip())

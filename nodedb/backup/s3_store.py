@@ -47,7 +47,7 @@ _Allow = Callable[[int], None]
 
 
 class S3Store:
-    """An ``ObjectStore`` in a bucket, which must exist."""
+    """A ``RepositoryStore`` in a bucket, which must exist."""
 
     def __init__(self, place: S3Location) -> None:
         self._place = place

@@ -22,7 +22,7 @@ _LEVEL: Final = 3
 _WINDOW_LOG_MAX: Final = 27
 
 
-class Sealer:
+class ObjectSealer:
     """Seals and opens under one key, from any thread."""
 
     def __init__(self, key: bytes, *, is_encrypted: bool) -> None:

@@ -36,8 +36,8 @@ from nodedb.backup.backups import (
     id_start,
 )
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
-from nodedb.backup.lease import LeaseRecord, RepositoryLease
-from nodedb.backup.progress import SILENT, Progress
+from nodedb.backup.lease import RepositoryLease, RepositoryUse
+from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.backup.receiving import BACKUP_STATEMENT, BackupReceiver
 from nodedb.backup.uploading import PieceUploader
 from nodedb.clock import boot_seconds
@@ -69,7 +69,7 @@ def take_backup(
     connection: BackupConnection,
     *,
     is_full: bool = False,
-    progress: Progress = SILENT,
+    progress: BackupProgress = SILENT,
 ) -> BackupSummary:
     """Take a backup: an incremental one, unless it is the first or ``is_full``.
 
@@ -81,7 +81,7 @@ def take_backup(
     repository.require_in_place()
     previous = None if is_full else _newest(repository, progress)
     series = secrets.token_hex(8) if previous is None else previous.summary.series
-    with RepositoryLease(repository, LeaseRecord("backup", series), progress) as lease:
+    with RepositoryLease(repository, RepositoryUse("backup", series), progress) as lease:
         uploader = PieceUploader(
             repository, series, previous.stored if previous else None, progress
         )
@@ -116,7 +116,7 @@ def take_backup(
     return summary
 
 
-def _newest(repository: Repository, progress: Progress) -> StoredBackup | None:
+def _newest(repository: Repository, progress: BackupProgress) -> StoredBackup | None:
     """Return the backup to go on from; none if the newest cannot be read."""
     ids = backup_ids(repository)
     if not ids:

@@ -17,8 +17,8 @@ from nodedb.backup.pieces import (
     PIECE_BYTES_MAX,
     PIECES,
     CutRows,
-    Piece,
     RowCutter,
+    StoredPiece,
     digest_of,
     read_piece,
 )
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from concurrent.futures import Future
 
     from nodedb.backup.manifest import BackupManifest
-    from nodedb.backup.progress import Progress
+    from nodedb.backup.progress import BackupProgress
     from nodedb.backup.repository import Repository
 
 BASES_MAX: Final = 2
@@ -50,7 +50,7 @@ class PieceUploader:
         repository: Repository,
         series: str,
         previous: RepositoryManifest | None,
-        progress: Progress,
+        progress: BackupProgress,
     ) -> None:
         self._repository = repository
         self._folder = f"{PIECES}{series}/"
@@ -65,9 +65,9 @@ class PieceUploader:
         }
         self._cutter = RowCutter(repository)
         self._table_id = _CATALOG
-        self._marked: dict[int, Piece] = {}
+        self._marked: dict[int, StoredPiece] = {}
         self._digests: dict[int, list[bytes]] = {}
-        self._pending: deque[tuple[int, Future[Piece]]] = deque()
+        self._pending: deque[tuple[int, Future[StoredPiece]]] = deque()
         self._begun: set[bytes] = set()
         self._damaged: dict[str, str] = {}
         self.uploaded_bytes = 0
@@ -106,7 +106,7 @@ class PieceUploader:
             raise ObjectDamaged(f"{self._damaged[min(needed)]}: take a backup with --full")
         return manifest
 
-    def _is_there(self, piece: Piece) -> bool:
+    def _is_there(self, piece: StoredPiece) -> bool:
         return all(self._sizes.get(each.name) == each.stored_bytes for each in piece.objects)
 
     def _store_rows(self, cuts: Iterable[CutRows]) -> None:
@@ -114,7 +114,7 @@ class PieceUploader:
             votes = Counter(self._marked[m] for m in sorted(self._marked.keys() & cut.checksums))
             self._store(cut, tuple(base for base, _ in votes.most_common(BASES_MAX)))
 
-    def _store(self, cut: CutRows, bases: tuple[Piece, ...]) -> None:
+    def _store(self, cut: CutRows, bases: tuple[StoredPiece, ...]) -> None:
         digest = digest_of(self._repository, cut.data)
         self._digests.setdefault(self._table_id, []).append(digest)
         if digest in self._known or digest in self._begun:
@@ -133,7 +133,7 @@ class PieceUploader:
         self._known[piece.digest] = piece
         self.uploaded_bytes += piece.stored_bytes
 
-    def _upload(self, cut: CutRows, digest: bytes, bases: tuple[Piece, ...]) -> Piece:
+    def _upload(self, cut: CutRows, digest: bytes, bases: tuple[StoredPiece, ...]) -> StoredPiece:
         """Store a piece, whole or as a patch. Runs in a thread of its own."""
         frame = compress(cut.data)
         base = self._read(bases)
@@ -148,9 +148,9 @@ class PieceUploader:
         origin = digest + "".join([self._folder, *(each.name for each in bases)]).encode()
         name = self._folder + digest_of(self._repository, origin + b"%d" % len(frame)).hex()
         stored_bytes = self._repository.put_frame(name, frame)
-        return Piece(name, digest, len(cut.data), stored_bytes, tuple(marks), bases)
+        return StoredPiece(name, digest, len(cut.data), stored_bytes, tuple(marks), bases)
 
-    def _read(self, bases: tuple[Piece, ...]) -> bytes:
+    def _read(self, bases: tuple[StoredPiece, ...]) -> bytes:
         """Return the bases' bytes; none if one of them is damaged."""
         parts = []
         for base in bases:

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, NamedTuple
 from nodedb.backup.backups import BACKUPS, BackupSummary, StoredBackup, table_in_words
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.parallel import map_ahead
-from nodedb.backup.pieces import Piece, read_piece
+from nodedb.backup.pieces import StoredPiece, read_piece
 from nodedb.copy.backup_message import row_ends
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from nodedb.backup.manifest import TableEntry
-    from nodedb.backup.progress import Progress
+    from nodedb.backup.progress import BackupProgress
     from nodedb.backup.repository import Repository
 
 
@@ -32,7 +32,7 @@ class BackupVerdict(NamedTuple):
 
 
 def verify_backups(
-    repository: Repository, ids: Sequence[str], progress: Progress
+    repository: Repository, ids: Sequence[str], progress: BackupProgress
 ) -> Iterator[BackupVerdict]:
     """Yield a verdict for each backup, newest first, but for those that are pruned meanwhile.
 
@@ -53,7 +53,7 @@ def verify_backups(
 
 
 class _BackupVerifier:
-    def __init__(self, repository: Repository, progress: Progress) -> None:
+    def __init__(self, repository: Repository, progress: BackupProgress) -> None:
         self._repository = repository
         self._progress = progress
         self._read: dict[str, str] = {}
@@ -98,7 +98,7 @@ class _BackupVerifier:
         self._progress.advance(len(data or b""))
         return data
 
-    def _fetch(self, piece: Piece) -> bytes | None:
+    def _fetch(self, piece: StoredPiece) -> bytes | None:
         try:
             data = read_piece(self._repository, piece)
         except (ObjectMissing, ObjectDamaged) as error:

@@ -24,7 +24,7 @@ import msgspec
 
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.manifest import BackupManifest
-from nodedb.backup.progress import SILENT, Progress
+from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.backup.receiving import BackupReceiver
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.private_file import make_private_directory, open_private
@@ -63,7 +63,7 @@ class _AnyManifestFile(msgspec.Struct, frozen=True):
 class BackupWriter:
     """Writes what a server sends. Either ``finish`` or ``give_up`` ends it."""
 
-    def __init__(self, directory: Path, progress: Progress = SILENT) -> None:
+    def __init__(self, directory: Path, progress: BackupProgress = SILENT) -> None:
         """Begin beside ``directory``, which must not exist or be empty. Raises CommandFailed."""
         self._directory = directory
         self._work = directory.with_name(directory.name + ".incomplete")
@@ -158,7 +158,7 @@ def _remove(work: Path) -> None:
 class BackupReader:
     """A backup that is there; a ``BackupSource``."""
 
-    def __init__(self, directory: Path, progress: Progress = SILENT) -> None:
+    def __init__(self, directory: Path, progress: BackupProgress = SILENT) -> None:
         """Read the manifest. Raises CommandFailed when there is none, or none that can be read."""
         self.directory = directory
         self.name = str(directory)

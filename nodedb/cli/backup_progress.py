@@ -6,7 +6,7 @@ import shutil
 import sys
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.backup.progress import Progress
+from nodedb.backup.progress import BackupProgress
 from nodedb.cli.visible import visible
 from nodedb.clock import Clock, SystemClock
 
@@ -27,7 +27,7 @@ def add_progress(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def progress_of(arguments: argparse.Namespace) -> Progress:
+def progress_of(arguments: argparse.Namespace) -> BackupProgress:
     """Return what ``--progress`` asks for."""
     style = arguments.progress
     if style == "bar" or (style == "auto" and sys.stderr.isatty()):
@@ -48,7 +48,7 @@ def size_in_words(byte_count: float) -> str:
     return text
 
 
-class _ProgressAsNotes(Progress):
+class _ProgressAsNotes(BackupProgress):
     def note(self, sentence: str) -> None:
         print(f"nodedb: {visible(sentence)}", file=sys.stderr, flush=True)
 
@@ -92,7 +92,7 @@ class ProgressAsLines(_ProgressAsNotes):
         self._what = ""
 
 
-class _ProgressAsBar(Progress):
+class _ProgressAsBar(BackupProgress):
     def __init__(self) -> None:
         from tqdm import tqdm  # noqa: PLC0415  only at a terminal
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.backup.manifest import TableEntry
-    from nodedb.backup.progress import Progress
+    from nodedb.backup.progress import BackupProgress
     from nodedb.cli.restore_source import RestoreSource
 
 
@@ -91,7 +91,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _restore_databases(
-    arguments: argparse.Namespace, source: RestoreSource, progress: Progress
+    arguments: argparse.Namespace, source: RestoreSource, progress: BackupProgress
 ) -> int:
     from nodedb.cli.backup import describe  # noqa: PLC0415  only this command
     from nodedb.cli.restore_staged import Restore  # noqa: PLC0415
@@ -114,7 +114,7 @@ def _restore_databases(
 
 
 def _restore_tables(
-    arguments: argparse.Namespace, source: RestoreSource, progress: Progress
+    arguments: argparse.Namespace, source: RestoreSource, progress: BackupProgress
 ) -> int:
     from nodedb.cli import restore_tables  # noqa: PLC0415  only this command
 

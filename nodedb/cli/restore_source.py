@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
     from nodedb.backup.manifest import BackupSource
-    from nodedb.backup.progress import Progress
+    from nodedb.backup.progress import BackupProgress
 
 
 class RestoreSource:
@@ -95,7 +95,7 @@ class _MomentSource(RestoreSource):
 
 
 @contextlib.contextmanager
-def open_source(arguments: argparse.Namespace, progress: Progress) -> Iterator[RestoreSource]:
+def open_source(arguments: argparse.Namespace, progress: BackupProgress) -> Iterator[RestoreSource]:
     """Open what the arguments name, and keep it from being pruned. CommandFailed, BackupFailed."""
     given = arguments.directory
     if given and arguments.repository:

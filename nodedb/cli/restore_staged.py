@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
     from nodedb.backup.manifest import BackupSource, TableEntry
-    from nodedb.backup.progress import Progress
+    from nodedb.backup.progress import BackupProgress
     from nodedb.cli.sql_client import SqlClient
     from nodedb.copy.backup_message import RestoreRequest
 
@@ -41,7 +41,7 @@ _NOT_LET_IN: Final = "28"
 class StagedRestore:
     """The loading of one run of the command. The server knows it by ``name``."""
 
-    def __init__(self, name: str, url: str, progress: Progress) -> None:
+    def __init__(self, name: str, url: str, progress: BackupProgress) -> None:
         from nodedb.clock import SystemClock  # noqa: PLC0415  only this command
 
         self._name = name
@@ -163,7 +163,7 @@ class Restore(StagedRestore):
         source: BackupSource,
         databases: dict[str, str] | None,
         url: str,
-        progress: Progress = SILENT,
+        progress: BackupProgress = SILENT,
     ) -> None:
         manifest = source.manifest
         what = (

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from nodedb.backup.manifest import BackupSource, TableEntry
-    from nodedb.backup.progress import Progress
+    from nodedb.backup.progress import BackupProgress
     from nodedb.cli.sql_client import SqlClient
     from nodedb.copy.backup_message import KeyName
 
@@ -69,7 +69,7 @@ class TablesRestore(StagedRestore):
         source: BackupSource,
         tables: Sequence[TableNames],
         url: str,
-        progress: Progress,
+        progress: BackupProgress,
         *,
         keys: KeyPolicy,
         with_dependents: bool,

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 from cluster.metadata.oracle import COUNTER_BITS
 from nodedb.backup.backups import BackupSummary, StoredBackup
-from nodedb.backup.progress import Progress
+from nodedb.backup.progress import BackupProgress
 from nodedb.backup.repository import Repository
 from nodedb.clock import SystemClock
 from nodedb.copy.backup_message import (
@@ -51,7 +51,7 @@ class SendingCluster:
         take(encode(End(len(names))))
 
 
-class Notes(Progress):
+class Notes(BackupProgress):
     """Keeps what it is told."""
 
     def __init__(self) -> None:

@@ -30,7 +30,7 @@ from nodedb.backup.log.segments import (
 )
 from nodedb.backup.manifest import BackupManifest, FileEntry, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
-from nodedb.backup.progress import SILENT, Progress
+from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.catalog.saved import decode_saved
 from nodedb.copy.backup_message import join_rows
 from nodedb.copy.log_message import LogRows, LongPiece, decode_log, storages_in
@@ -87,7 +87,7 @@ class ClusterAsOf:
     """The catalog and the names of all tables, without rows or the values of sequences."""
 
     def __init__(
-        self, repository: Repository, when: str | int, progress: Progress = SILENT
+        self, repository: Repository, when: str | int, progress: BackupProgress = SILENT
     ) -> None:
         self._repository = repository
         self._wanted = when if isinstance(when, int) else parse_moment(when)

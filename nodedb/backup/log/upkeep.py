@@ -20,7 +20,7 @@ from nodedb.backup.log.segments import (
     stored_segments,
 )
 from nodedb.backup.parallel import map_ahead
-from nodedb.backup.progress import SILENT, Progress
+from nodedb.backup.progress import SILENT, BackupProgress
 
 if TYPE_CHECKING:
     from nodedb.backup.log.segments import SegmentName
@@ -28,7 +28,9 @@ if TYPE_CHECKING:
     from nodedb.backup.repository import Repository
 
 
-def log_faults(repository: Repository, since: int = 0, progress: Progress = SILENT) -> list[str]:
+def log_faults(
+    repository: Repository, since: int = 0, progress: BackupProgress = SILENT
+) -> list[str]:
     """Read the log from a timestamp on; returns a sentence for each fault.
 
     The gap of a lost slot is no damage, and cannot be mended: it is a note.

@@ -17,7 +17,7 @@ from nodedb.backup import keys
 from nodedb.backup.backups import backup_ids, list_backups
 from nodedb.backup.log.archiver import Archiver, slot_name
 from nodedb.backup.log.segments import log_runs
-from nodedb.backup.progress import Progress
+from nodedb.backup.progress import BackupProgress
 from nodedb.backup.pruning import Retention, prune
 from nodedb.backup.repository import Repository
 from nodedb.backup.scheduled import timetable
@@ -268,7 +268,7 @@ class ScheduledWork:
         job.succeeded_us, job.seen_us = microseconds(status.until), self._now()
 
 
-class _JobProgress(Progress):
+class _JobProgress(BackupProgress):
     def __init__(self, job: BackupJob, events: deque[WorkerEvent]) -> None:
         self._job = job
         self._events = events

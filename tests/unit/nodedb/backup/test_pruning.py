@@ -1,4 +1,4 @@
-"""Pruning: what stays can be restored, also beside backups and restores and when it is cut short."""
+"""Pruning: what stays can be restored, beside backups and restores, and if it is cut short."""
 
 import itertools
 import os
@@ -10,7 +10,7 @@ import pytest
 from nodedb.backup import lease
 from nodedb.backup.backups import BackupSummary, StoredBackup, backup_ids, list_backups
 from nodedb.backup.errors import BackupFailed, StoreFailed
-from nodedb.backup.lease import PRUNE, LeaseRecord, RepositoryLease, reading
+from nodedb.backup.lease import PRUNE, RepositoryLease, RepositoryUse, reading
 from nodedb.backup.parallel import in_background
 from nodedb.backup.pruning import Retention, prune
 from nodedb.backup.repository import Repository
@@ -123,7 +123,7 @@ def test_a_backup_waits_for_a_pruner_and_sees_what_he_took(repository: Repositor
     days(repository, 2)
     is_waiting, progress = threading.Event(), Notes()
     progress.note = lambda sentence: is_waiting.set()
-    with RepositoryLease(repository, LeaseRecord(PRUNE)):
+    with RepositoryLease(repository, RepositoryUse(PRUNE)):
         backup = in_background(
             lambda: take_backup(repository, SendingCluster(state(1)), progress=progress)
         )
@@ -140,7 +140,7 @@ def test_a_restore_waits_only_until_the_pruner_has_chosen(
 ) -> None:
     (summary,) = days(repository, 1)
     monkeypatch.setattr(lease, "WAIT_SECONDS_MAX", 0)
-    with RepositoryLease(repository, LeaseRecord(PRUNE)) as pruner:
+    with RepositoryLease(repository, RepositoryUse(PRUNE)) as pruner:
         with pytest.raises(BackupFailed, match="try again when that has ended"):
             with reading(repository, summary.id, "restore"):
                 pass
@@ -153,8 +153,8 @@ def test_a_restore_waits_only_until_the_pruner_has_chosen(
 
 def test_what_the_killed_have_left_goes(repository: Repository, tmp_path: Path) -> None:
     (summary,) = days(repository, 1)
-    repository.put_record("leases/backup", LeaseRecord("backup", "dead"))
-    repository.put_record("leases/prune", LeaseRecord(PRUNE))
+    repository.put_record("leases/backup", RepositoryUse("backup", "dead"))
+    repository.put_record("leases/prune", RepositoryUse(PRUNE))
     repository.put("pieces/dead/piece", b"rows")
     repository.put("manifests/never-finished", b"")
     unfinished = tmp_path / "pieces" / summary.series / ".unfinished-1"
@@ -180,7 +180,7 @@ def test_a_lease_is_renewed(repository: Repository, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(lease, "RENEW_SECONDS", 0.001)
     written, put = threading.Semaphore(0), repository.store.put
     monkeypatch.setattr(repository.store, "put", lambda *a: (put(*a), written.release()))
-    with RepositoryLease(repository, LeaseRecord("backup", "series")):
+    with RepositoryLease(repository, RepositoryUse("backup", "series")):
         assert all(written.acquire(timeout=30) for _ in range(3))
     assert names(repository) == {"repository.json", "repository.copy.json"}
 
