@@ -2,8 +2,8 @@
 
 On one node and on three, with many tables that have rows and two indexes each. A first visit has
 nothing of the page in the browser or on the node; "load" is the first page's, from the address on.
-Later visits come after the node has dropped what it kept, so they ask it anew. CPU is that of all
-nodes for a later visit, which a busy machine does not change much. The lists of tables and indexes
+Later visits come after the node has dropped what it kept, so they ask it anew. CPU, of all nodes
+and of the page, is what a busy machine changes least. The lists of tables and indexes
 are drawn with guessed sizes; when the measured ones have come is told below.
 
 Usage: ``python -m bench.console [--tables 1000] [--rows 200] [--nodes 1 3] [--visits 3]``
@@ -11,6 +11,7 @@ Usage: ``python -m bench.console [--tables 1000] [--rows 200] [--nodes 1 3] [--v
 
 import argparse
 import contextlib
+import math
 import sys
 import tempfile
 import time
@@ -93,14 +94,20 @@ def started(folder: Path, count: int) -> Iterator[list[NodeProcess]]:
         yield sorted(cluster.nodes, key=lambda node: node is leader)
 
 
-def visit(page: Page, name: str, nodes: list[NodeProcess]) -> tuple[float, float]:
-    """Click on a page; returns the milliseconds until it is drawn, and those of the nodes' CPU."""
-    before = cpu_of(nodes)
+def browser_cpu(page: Page) -> float:
+    """Return the seconds of CPU that the page's thread has used."""
+    metrics = page.call("Performance.getMetrics")["metrics"]
+    return float(next(each["value"] for each in metrics if each["name"] == "ThreadTime"))
+
+
+def visit(page: Page, name: str, nodes: list[NodeProcess]) -> tuple[float, float, float]:
+    """Click on a page; returns milliseconds: until it is drawn, CPU of the nodes, of the page."""
+    before = cpu_of(nodes), browser_cpu(page)
     milliseconds = float(page.evaluate(CLICK % ("" if name == PAGES[0] else name)))
-    used = (cpu_of(nodes) - before) * 1000
+    used = (cpu_of(nodes) - before[0]) * 1000, (browser_cpu(page) - before[1]) * 1000
     if failure := page.evaluate(FAILURE):
         raise SystemExit(f"{name}: {failure}")
-    return milliseconds, used
+    return milliseconds, *used
 
 
 def measure(page: Page, nodes: list[NodeProcess], visits: int) -> float:
@@ -109,30 +116,32 @@ def measure(page: Page, nodes: list[NodeProcess], visits: int) -> float:
     # Starts the browser's process for this address, and fetches nothing of the console.
     page.open(f"{nodes[0].http_url}/health/live")
     page.open(f"{nodes[0].http_url}/console/")
-    first = {PAGES[0]: float(page.evaluate("loaded"))}
+    loaded = float(page.evaluate("loaded"))
+    page.call("Performance.enable")
+    first = {PAGES[0]: (loaded, math.nan, math.nan)}
     measured = 0.0
     for name in PAGES[1:]:
-        first[name] = visit(page, name, nodes)[0]
+        first[name] = visit(page, name, nodes)
         if name == "tables":
             is_measured = "!document.querySelector('.figures').innerText.includes('≈')"
             measured = page.wait(f"{is_measured} && performance.now() - clicked", 150)
-    later: dict[str, list[tuple[float, float]]] = {name: [] for name in PAGES}
+    later: dict[str, list[tuple[float, float, float]]] = {name: [] for name in PAGES}
     for _ in range(visits):
         time.sleep(KEPT_SECONDS)
         for name in PAGES:
             later[name].append(visit(page, name, nodes))
             time.sleep(0.1)
-    print(f"{'page':16}{'first':>8}{'later':>8}{'longest':>9}{'CPU':>6}   (ms)")
+    print(f"{'ms':16}{'first visit':>27}{'later visits: median':>27}")
+    print(" " * 16 + f"{'drawn':>9}{'node CPU':>9}{'page CPU':>9}" * 2 + f"{'longest':>9}")
     for name in PAGES:
-        times, used = zip(*later[name], strict=True)
+        columns = list(zip(*later[name], strict=True))
+        figures = *first[name], *map(median, columns), max(columns[0])
         label = f"{name} (load)" if name == PAGES[0] else name
-        print(
-            f"{label:16}{first[name]:8.0f}{median(times):8.0f}{max(times):9.0f}{median(used):6.0f}"
-        )
+        print(f"{label:16}" + "".join(f"{each:9.0f}" for each in figures).replace("nan", "  -"))
     print(f"measured sizes replace the guessed ones after {measured:.0f} ms")
     if page.complaints:
         raise SystemExit(f"the browser complains: {page.complaints}")
-    return max(*first.values(), *(each for times in later.values() for each, _ in times))
+    return max(each[0] for name in PAGES for each in (first[name], *later[name]))
 
 
 def main() -> int:

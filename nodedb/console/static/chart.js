@@ -67,12 +67,18 @@ export class Chart {
     this.end = Math.max(now(), this.moments.at(-1) ?? 0);
     const most = known.reduce((found, row) => Math.max(found, row[this.name] ?? 0), 0);
     const top = topOf(Math.max(most, this.least), this.write === bytes);
-    const paths = [...series].map(([, rows], place) => svg("path", { d: this.#path(rows, top), class: `line-${place % STYLES}` }));
+    const paths = [...series].map(([node, rows]) => svg("path", { d: this.#path(rows, top), class: this.#style(node) }));
     this.lines.replaceChildren(...paths);
     this.values.replaceChildren(...[top, top / 2, 0].map((value) => h("span", {}, value ? this.write(value) : "0")));
     this.times.replaceChildren(...[3, 2, 1, 0].map((third) => h("span", {}, clock(this.end - (this.seconds * third) / 3))));
     this.plot.ariaLabel = `${this.title}: at most ${this.write(most)}. Arrow keys choose a moment.`;
     this.#choose(this.moments.includes(this.chosen) ? this.chosen : null);
+  }
+
+  /** A node keeps its line while others come and go, as long as there is one for each number. */
+  #style(node) {
+    const nodes = [...this.series.keys()];
+    return `line-${nodes.at(-1) <= STYLES ? node - 1 : nodes.indexOf(node) % STYLES}`;
   }
 
   #x(at) {
@@ -114,9 +120,9 @@ export class Chart {
     if (chosen === null) this.legend.ariaLive = null;
     else this.cursor.style.left = `${this.#x(chosen) * 100}%`;
     const at = chosen ?? this.moments.at(-1);
-    const entries = [...this.series].map(([node, rows], place) => {
+    const entries = [...this.series].map(([node, rows]) => {
       const row = rows.findLast((each) => each.at <= at && at - each.at <= (chosen === null ? 2 : 0.99) * each.seconds);
-      const sample = svg("svg", { viewBox: "0 0 22 4", "aria-hidden": "true" }, svg("path", { d: "M1 2H21", class: `line-${place % STYLES}` }));
+      const sample = svg("svg", { viewBox: "0 0 22 4", "aria-hidden": "true" }, svg("path", { d: "M1 2H21", class: this.#style(node) }));
       return h("span", {}, sample, `node ${node} `, h("strong", {}, this.write(row?.[this.name] ?? null) || "–"), " ");
     });
     if (entries.length === 0) entries.push(h("span", {}, "Nothing has been recorded yet."));

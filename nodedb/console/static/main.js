@@ -102,6 +102,16 @@ function showTarget() {
   target.scrollIntoView({ block: "nearest" });
 }
 
+/** Each section says what a silent node leaves out of it; that is told once for each node. */
+function warningsText(notices, namesSilentNodes) {
+  const told = new Map();
+  for (const notice of new Set(notices)) {
+    const [, who = notice, what] = /^(node .* does not answer): (.*)/.exec(notice) ?? [];
+    if (what === undefined || !namesSilentNodes) told.set(who, [...(told.get(who) ?? []), what]);
+  }
+  return [...told].map(([who, what]) => (what[0] ? `${who}: ${what.join("; ")}` : who)).join(" · ");
+}
+
 function showView(title, view) {
   const warnings = h("p", { className: "warnings", role: "status" });
   const head = h("div", { className: "head" }, h("h1", {}, title), view.controls);
@@ -117,7 +127,7 @@ function showView(title, view) {
         view.show[section](rowsOf(data));
         notices.set(section, data.notices);
       }
-      const text = [...new Set([...notices.values()].flat())].join(" · ");
+      const text = warningsText([...notices.values()].flat(), view.namesSilentNodes);
       if (warnings.textContent !== text) warnings.textContent = text;
       if (awaited.delete(section) && awaited.size === 0) {
         content.ariaBusy = "false";

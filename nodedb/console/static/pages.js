@@ -3,7 +3,7 @@
 // Its `open({ visitor, database, parameters, go })` returns `elements`, the `sections` that it follows
 // (nodedb/console/sections.py) and the `late` ones that it does not wait for, and `show[section](rows)`.
 // `tables[section]` says itself that its section failed. It may have `controls` for beside the title,
-// `tick(figures)` for each second, and `close()`.
+// `tick(figures)` for each second, `close()`, and `namesSilentNodes` if it needs no warning of them.
 
 export const pages = {
   overview: { title: "Overview", group: "Health", needs: "is_monitor" },

@@ -36,6 +36,13 @@ export function bar(text, share, kind = "") {
 }
 
 export const statementColumn = (name, label = "Statement") => ({ name, label, className: "wide", node: (row, text) => code(text) });
+
+/** Two values in a column, the second fainter and below the first; `write(row)` may give other words for it. */
+export function pairColumn(name, second, label, write = (row) => row[second]) {
+  const node = (row) => h("span", {}, row[name] ?? "", " ", h("span", { className: "note below" }, write(row) ?? ""));
+  return { name, label, text: (row) => `${row[name] ?? ""} ${write(row) ?? ""}`.trim(), node };
+}
+
 export const ageColumn = (name, label) => ({ name, label, isNumber: true, text: (row) => since(row[name]) });
 export const momentColumn = (name, label) => ({ name, label, className: "moment", text: (row) => moment(row[name]) });
 

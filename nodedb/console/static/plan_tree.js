@@ -21,16 +21,18 @@ function title(step) {
   return h("span", {}, name, h("strong", {}, step.Operation ?? step["Node Type"]), " ", more.filter(Boolean).join(" "));
 }
 
-function rows(step) {
+/** Below a limit, fewer rows than expected are no misjudgement. */
+function rows(step, isLimited) {
   const [expected, found, loops] = [step["Plan Rows"], step["Actual Rows"], step["Actual Loops"]];
   if (!hasRun(step)) return `about ${plural(expected, "row")}`;
   if (loops === 0) return "never run";
   const words = `${plural(found, "row")}${loops > 1 ? ` × ${number(loops)}` : ""}, expected ${number(expected)}`;
   const [less, more] = [Math.min(expected, found), Math.max(expected, found)];
+  if (isLimited && found < expected) return words;
   return more > FEW_ROWS && more > MISJUDGED * less ? state(words, "doubtful") : words;
 }
 
-function item(step, total) {
+function item(step, total, isLimited = false) {
   const own = ownWeight(step);
   const details = Object.entries(step)
     .filter(([name, value]) => !told.test(name) && value !== 0)
@@ -39,10 +41,10 @@ function item(step, total) {
     "div",
     { className: "step" },
     h("div", {}, title(step), h("p", { className: "note" }, details)),
-    h("span", { className: "rows" }, rows(step)),
+    h("span", { className: "rows" }, rows(step, isLimited)),
     bar(hasRun(step) ? milliseconds(own) : `cost ${number(own)}`, total ? own / total : 0),
   );
-  return h("li", {}, line, step.Plans ? h("ul", {}, step.Plans.map((below) => item(below, total))) : null);
+  return h("li", {}, line, step.Plans ? h("ul", {}, step.Plans.map((below) => item(below, total, isLimited || step["Node Type"] === "Limit"))) : null);
 }
 
 /** Returns an element; `explained` is what EXPLAIN has answered. */

@@ -2,7 +2,7 @@
 
 import { tell } from "./dialog.js";
 import { h, milliseconds } from "./format.js";
-import { button, statementColumn } from "./parts.js";
+import { button, pairColumn, statementColumn } from "./parts.js";
 import { planTree } from "./plan_tree.js";
 import { get } from "./server.js";
 import { Table } from "./table.js";
@@ -24,8 +24,7 @@ const columns = [
   time("max_ms", "Longest"),
   time("total_ms", "Together"),
   { name: "rows", label: "Rows", isNumber: true },
-  { name: "usename", label: "User" },
-  { name: "datname", label: "Database" },
+  pairColumn("usename", "datname", "User"),
   { name: "plan", label: "Plan", isFixed: true, text: (row) => (row.queryid && hasPlan.test(row.query) ? row.queryid : ""), node: planButton },
 ];
 

@@ -1,6 +1,6 @@
 // The backups that the cluster makes, and the times that it can be restored to.
 
-import { bytes, h, moment, number, since } from "../format.js";
+import { bytes, h, moment, since } from "../format.js";
 import { jobTable } from "../job_table.js";
 import { figure, figures, momentColumn, section } from "../parts.js";
 import { Table } from "../table.js";
@@ -23,7 +23,7 @@ export function open() {
     sort: "-taken_at",
     empty: "There is no backup yet.",
   });
-  const shown = { newest: figure("Newest backup"), from: figure("Restorable from"), until: figure("Restorable until"), size: figure("Backups") };
+  const shown = { newest: figure("Newest backup"), from: figure("Restorable from"), until: figure("Restorable until"), size: figure("Size of all") };
   const where = h("p", {});
   let newest = null;
   const tick = () => shown.newest.set(newest === null ? "none" : `${since(newest)} ago`);
@@ -40,7 +40,7 @@ export function open() {
         tick();
         shown.from.set(moment(rows[0]?.taken_at));
         shown.until.set(rows.length ? moment(Math.max(...rows.map((row) => row.restorable_until))) : "");
-        shown.size.set(`${number(rows.length)}, ${bytes(rows.reduce((sum, row) => sum + row.bytes, 0))}`);
+        shown.size.set(bytes(rows.reduce((sum, row) => sum + row.bytes, 0)));
       },
       cluster_settings(rows) {
         const value = (name) => rows.find((row) => row.name === name)?.value ?? "";

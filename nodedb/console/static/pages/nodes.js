@@ -3,7 +3,7 @@
 import { confirm } from "../dialog.js";
 import { bytes, h, milliseconds, number, plural, state } from "../format.js";
 import { condition, facts, isMember, meters } from "../node_facts.js";
-import { act, button, Cards, fields, section } from "../parts.js";
+import { act, button, Cards, fields, pairColumn, section } from "../parts.js";
 import { post } from "../server.js";
 import { Table } from "../table.js";
 
@@ -44,9 +44,8 @@ const columns = [
   },
   { name: "round_trip_ms", label: "Round trip", isNumber: true, text: (row) => milliseconds(row.round_trip_ms) },
   { name: "address", label: "Address" },
-  { name: "raft_groups", label: "Groups" },
-  { name: "role", label: "Role" },
-  { name: "locality", label: "Place" },
+  { name: "raft_groups", label: "Groups", className: "name" },
+  pairColumn("role", "locality", "Role, place"),
   { name: "last_error", label: "Last error", className: "wide" },
 ];
 
@@ -124,6 +123,7 @@ export function open({ visitor }) {
       cards.element,
       section("Membership", table.element, leaving, making, visitor.is_superuser ? drainButton(visitor.node_id) : null),
     ],
+    namesSilentNodes: true,
     tables: { health: cards, nodes: table },
     show: {
       health: (rows) => cards.update(rows.filter(isMember)),

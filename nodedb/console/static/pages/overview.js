@@ -40,6 +40,7 @@ export function open() {
       section("The last 15 minutes", h("div", { className: "charts" }, charts.map(({ element }) => element))),
     ],
     tables: problems.tables,
+    namesSilentNodes: true,
     show: {
       alerts: (rows) => problems.take("alerts", rows),
       lock_waits: (rows) => problems.take("lock_waits", rows),

@@ -64,7 +64,7 @@ function failure(error, editor, text, start) {
 
 export function open(context) {
   const { visitor, database } = context;
-  const editor = h("textarea", { id: "text", value: draft.text, rows: 8, spellcheck: false, autocapitalize: "off", ariaLabel: "Statements" });
+  const editor = h("textarea", { id: "text", value: draft.text, rows: 6, spellcheck: false, autocapitalize: "off", ariaLabel: "Statements" });
   editor.placeholder = "SELECT …";
   editor.oninput = () => (draft.text = editor.value);
   const results = h("div", { className: "results" });

@@ -1,6 +1,7 @@
 // Who is connected, and what runs.
 
-import { ageColumn, sessionActions, statementColumn } from "../parts.js";
+import { since } from "../format.js";
+import { ageColumn, pairColumn, sessionActions, statementColumn } from "../parts.js";
 import { Table } from "../table.js";
 
 export function open({ visitor }) {
@@ -8,14 +9,12 @@ export function open({ visitor }) {
     caption: "Sessions of all nodes: pg_stat_activity",
     columns: [
       { name: "pid", label: "Session" },
-      { name: "usename", label: "User" },
-      { name: "datname", label: "Database" },
+      pairColumn("usename", "datname", "User"),
       { name: "application_name", label: "Application" },
       { name: "host", label: "From" },
-      { name: "state", label: "State" },
-      { name: "wait", label: "Waits for", text: (row) => (row.wait === "Client / ClientRead" ? "its client" : (row.wait ?? "")) },
+      pairColumn("state", "wait", "State", (row) => (row.wait === "Client / ClientRead" ? "" : row.wait)),
       ageColumn("xact_start", "Transaction"),
-      ageColumn("running_since", "Runs for"),
+      { ...ageColumn("running_since", "Runs for"), text: (row) => (row.state === "active" ? since(row.running_since) : "") },
       statementColumn("query"),
       sessionActions(visitor),
     ],
