@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.console import direct, relations
-from nodedb.console.direct import MARK, ROWS_MAX, TEXT_LENGTH_MAX
+from nodedb.console.direct import ROWS_MAX, TEXT_LENGTH_MAX
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -45,14 +45,8 @@ def _history(span: str, step: str, period_seconds: float) -> Section:
     return _shown(f"SHOW NODE HISTORY FOR '{span}' STEP '{step}'", period_seconds)
 
 
-def _statements(condition: str, measure: str) -> Section:
-    return Section(
-        "SELECT queryid::text, calls, rows, mean_ms, p99_ms, max_ms, total_ms, username AS usename,"
-        f" database AS datname, nodes, left(query, {TEXT_LENGTH_MAX}) AS query"
-        f" FROM nodedb_internal.statements WHERE {condition} AND strpos(query, '{MARK}') <> 1"
-        f" ORDER BY {measure} DESC LIMIT {ROWS_MAX}",
-        period_seconds=3.0,
-    )
+def _statements(longest_ms: float) -> Section:
+    return Section("TABLE nodedb_internal.statements", 3.0, partial(direct.statements, longest_ms))
 
 
 SECTIONS: Final[dict[str, Section]] = {
@@ -111,8 +105,8 @@ SECTIONS: Final[dict[str, Section]] = {
         " AND query_start < clock_timestamp() - interval '1 second'"
         f" ORDER BY query_start LIMIT {ROWS_MAX}"
     ),
-    "statements": _statements("calls > 0", "total_ms"),
-    "slowest": _statements("max_ms >= 100", "max_ms"),
+    "statements": _statements(0.0),
+    "slowest": _statements(100.0),
     "lock_waits": Section(
         "SELECT waiter_pid, waiter_user, waiter_application, database, locktype, mode, relation,"
         " blocker_pid, blocker_user, blocker_application, blocker_client, blocker_state,"

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from functools import cached_property
 from operator import attrgetter, mul
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 from zlib import crc32
 
 from nodedb.latency import BUCKET_COUNT, quantile_ms
@@ -19,8 +19,6 @@ from nodedb.statement_text import without_passwords
 from sql.functions.system_acl import PG_READ_ALL_STATS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from nodedb.catalog.session_catalog import SessionCatalog
     from sql.types.base import Row
 
@@ -31,7 +29,6 @@ TEXTS_LENGTH_MAX: Final = 4 * 1024 * 1024
 _SHARE: Final = 0.99
 Key = tuple[int, int, str]
 """Role, database, text."""
-Measure = Literal["total_ms", "max_ms"]
 
 
 class Actor(Protocol):
@@ -195,35 +192,13 @@ class StatementStatistics:
         self._entries.clear()
         self._texts_length = 0
 
-    def heaviest(
-        self, count: int, measure: Measure, *, least: float = 0.0, without: str = ""
-    ) -> list[tuple[Key, StatementCounts]]:
-        """Return the ``count`` entries with the most of a measure, as far as it is ``least``.
-
-        Those whose text begins with ``without`` are left out of them.
-        """
-        self._fold()
-        value = attrgetter(measure)
-        values = sorted(map(value, self._entries.values()))
-        # Found in three quick passes: ranking the entries themselves takes three times as long.
-        bound = max(least, values[-count]) if len(values) > count else least
-        return [
-            (key, entry)
-            for key, entry in self._entries.items()
-            if value(entry) >= bound and not (without and key[2].startswith(without))
-        ]
-
-    def rows(
-        self, session: Actor, entries: Iterable[tuple[Key, StatementCounts]] | None = None
-    ) -> list[Row]:
-        """Return the view's rows, or some; other roles' texts are hidden from ordinary roles."""
+    def rows(self, session: Actor) -> list[Row]:
+        """Return the view's rows; other roles' texts are hidden from ordinary roles."""
         self._fold()
         catalog = session.catalog()
         may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
         result: list[Any] = []
-        for (user_id, database_id, text), entry in (
-            self._entries.items() if entries is None else entries
-        ):
+        for (user_id, database_id, text), entry in self._entries.items():
             if not entry.calls:
                 continue
             mean = entry.total_ms / entry.calls

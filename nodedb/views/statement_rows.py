@@ -15,10 +15,14 @@ from nodedb.context.reports import CountedStatement, CountedText, StatementsHist
 from sql.functions.system_acl import PG_READ_ALL_STATS
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from nodedb.context.context import NodeContext, SessionContext
     from nodedb.context.statement_statistics import StatementCounts
     from sql.types.base import Row
 
+_Parts = list[tuple[int, CountedText]]
+"""What the processes have counted of one statement, each with its machine."""
 _SLICE_STATEMENTS: Final = 1000
 """Described in one turn of the loop: a few milliseconds."""
 _NO_TIMES: Final = StatementTimes(0, 0.0, 0.0, 0.0, 0.0)
@@ -101,18 +105,48 @@ async def report_texts(node: NodeContext) -> list[CountedText]:
 
 async def summed_text_rows(session: SessionContext) -> list[Row]:
     """Return the rows of ``nodedb_internal.statements``; the percentile is the worst node's."""
+    return await _text_rows(session, await _counted_texts(session))
+
+
+async def heaviest_text_rows(
+    session: SessionContext, count: int, *, longest_ms: float = 0.0, without: str
+) -> list[Row]:
+    """Return some of those rows: the most time together, or the longest from ``longest_ms`` on.
+
+    Texts that begin with ``without`` are left out. Making rows of all takes longer than the rest.
+    """
+
+    def weight(parts: _Parts) -> float:
+        if len(parts) == 1:
+            times = parts[0][1].times
+        else:
+            times = reduce(_sum, [each.times for _, each in parts])
+        return times.max_ms if longest_ms else times.total_ms
+
+    found = [
+        each for each in await _counted_texts(session) if not each[0][1].text.startswith(without)
+    ]
+    found.sort(key=weight, reverse=True)
+    return await _text_rows(session, [each for each in found[:count] if weight(each) >= longest_ms])
+
+
+async def _counted_texts(session: SessionContext) -> Iterable[_Parts]:
     machine_of = session.node.metadata.cluster.machine_of
-    counted: dict[tuple[int, int, int | str], list[tuple[int, CountedText]]] = {}
+    counted: dict[tuple[int, int, int | str], _Parts] = {}
     for report, answer in await quick_reports(session, "texts", report_texts):
         machine_id = machine_of(answer.node_id)
         for each in report or ():
             key = each.user_id, each.database_id, each.query_id or each.text
             counted.setdefault(key, []).append((machine_id, each))
         await session.time_slice.checkpoint()
+    return counted.values()
+
+
+async def _text_rows(session: SessionContext, counted: Iterable[_Parts]) -> list[Row]:
     catalog = session.catalog()
     may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
     rows: list[Row] = []
-    for parts in counted.values():
+    for parts in counted:
         first = parts[0][1]
         times = reduce(_sum, (each.times for _, each in parts))
         is_shown = may_see_all or first.user_id == session.user_id

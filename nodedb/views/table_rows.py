@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     Record = dict[str, Datum]
     Producer = Callable[[CatalogView, "_Sums"], Iterator[Record]]
 
+_PACED_TALLIES: Final = 64
 _GROWTH: Final = {c.INSERTED: 1, c.DELETED: -1}
 
 
@@ -43,8 +44,9 @@ async def report_objects(node: NodeContext, database_id: int, *, with_dead: bool
     """Return what this process has counted of a database's objects."""
     statistics, catalog = node.statistics[database_id], node.metadata.catalog
     pace = Pacer(node).checkpoint
-    counts: defaultdict[int, Counter[int]] = defaultdict(Counter)
-    for (oid, kind, version), tally in list(statistics.tallies.items()):
+    # No Counter, which takes ten times as long to make.
+    counts: defaultdict[int, defaultdict[int, int]] = defaultdict(partial(defaultdict, int))
+    for number, ((oid, kind, version), tally) in enumerate(list(statistics.tallies.items())):
         own = counts[oid]
         own[kind] += tally.count - tally.zero
         table = catalog.table(oid) if version else None
@@ -52,18 +54,19 @@ async def report_objects(node: NodeContext, database_id: int, *, with_dead: bool
             is_new = kind == c.REWRITTEN and table.statistics is None
             own[c.GROWTH] += tally.count * _GROWTH.get(kind, is_new)
             own[c.CHANGES] += tally.count * (c.INSERTED <= kind <= c.DELETED)
-        await pace()
+        if not number % _PACED_TALLIES:
+            await pace()
     tables = catalog_view(catalog, database_id).tables
     written = node.transactions.written.own()
     groups = groups_led(node) if with_dead else []
     for table in tables:
         if table.id in written:
             counts[table.id][c.EVER_INSERTED] = written[table.id].inserted
-        prefix = index_prefix(table.storage_id, PRIMARY_INDEX_ID)
         for group in groups:
+            prefix = index_prefix(table.storage_id, PRIMARY_INDEX_ID)
             if dead := (await range_size(group.history, prefix, pace)).key_count:
                 counts[table.id][c.DEAD_ROWS] += dead
-        await pace()
+            await pace()
     latest = [(*key, at) for key, at in statistics.times.items()]
     latest += [(oid, c.EVER_INSERTED, n) for oid, n in statistics.inserted_at_vacuum.items()]
     return ObjectCounts({oid: dict(own) for oid, own in counts.items()}, latest)
@@ -100,12 +103,17 @@ class RelationUse(NamedTuple):
 
 async def uses(session: SessionContext) -> defaultdict[int, RelationUse]:
     """Return the use of the database's tables and indexes by OID, without making rows."""
-    found: defaultdict[int, RelationUse] = defaultdict(lambda: RelationUse(0, 0, 0))
-    for oid, own in (await _of_cluster(session, with_dead=False)).counts.items():
-        count = own.get
-        writes = count(c.INSERTED, 0) + count(c.UPDATED, 0) + count(c.DELETED, 0)
-        scans = count(c.SCANS, 0) + count(c.FOUND_KEYS, 0)
-        found[oid] = RelationUse(scans, writes, count(c.GROWTH, 0))
+    nothing = RelationUse(0, 0, 0)
+    found: defaultdict[int, RelationUse] = defaultdict(lambda: nothing)
+    own = partial(report_objects, database_id=session.database_id, with_dead=False)
+    for report in await reports(session, "objects", own, (session.database_id, 0)):
+        for oid, counts in report.counts.items():
+            scans, writes, growth = found[oid]
+            count = counts.get
+            scans += count(c.SCANS, 0) + count(c.FOUND_KEYS, 0)
+            writes += count(c.INSERTED, 0) + count(c.UPDATED, 0) + count(c.DELETED, 0)
+            found[oid] = RelationUse(scans, writes, growth + count(c.GROWTH, 0))
+        await session.checkpoint()
     return found
 
 

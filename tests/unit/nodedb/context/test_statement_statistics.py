@@ -81,18 +81,6 @@ def test_the_99th_percentile_is_of_what_was_looked_at() -> None:
     assert run(400.0, 1600) == 400.0, "never longer than the longest"
 
 
-def test_the_heaviest_are_found_without_some() -> None:
-    statistics, session = StatementStatistics(), make_session()
-    assert statistics.heaviest(3, "total_ms") == []
-    for number in range(10):
-        statistics.entry(session, f"SELECT {number}").add(float(number), 1)
-    statistics.entry(session, "/* own */ SELECT 1").add(100.0, 1)
-    heaviest = statistics.heaviest(3, "total_ms", without="/* own */")
-    assert {key[2] for key, _ in heaviest} == {"SELECT 8", "SELECT 9"}
-    assert len(statistics.heaviest(99, "max_ms", least=5.0)) == 6
-    assert len(statistics.rows(session, heaviest)) == 2
-
-
 def test_durations_that_are_folded_count_as_if_each_had_been_added() -> None:
     durations = [0.5, 0.0001, 20.0, 0.00011, 0.0, 0.5]
     entry, latency, folded_entry, folded_latency = (
