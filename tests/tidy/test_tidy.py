@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from nodedb.variables.settings import BY_NAME as VARIABLES
 from sql import errors as sql_errors
 from tests.manual.page import GENERATED
 
@@ -291,7 +292,9 @@ def test_code_pointers_resolve() -> None:
 
 @functools.cache
 def resolves(pointer: str) -> bool:
-    """Tell whether ``package.module.Class.member`` exists."""
+    """Tell whether ``package.module.Class.member`` exists, or a session variable of that name."""
+    if pointer in VARIABLES:
+        return True
     parts = pointer.split(".")
     for length in range(len(parts), 0, -1):
         module_path = ROOT.joinpath(*parts[:length])
