@@ -93,7 +93,8 @@ class Doctor:
             ]
             if bool(found) == is_found:
                 return found
-            assert time.monotonic() < deadline, f"{check}: {json.dumps(report, indent=1)}"
+            said = [f"{each['check']}: {each['summary']}" for each in report["findings"]]
+            assert time.monotonic() < deadline, "\n".join([check, *said, *report["not_looked_at"]])
             time.sleep(0.2)
 
     def names(self, check: str, saying: str = "", seconds: float = WAIT_SECONDS) -> Finding:

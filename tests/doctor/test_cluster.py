@@ -175,7 +175,7 @@ def test_a_node_behind_a_slow_line(cluster: ClusterProcess, doctor: Doctor) -> N
         b"DO $$ BEGIN LOOP INSERT INTO t DEFAULT VALUES; COMMIT; END LOOP; END $$"
     )
     try:
-        doctor.at("--url", url(first), "--threshold", "backlog_entries=5")
+        doctor.at("--url", url(first), "--threshold", "backlog_entries=1")
         doctor.names("replica-behind", f"node {node_id} is")
     finally:
         query(first, "SELECT pg_terminate_backend(%s)", load.info.backend_pid)

@@ -202,6 +202,8 @@ def test_a_store_that_fills_its_map(store: Path, doctor: Doctor) -> None:
         connection.execute("CREATE TABLE t (a text)")
         doctor.at("--url", url(node))
         fill = "INSERT INTO t SELECT repeat(md5(g::text), 30) FROM generate_series(1, 300) g"
+        for _ in range(40):
+            connection.execute(fill)
         # The level follows once a second: asking doctor in between keeps the pace below that.
         while "disk-low" not in [each["check"] for each in doctor.report()["findings"]]:
             connection.execute(fill)
@@ -261,13 +263,21 @@ def test_a_node_without_processor_time(store: Path, doctor: Doctor) -> None:
 @causes("memory-short")
 @pytest.mark.slow
 def test_a_node_near_its_memory(store: Path, doctor: Doctor) -> None:
-    with running(store) as node:
-        ((used,),) = query(node, "SELECT memory_bytes FROM nodedb_internal.node_health")
-        assert node.stop() == 0
-        node.flags += ["--memory-bytes", str(int(used * 1.1))]
-        node.start()
-        restart_as_printed(node, doctor.at("--store", store).names("memory-short"))
+    with running(store, "--memory-bytes", str(256 << 20)) as node:
+        doctor.at("--store", store, "--threshold", "memory_share=0.6")
         assert "memory-short" not in doctor.checks()
+        hoarder = node.connect(autocommit=False)
+        hoarder.execute("CREATE TABLE t (a text); SET max_transaction_bytes = '1GB'")
+        for _ in range(60):
+            hoarder.execute(
+                "INSERT INTO t SELECT repeat(md5(g::text), 30) FROM generate_series(1, 4000) g"
+            )
+            if "memory-short" in doctor.checks():
+                break
+        restart_as_printed(node, doctor.names("memory-short", "of 256 MiB", seconds=0))
+        assert query(node, "SELECT memory_limit_bytes >> 20 FROM nodedb_internal.node_health") == [
+            (512,)
+        ]
 
 
 @causes("descriptors-short")

@@ -194,6 +194,13 @@ def test_less_room_than_the_reserve(node: NodeProcess, doctor: Doctor) -> None:
     doctor.at(*flags_of(node), "--disk-reserve-bytes", reserve).names("no-room-to-start")
 
 
+@causes("too-little-memory")
+def test_memory_given_in_the_wrong_unit(node: NodeProcess, doctor: Doctor, tries: bool) -> None:
+    node.flags += ["--memory-bytes", "4096000"]
+    refuses(node, "ended with", tries=tries)
+    doctor.at(*flags_of(node)).names("too-little-memory", "3 MiB")
+
+
 @causes("port-in-use")
 @pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["tcp", "udp"])
 def test_a_port_in_use(node: NodeProcess, doctor: Doctor, kind: int, tries: bool) -> None:

@@ -68,7 +68,7 @@ def node_down(
             yield DoctorFinding(
                 FindingWeight.WARNING if cluster.has_quorum else FindingWeight.CRITICAL,
                 f"node {node.node_id} at {node.address} {how}",
-                "Start it; if it will not, run nodedb doctor there with its flags. If it is lost "
+                "Start it there; if it will not, run nodedb doctor with its flags. If it is lost "
                 f"for good: {by_url(facts, f'node forget {node.node_id}')}",
                 START_SERVICE,
                 node.node_id,

@@ -113,7 +113,12 @@ def memory_short(
     """Find a node that is near its limit of memory."""
     for node in cluster.nodes:
         used, limit = node.memory_bytes or 0, node.memory_limit_bytes or 0
-        if _is_near(used, limit, limits.memory_share):
+        # The node also counts what is reserved and not resident.
+        is_told = any(
+            (each.name, each.node_id) == ("NodedbMemoryShort", node.node_id)
+            for each in cluster.alerts
+        )
+        if is_told or _is_near(used, limit, limits.memory_share):
             advice, command = "End large statements, or give the node more memory.", ""
             if node.flag("memory_bytes"):
                 advice, command = restart_with(node, {"memory_bytes": [str(2 * max(used, limit))]})

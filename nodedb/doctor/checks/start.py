@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 CHECKS: Final = CheckList[MachineFacts]()
 _CRITICAL: Final = FindingWeight.CRITICAL
+_START_BYTES: Final = 128 << 20
 _CA_DIR: Final = " CA_DIR is where ca.key is."
 
 
@@ -166,6 +167,23 @@ def no_room_to_start(
             f"{size_words(free)} of the store's disk are free, less than the reserve of "
             f"{size_words(config.disk_reserve_bytes)}: the node may take no rows",
             "Enlarge the disk, or free space on it. Remove nothing in the store.",
+        )
+
+
+@CHECKS.add
+def too_little_memory(
+    machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find ``--memory-bytes`` that leave a process less than its start takes."""
+    config = machine.config
+    if config is None or machine.holder_pid is not None:
+        return
+    count = config.processes or 1
+    if 0 < config.memory_bytes < count * _START_BYTES:
+        yield DoctorFinding(
+            _CRITICAL,
+            f"--memory-bytes leaves a process {size_words(config.memory_bytes // count)}",
+            f"Give at least {count * 4 * _START_BYTES}, or fewer --processes.",
         )
 
 
