@@ -131,7 +131,7 @@ class LiveClusterView:
     def peers(self) -> list[PeerStatus]:
         """Return all other members, and whoever else was dialled, by id and address.
 
-        One that is no member is left out once its circuit is open: a seed that was decommissioned
+        Left out are former members, and any other once its circuit is open: a seed that has gone
         will never answer again, and nothing is wrong with that.
         """
         by_address = {peer.address: peer for peer in self._peers.health()}
@@ -141,7 +141,15 @@ class LiveClusterView:
                 continue
             health = by_address.pop(record.rpc_address, None)
             found.append(_peer_status(node_id, record.rpc_address, health))
-        strangers = [peer for peer in by_address.values() if peer.circuit == "closed"]
+        cluster = self._metadata.cluster
+        former = {node.rpc_address for node in cluster.nodes.values()}
+        strangers = [
+            peer
+            for peer in by_address.values()
+            if peer.circuit == "closed"
+            and peer.address not in former
+            and peer.node_id not in cluster.removed
+        ]
         found += [_peer_status(peer.node_id, peer.address, peer) for peer in strangers]
         return sorted(found)
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.clock import POSTGRES_EPOCH_US
-from nodedb.context.statement_statistics import StatementCounts
 from nodedb.context.statement_tracking import counts_for
 from nodedb.errors import LeaderChanged
 from nodedb.execution import plan_log
@@ -139,14 +138,14 @@ class Request:
         node, session = self._node, self._session
         seconds = now - session.work_start
         session.block.times.active_seconds += seconds
-        bucket = self.latency.record(seconds)
         text = self.statistics_text or session.query_text
         # What was only prepared is no call; its execution may be counted by another node.
-        is_call = has_run or has_failed
-        entry = counts_for(session, text, has_run=not has_failed) if is_call else StatementCounts()
-        if node.latency.count >= node.load.next_count:
-            entry.note_time(bucket, node.load.add(session.point_vshard, bucket))
-        entry.add(seconds * 1000, session.row_count)
+        if has_run or has_failed:
+            bucket = self.latency.record(seconds)
+            entry = counts_for(session, text, has_run=not has_failed)
+            if node.latency.count >= node.load.next_count:
+                entry.note_time(bucket, node.load.add(session.point_vshard, bucket))
+            entry.add(seconds * 1000, session.row_count)
         if session.settings.logs_statements:
             text = self.statistics_text if session.in_multi_statement else ""
             self.log.note_duration(seconds * 1000, text or session.query_text)

@@ -123,7 +123,9 @@ def test_a_node_is_draining_until_it_has_left_or_comes_back(cluster: SmallCluste
 
 def test_who_has_gone_for_good_is_no_peer(cluster: SmallCluster) -> None:
     peers = Peers()
-    peers.known = [health("n3:9400", 3, 7, "refused"), health("seed:1", 0, 7, "refused")]
+    peers.known = [health("n3:9400", 3, 1, "closed"), health("seed:1", 0, 7, "refused")]
+    peers.known.append(health("n9:9400", 9, 1, "closed"))
+    cluster.node(1).metadata.cluster.removed[9] = "its store"
     nodes = cluster.node(1).metadata.cluster.nodes
     nodes[3] = replace(nodes[3], state="decommissioned")
     assert [peer.address for peer in view_of(cluster.node(1), peers).peers()] == ["n2:9400"]
