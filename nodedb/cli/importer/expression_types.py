@@ -31,7 +31,7 @@ _BY_CLASS: Final[tuple[tuple[Any, str], ...]] = (
     ((exp.Year, exp.Month, exp.Day, exp.Extract, exp.DayOfWeek, exp.Quarter), "integer"),
     ((exp.BitwiseAnd, exp.BitwiseOr, exp.BitwiseXor, exp.RowNumber, exp.Rank), "integer"),
     ((exp.Concat, exp.ConcatWs, exp.DPipe, exp.Lower, exp.Upper, exp.Substring), "text"),
-    ((exp.Trim, exp.Left, exp.Right, exp.Replace, exp.TimeToStr, exp.GroupConcat), "text"),
+    ((exp.Pad, exp.Trim, exp.Left, exp.Right, exp.Replace, exp.TimeToStr, exp.GroupConcat), "text"),
     ((exp.CurrentDate, exp.TsOrDsToDate, exp.Date), "date"),
     ((exp.CurrentTimestamp, exp.TsOrDsToTimestamp, exp.UnixToTime), "timestamp"),
 )

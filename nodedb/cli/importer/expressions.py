@@ -37,11 +37,14 @@ _COMPARISONS: Final = (
     *(exp.EQ, exp.NEQ, exp.GT, exp.GTE, exp.LT, exp.LTE, exp.NullSafeEQ, exp.NullSafeNEQ),
     *(exp.In, exp.Between),
 )
+_BY_ORDER: Final = (exp.Max, exp.Min, exp.GT, exp.GTE, exp.LT, exp.LTE)
 _COMPUTING: Final = (
     *(exp.Add, exp.Sub, exp.Mul, exp.Div, exp.Mod, exp.Neg, exp.Sum, exp.Avg, exp.Abs),
     *(exp.BitwiseAnd, exp.BitwiseOr),
 )
-_OF_TEXTS: Final = (exp.Lower, exp.Upper, exp.Trim, exp.Substring, exp.Left, exp.Right, exp.Replace)
+_OF_TEXTS: Final = (
+    *(exp.Lower, exp.Upper, exp.Trim, exp.Substring, exp.Left, exp.Right, exp.Replace, exp.Pad),
+)
 
 
 class DialectTranslator:
@@ -148,6 +151,10 @@ class DialectTranslator:
                 self._to_number(argument)
         elif isinstance(node, (exp.Max, exp.Min)) and kinds.of(node.this) == "boolean":
             self._to_number(node.this)
+        elif isinstance(node, _BY_ORDER) and _is_of_enums(node, kinds):
+            # MySQL sorts an enum by its position, but compares it as a text.
+            for argument in list(node.iter_expressions()):
+                self._to_text(argument)
         elif isinstance(node, _COMPARISONS):
             self._make_comparable(list(node.iter_expressions()))
         elif isinstance(node, (exp.Concat, exp.ConcatWs, exp.DPipe)):
@@ -203,11 +210,15 @@ class DialectTranslator:
         kind = self._kinds.of(node)
         if kind == "boolean":
             node.replace(written("integer", "CAST({0} AS integer)", node))
+        elif kind == "enum":
+            node.replace(written("integer", "array_position(enum_range({0}), {0})", node))
         elif kind in ("json text", "json"):
             node.replace(written("numeric", "CAST({0} AS numeric)", node))
 
     def _to_text(self, node: Any) -> None:
-        if not isinstance(node, exp.Null):
+        if self._kinds.of(node) == "enum" and not self._is_case_sensitive:
+            node.replace(written("citext", "CAST({0}::text AS citext)", node))
+        elif not isinstance(node, exp.Null):
             node.replace(as_text(node, self._kinds))
 
     # Nodes
@@ -282,3 +293,8 @@ class DialectTranslator:
             template = "(CAST({0} AS bigint) / NULLIF(CAST({1} AS bigint), 0))"
             return written("integer", template, node.this, node.expression)
         return sqlite_function(node, self._kinds)
+
+
+def _is_of_enums(node: Any, kinds: ExpressionKinds) -> bool:
+    found = {kinds.of(argument) for argument in node.iter_expressions()}
+    return "enum" in found and not found & set(NUMBERS)

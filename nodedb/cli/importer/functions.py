@@ -21,6 +21,17 @@ if TYPE_CHECKING:
 
 _SECONDS: Final = {"SECOND": 1, "MINUTE": 60, "HOUR": 3600, "DAY": 86_400, "WEEK": 604_800}
 _MONTHS: Final = {"MONTH": 1, "QUARTER": 3, "YEAR": 12}
+_TIME_PATTERNS: Final = {
+    "%Y": "YYYY", "%y": "YY", "%m": "MM", "%-m": "FMMM", "%B": "FMMonth", "%b": "Mon",
+    "%d": "DD", "%-d": "FMDD", "%j": "DDD", "%A": "FMDay", "%a": "Dy", "%F": "YYYY-MM-DD",
+    "%H": "HH24", "%-H": "FMHH24", "%I": "HH12", "%-I": "FMHH12", "%p": "AM", "%M": "MI",
+    "%S": "SS", "%T": "HH24:MI:SS", "%%": "%",
+}
+_TIME_FIELDS: Final = {
+    **{name: name for name in ("hour", "minute", "second", "quarter")},
+    "dayofmonth": "day", "dayofyear": "doy", "weekday": "isodow",
+}
+_ONE: Final = re.compile(r"-?\(?1\)?")
 _UTC_NOW: Final = "(now() AT TIME ZONE 'UTC')"
 _UNIX_JULIAN_DAY: Final = 2440587.5
 
@@ -75,14 +86,33 @@ def shared_function(node: Any, kinds: ExpressionKinds, dialect: str) -> Any:
         return written("numeric", "round(CAST({0} AS numeric), {1})", node.this, places)
     if isinstance(node, exp.Substring) and isinstance(node.args.get("start"), exp.Neg):
         length = node.args.get("length") or node.args["start"].this
-        template = "left(right({0}, {1}), {2})"
+        template = "substr({0}, length({0}) - {1} + 1, {2})"
+        if dialect == "mysql":
+            template = f"CASE WHEN length({{0}}) < {{1}} THEN '' ELSE {template} END"
         return written("text", template, node.this, node.args["start"].this, length)
+    if isinstance(node, exp.Replace) and kinds.of(node.this) == "citext":
+        # It minds the case in the source, whatever the collation.
+        node.this.replace(written("text", "CAST({0} AS text)", node.this))
     if isinstance(node, exp.TimeToStr):
         if dialect == "sqlite" and node.args["format"].name == "%s":
             return written("integer", _epoch("{0}"), node.this)
-        if left := re.search(r"%\w", rendered(node)):
-            raise NotUnderstood(f"the format {left[0]} has no counterpart")
+        pattern = _time_pattern(node.args["format"], dialect)
+        return written("text", "to_char({0}, {1})", node.this, exp.Literal.string(pattern))
     return None
+
+
+def _time_pattern(given: Any, dialect: str) -> str:
+    """Translate a format of strftime. Its other text is quoted, lest it be taken for patterns."""
+    if not given.is_string:
+        raise NotUnderstood("only constant formats of dates are translated")
+    patterns = _TIME_PATTERNS | {"%f": "US" if dialect == "mysql" else "SS.MS"}
+    parts = []
+    for code, text in re.findall(r"(%-?.)(?:strict)?|([^%]+)", given.name):
+        if code and code not in patterns:
+            raise NotUnderstood(f"the format {code} of a date is not translated")
+        quoted = '"' + re.sub(r'["\\]', r"\\\g<0>", text) + '"'
+        parts.append(patterns[code] if code else quoted if re.search(r'[\w"]', text) else text)
+    return "".join(parts)
 
 
 def _json_path(path: Any) -> str:
@@ -115,9 +145,23 @@ def mysql_function(node: Any, kinds: ExpressionKinds) -> Any:
         return written("integer", "octet_length({0})", *(given or [node.this]))
     if isinstance(node, exp.UtcTimestamp):
         return written("timestamp", _UTC_NOW)
-    if isinstance(node, (exp.Hour, exp.Minute, exp.Second)):
-        template = f"CAST(floor(extract({node.key} FROM {{0}})) AS integer)"
-        return written("integer", template, node.this)
+    if field := _TIME_FIELDS.get(name or node.key):
+        template = f"CAST(floor(extract({field} FROM {{0}})) AS integer)"
+        template = f"({template} - 1)" if field == "isodow" else template
+        return written("integer", template, *(given or [node.this]))
+    if isinstance(node, exp.StrPosition) and kinds.of(node.this) == "citext":
+        if node.args.get("position") is None:
+            template = "strpos(lower({0}), lower({1}::text))"
+            return written("integer", template, node.this, node.args["substr"])
+        raise NotUnderstood("LOCATE from a position is not translated")
+    if isinstance(node, exp.Interval) and not isinstance(node.this, exp.Literal):
+        unit = node.text("unit").upper()
+        if unit not in _SECONDS | _MONTHS:
+            raise NotUnderstood(f"an interval in {unit} is not translated")
+        one = f"{_MONTHS[unit]} month" if unit in _MONTHS else f"1 {unit}"
+        found = written("", f"({{0}} * INTERVAL '{one}')", node.this)
+        found.set("unit", node.args["unit"].copy())
+        return found
     if isinstance(node, exp.DateDiff) and node.expression.name == "0000-01-01":
         return written("integer", "(CAST({0} AS date) - DATE '0001-01-01' + 365)", node.this)
     if isinstance(node, exp.TimestampDiff):
@@ -130,7 +174,7 @@ def mysql_function(node: Any, kinds: ExpressionKinds) -> Any:
         found = "coalesce(array_position(string_to_array({1}::text, ','), {0}::text), 0)"
         template = f"CASE WHEN {{0}}::text || {{1}}::text IS NOT NULL THEN {found} END"
         return written("integer", template, node.this, node.expression)
-    if isinstance(node, exp.SubstringIndex) and rendered(node.args["count"]) in ("1", "-1"):
+    if isinstance(node, exp.SubstringIndex) and _ONE.fullmatch(rendered(node.args["count"])):
         arguments = (node.this, node.args["delimiter"], node.args["count"])
         return written("text", "split_part({0}::text, {1}, {2})", *arguments)
     return None
@@ -167,6 +211,11 @@ def sqlite_function(node: Any, kinds: ExpressionKinds) -> Any:
     }.get(name):
         kind = {"datetime": "timestamp", "unixepoch": "integer", "julianday": "numeric"}
         return written(kind.get(name, name), template, _moment(given, kinds))
+    if isinstance(node, exp.Mod) and kinds.of(node) in ("numeric", "float"):
+        template = "(trunc({0})::bigint % NULLIF(trunc({1})::bigint, 0))"
+        return written("integer", template, node.this, node.expression)
+    if isinstance(node, exp.StrPosition):
+        return written("integer", "strpos({0}::text, {1}::text)", node.this, node.args["substr"])
     if name == "total":
         return written("numeric", "coalesce(sum({0}), 0)", *given)
     if isinstance(node, exp.Hex) and _name(node.this) == "randomblob":
@@ -200,8 +249,12 @@ def _moment(given: list[Any], kinds: ExpressionKinds) -> Any:
     else:
         sql = "CAST({0} AS timestamp)"
     for modifier in modifiers[is_unix:]:
-        if re.fullmatch(r"[-+]?[\d.]+ (?:second|minute|hour|day|month|year)s?", modifier):
+        if re.fullmatch(r"[-+]?[\d.]+ (?:second|minute|hour|day)s?", modifier):
             sql = f"({sql} + INTERVAL '{modifier}')"
+        elif re.fullmatch(r"[-+]?\d+ (?:month|year)s?", modifier):
+            # Days that the new month lacks run over into the next.
+            first = f"date_trunc('month', {sql})"
+            sql = f"({first} + INTERVAL '{modifier}' + ({sql} - {first}))"
         elif start := re.fullmatch(r"start of (day|month|year)", modifier):
             sql = f"date_trunc('{start[1]}', {sql})"
         elif modifier == "localtime":

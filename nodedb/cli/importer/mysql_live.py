@@ -8,6 +8,7 @@ import urllib.parse
 from typing import TYPE_CHECKING, Any, Final
 
 import pymysql
+import pymysql.converters
 import pymysql.cursors
 
 from nodedb.cli.address import BadUrl
@@ -86,7 +87,7 @@ class LiveMysql:
                 **self._settings,
                 charset="utf8mb4",
                 use_unicode=False,
-                conv={},
+                conv=pymysql.converters.encoders,  # and no decoders
                 connect_timeout=_CONNECT_SECONDS,
                 read_timeout=_SILENCE_SECONDS,
             )

@@ -382,11 +382,13 @@ class SchemaBuilder:
         waiting = list(self.views.values())
         while waiting:
             failed = [(view, reason) for view in waiting if (reason := self._create_view(view))]
-            if len(failed) == len(waiting):
-                for view, reason in failed:
+            missed = {f'relation "{view.name}" does not exist' for view in waiting}
+            has_advanced, waiting = len(failed) < len(waiting), []
+            for view, reason in failed:
+                if has_advanced and reason in missed:
+                    waiting.append(view)
+                else:
                     self._findings.add(Grade.LEFT_OUT, view.place, f'view "{view.name}"', reason)
-                return
-            waiting = [view for view, _ in failed]
 
     def _create_view(self, view: SourceView) -> str:
         try:
