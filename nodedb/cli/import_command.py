@@ -144,13 +144,18 @@ def run(arguments: argparse.Namespace) -> int:
             "the import would stop" if would_stop else f'would import "{name}"'
         )
     print(
-        f"{outcome}: {database.table_count:,} tables, {database.row_count:,} rows "
+        f"{outcome}: {_counted(database.table_count, 'table')}, "
+        f"{_counted(database.row_count, 'row')} "
         f"in {SystemClock.monotonic() - started:.1f} s"
         + "".join(f", {count:,} {each.label}" for each, count in counts.items() if count)
     )
     if would_stop:
         return 1
     return _INCOMPLETE if counts[findings.Grade.LEFT_OUT] + counts[findings.Grade.REFUSED] else 0
+
+
+def _counted(count: int, thing: str) -> str:
+    return f"{count:,} {thing}{'s' * (count != 1)}"
 
 
 def _with_password(target: SqlTarget) -> SqlTarget:

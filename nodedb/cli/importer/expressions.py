@@ -161,7 +161,7 @@ class DialectTranslator:
             for argument in list(node.iter_expressions()):
                 self._to_text(argument)
         elif isinstance(node, exp.GroupConcat):
-            value = node.this
+            value: Any = node.this
             while isinstance(value, (exp.Order, exp.Distinct)):
                 value = value.this or value.expressions[0]
             self._to_text(value)

@@ -22,14 +22,33 @@ if TYPE_CHECKING:
 _SECONDS: Final = {"SECOND": 1, "MINUTE": 60, "HOUR": 3600, "DAY": 86_400, "WEEK": 604_800}
 _MONTHS: Final = {"MONTH": 1, "QUARTER": 3, "YEAR": 12}
 _TIME_PATTERNS: Final = {
-    "%Y": "YYYY", "%y": "YY", "%m": "MM", "%-m": "FMMM", "%B": "FMMonth", "%b": "Mon",
-    "%d": "DD", "%-d": "FMDD", "%j": "DDD", "%A": "FMDay", "%a": "Dy", "%F": "YYYY-MM-DD",
-    "%H": "HH24", "%-H": "FMHH24", "%I": "HH12", "%-I": "FMHH12", "%p": "AM", "%M": "MI",
-    "%S": "SS", "%T": "HH24:MI:SS", "%%": "%",
+    "%Y": "YYYY",
+    "%y": "YY",
+    "%m": "MM",
+    "%-m": "FMMM",
+    "%B": "FMMonth",
+    "%b": "Mon",
+    "%d": "DD",
+    "%-d": "FMDD",
+    "%j": "DDD",
+    "%A": "FMDay",
+    "%a": "Dy",
+    "%F": "YYYY-MM-DD",
+    "%H": "HH24",
+    "%-H": "FMHH24",
+    "%I": "HH12",
+    "%-I": "FMHH12",
+    "%p": "AM",
+    "%M": "MI",
+    "%S": "SS",
+    "%T": "HH24:MI:SS",
+    "%%": "%",
 }
 _TIME_FIELDS: Final = {
     **{name: name for name in ("hour", "minute", "second", "quarter")},
-    "dayofmonth": "day", "dayofyear": "doy", "weekday": "isodow",
+    "dayofmonth": "day",
+    "dayofyear": "doy",
+    "weekday": "isodow",
 }
 _ONE: Final = re.compile(r"-?\(?1\)?")
 _UTC_NOW: Final = "(now() AT TIME ZONE 'UTC')"

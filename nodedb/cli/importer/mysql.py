@@ -289,7 +289,9 @@ class MysqlDump:
             return SourceWords(mysql_columns.decoded(text, self._codec), "mysql", place)
         except UnicodeDecodeError as error:
             where = place.below(text.count(b"\n", 0, error.start))
-            raise ImportStopped(f"{where}: not in UTF-8: give the dump's --encoding") from None
+            raise ImportStopped(
+                f"{where}: not in {error.encoding}: give the dump's --encoding"
+            ) from None
 
     def _statement(self, text: bytes, place: SourcePlace) -> None:
         words = self._words(text, place)
@@ -350,8 +352,12 @@ class MysqlDump:
             elif inserted is not None:
                 is_ready = is_plain and not self._is_recoded
                 constants = values if is_ready else self._computed(inserted, values, line)
-                if constants:
-                    add_row(inserted.line(constants), line)
+                try:
+                    if constants:
+                        add_row(inserted.line(constants), line)
+                except UnicodeDecodeError as error:
+                    what, reason = f"a row of {inserted.table.sql}", f"not in {error.encoding}"
+                    self._staging.findings.add(Grade.REFUSED, self._locate(line), what, reason)
 
     def _prepare(self, head: re.Match[bytes], place: SourcePlace) -> _InsertedRows | None:
         try:

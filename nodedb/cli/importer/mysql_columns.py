@@ -63,11 +63,15 @@ _CHARSETS: Final = {
     "gb2312": "gb2312",
     "tis620": "tis-620",
 }
-# MySQL's latin1 gives the five bytes that Windows leaves out their own code points.
-codecs.register_error(
-    "nodedb-as-latin1",
-    lambda error: (chr(error.object[error.start]), error.start + 1),  # type: ignore[attr-defined]
-)
+
+
+def _as_latin1(error: UnicodeError) -> tuple[str, int]:
+    """Do as MySQL's latin1, which gives the five bytes that Windows leaves out their own codes."""
+    assert isinstance(error, UnicodeDecodeError)
+    return chr(error.object[error.start]), error.start + 1
+
+
+codecs.register_error("nodedb-as-latin1", _as_latin1)
 
 
 def codec_of(charset: str) -> str:
@@ -86,8 +90,8 @@ def is_read_by_bytes(codec: str) -> bool:
 
 
 def decoded(text: bytes, codec: str) -> str:
-    """Return bytes of one of the character sets as a text."""
-    return text.decode(codec, "nodedb-as-latin1") if codec else text.decode()
+    """Return bytes of one of the character sets as a text. Raises UnicodeDecodeError."""
+    return text.decode(codec or "utf-8", "nodedb-as-latin1" if codec == "cp1252" else "strict")
 
 
 def choose_types(table: SourceTable, choices: ImportChoices, findings: ImportFindings) -> None:

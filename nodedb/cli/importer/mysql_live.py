@@ -87,7 +87,7 @@ class LiveMysql:
                 **self._settings,
                 charset="utf8mb4",
                 use_unicode=False,
-                conv=pymysql.converters.encoders,  # and no decoders
+                conv=dict(pymysql.converters.encoders.items()),  # and no decoders
                 connect_timeout=_CONNECT_SECONDS,
                 read_timeout=_SILENCE_SECONDS,
             )

@@ -81,6 +81,25 @@ _ORDERS_ROWS: Final = _statement(
 )
 _ENCODINGS: Final = {"sql_ascii": "utf-8", "unicode": "utf-8", "koi8r": "koi8-r", "koi8u": "koi8-u"}
 
+_KEY: Final = re.compile(
+    rb"; Type: CONSTRAINT; [^\n]*\n--\n\n(ALTER TABLE ONLY [^\n]+\n +ADD CONSTRAINT [^\n]+);\n"
+)
+_KEY_BYTES_MAX: Final = 1 << 14
+
+
+def keys_of(stream: DumpStream) -> list[str]:
+    """Return the statements by which pg_dump adds keys, at the end of its script.
+
+    They are wanted before the rows: adding a key writes all rows, or its whole index, in one
+    transaction, which a large table does not fit into.
+    """
+    found: dict[bytes, None] = {}
+    held = b""
+    for chunk in stream.chunks():
+        found |= dict.fromkeys(_KEY.findall(held + chunk))
+        held = (held + chunk)[-_KEY_BYTES_MAX:]
+    return [sql.decode(errors="replace") for sql in found if b" CHECK (" not in sql]
+
 
 def _is_whole(text: bytes) -> bool:
     return text[:6].upper() != b"CREATE" or find_end(text.decode(errors="replace")) is not None
@@ -92,8 +111,15 @@ class PostgresqlDump:
     syntax = SYNTAX
 
     def __init__(
-        self, stream: DumpStream, staging: StagingDatabase, choices: ImportChoices
+        self,
+        stream: DumpStream,
+        staging: StagingDatabase,
+        choices: ImportChoices,
+        keys: Sequence[str] = (),
     ) -> None:
+        """``keys``: what ``keys_of`` has found, if the script could be read beforehand."""
+        self._keys_to_add = list(keys)
+        self._keys_added: set[str] = set()
         self._reader = ScriptReader(stream, self.syntax)
         self._staging = staging
         self._findings = staging.findings
@@ -135,6 +161,9 @@ class PostgresqlDump:
                 f"{reader.place.below(-1)}: the dump is cut: it ends without "
                 '"PostgreSQL database dump complete"'
             )
+        if self._keys_added:
+            key = excerpt(min(self._keys_added), 100)
+            raise ImportStopped(f"{reader.place.source}: it has changed while it was read: {key}")
         self._build_indexes()
         for role, place in self._missing_roles.items():
             reason = (
@@ -175,6 +204,8 @@ class PostgresqlDump:
             return
         elif _SETTING.match(sql):
             self._set(sql, place)
+        elif sql in self._keys_added:
+            self._keys_added.remove(sql)
         elif found := _INDEX.match(sql):
             self._indexes[found[1] or found[2]].append(self._step(sql, place))
         elif not self._is_skipped(sql, place):
@@ -268,6 +299,9 @@ class PostgresqlDump:
 
     def _begin_rows(self, table: str, columns: str) -> None:
         self._build_indexes()
+        # One that fails is tried again in its place, and listed with its line.
+        self._keys_added.update(sql for sql in self._keys_to_add if not self._staging.attempt(sql))
+        self._keys_to_add.clear()
         if self._is_in_order and table != self._last_table:
             self._staging.settle()
         self._last_table = table

@@ -41,14 +41,14 @@ def find_program(name: str) -> str:
 
 
 def script_of_archive(
-    path: Path, name: str, choices: ImportChoices
+    path: Path, name: str, choices: ImportChoices, *flags: str
 ) -> contextlib.AbstractContextManager[DumpStream]:
     """Give the script that ``pg_restore --file=-`` writes; lines are counted in that."""
-    return _script("pg_restore", ["--file=-", os.fspath(path.resolve())], {}, name, choices)
+    return _script("pg_restore", [*flags, "--file=-", os.fspath(path.resolve())], {}, name, choices)
 
 
 def script_of_server(
-    url: str, name: str, choices: ImportChoices
+    url: str, name: str, choices: ImportChoices, *flags: str
 ) -> contextlib.AbstractContextManager[DumpStream]:
     """Give the script that pg_dump writes. The password is not among its arguments."""
     parts = urllib.parse.urlsplit(url)
@@ -63,7 +63,7 @@ def script_of_server(
     address = f"postgresql://{user}{at}{hosts}{parts.path}{'?' * bool(options)}{'&'.join(options)}"
     more = {"PGPASSWORD": urllib.parse.unquote(password)} if password else {}
     arguments = ["--no-password", "--encoding=UTF8", "--create", f"--dbname={address}"]
-    return _script("pg_dump", arguments, more, name, choices)
+    return _script("pg_dump", [*flags, *arguments], more, name, choices)
 
 
 @contextlib.contextmanager

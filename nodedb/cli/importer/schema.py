@@ -234,7 +234,8 @@ class SchemaBuilder:
             what = f"{'unique key' if index.kind == 'UNIQUE' else 'index'} {index.name}".strip()
             what += f" of {table.sql}"
             try:
-                steps.append(ImportStep(self._index(table, index, what), index.place, what, grade))
+                first, *then = self._index(table, index, what)
+                steps.append(ImportStep(first, index.place, what, grade, tuple(then)))
             except NotUnderstood as error:
                 self._findings.add(grade, index.place, what, str(error))
         for check in table.checks:
@@ -248,7 +249,8 @@ class SchemaBuilder:
                 steps.append(ImportStep(sql, check.place, what, Grade.REFUSED))
         return steps
 
-    def _index(self, table: SourceTable, index: SourceIndex, what: str) -> str:
+    def _index(self, table: SourceTable, index: SourceIndex, what: str) -> list[str]:
+        """Return its statements: only a CREATE INDEX by itself may outgrow a transaction."""
         if index.kind in ("SPATIAL", "VECTOR"):
             raise NotUnderstood(f"there is no counterpart of a {index.kind} index")
         columns = [part.column for part in index.parts]
@@ -271,15 +273,16 @@ class SchemaBuilder:
             if "gin_trgm_ops" in parts:
                 self.need_extension("pg_trgm")
             sql = f"CREATE {start} USING gin ({parts})"
-        elif index.kind == "UNIQUE" and parts == quoted_names(columns) and not index.where:
-            sql = f"ALTER TABLE {table.sql} ADD {_constraint(name)}UNIQUE ({parts}){more}"
         else:
             sql = f"CREATE {'UNIQUE ' * (index.kind == 'UNIQUE')}{start} ({parts}){more}"
         if index.where:
             sql += f" WHERE {self._translate(index.where, table, 'boolean')}"
+        statements = [sql]
+        if index.kind == "UNIQUE" and parts == quoted_names(columns) and not index.where:
+            statements.append(f"ALTER TABLE {table.sql} ADD UNIQUE USING INDEX {quoted_name(name)}")
         if index.comment:
-            sql += f"; COMMENT ON INDEX {full_name} IS {quoted_text(index.comment)}"
-        return sql
+            statements.append(f"COMMENT ON INDEX {full_name} IS {quoted_text(index.comment)}")
+        return statements
 
     def _key_part(self, table: SourceTable, index: SourceIndex, part: SourceKeyPart) -> str:
         column = table.column(part.column)

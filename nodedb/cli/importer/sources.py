@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import re
 import sys
 import tempfile
@@ -16,11 +17,13 @@ from nodedb.cli.importer.findings import ImportStopped
 from nodedb.cli.importer.mysql import MysqlDump
 from nodedb.cli.importer.mysql_columns import is_read_by_bytes
 from nodedb.cli.importer.mysql_live import LiveMysql
-from nodedb.cli.importer.postgresql import PostgresqlDump
+from nodedb.cli.importer.postgresql import PostgresqlDump, keys_of
 from nodedb.cli.importer.sqlite import SqliteSource
 from nodedb.cli.importer.stream import DumpStream
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.cli.importer.choices import ImportChoices
     from nodedb.cli.importer.staging import StagingDatabase
 
@@ -81,10 +84,8 @@ def read_source(source: str, staging: StagingDatabase, choices: ImportChoices) -
         if source.startswith(("mysql://", "mariadb://")):
             LiveMysql(source, name, staging, choices).run()
         elif source.startswith(("postgresql://", "postgres://")):
-            stream = stack.enter_context(
-                postgresql_programs.script_of_server(source, name, choices)
-            )
-            _read_postgresql(stream, staging, choices)
+            script = functools.partial(postgresql_programs.script_of_server, source, name, choices)
+            _read_by_program(script, staging, choices)
         elif is_url(source):
             raise ImportStopped(f"{name}: a server is postgresql://... or mysql://...")
         elif source != "-" and Path(source).is_dir():
@@ -100,9 +101,9 @@ def read_source(source: str, staging: StagingDatabase, choices: ImportChoices) -
 def _read_file(
     source: str, stream: DumpStream, folder: Path, staging: StagingDatabase, choices: ImportChoices
 ) -> None:
-    name = stream.name
+    name, is_file = stream.name, source != "-" and stream.size > 0
     if stream.head.startswith((b"SQLite format 3\0", b"PGDMP", b"toc.dat\0")):
-        is_in_place = source != "-" and stream.size and not stream.is_packed
+        is_in_place = is_file and not stream.is_packed
         path = Path(source) if is_in_place else stream.save(folder / "source")
         if stream.head.startswith(b"SQLite"):
             SqliteSource(name, staging, choices).read_file(path)
@@ -121,16 +122,34 @@ def _read_file(
     staging.progress.begin("reading", stream.size, "B", stream.position)
     if kind == "sqlite":
         SqliteSource(name, staging, choices).read_dump(stream, folder)
+    elif kind == "postgresql":
+        keys = _keys_of_file(source, choices) if is_file else []
+        PostgresqlDump(stream, staging, choices, keys).run()
     else:
-        readers = {"mysql": MysqlDump, "postgresql": PostgresqlDump, "cockroachdb": CockroachDump}
-        readers[kind](stream, staging, choices).run()
+        (MysqlDump if kind == "mysql" else CockroachDump)(stream, staging, choices).run()
 
 
 def _read_archive(path: Path, name: str, staging: StagingDatabase, choices: ImportChoices) -> None:
-    with postgresql_programs.script_of_archive(path, name, choices) as stream:
-        _read_postgresql(stream, staging, choices)
+    script = functools.partial(postgresql_programs.script_of_archive, path, name, choices)
+    _read_by_program(script, staging, choices)
 
 
-def _read_postgresql(stream: DumpStream, staging: StagingDatabase, choices: ImportChoices) -> None:
-    staging.progress.begin("reading", 0, "B", stream.position)
-    PostgresqlDump(stream, staging, choices).run()
+def _read_by_program(
+    script: Callable[..., contextlib.AbstractContextManager[DumpStream]],
+    staging: StagingDatabase,
+    choices: ImportChoices,
+) -> None:
+    with script("--section=post-data") as stream:
+        keys = keys_of(stream)
+    with script() as stream:
+        staging.progress.begin("reading", 0, "B", stream.position)
+        PostgresqlDump(stream, staging, choices, keys).run()
+
+
+def _keys_of_file(source: str, choices: ImportChoices) -> list[str]:
+    with open(source, "rb") as file:
+        stream = DumpStream(source, file)
+        stream.as_text()
+        if choices.encoding:
+            stream.recode(choices.encoding)
+        return keys_of(stream)

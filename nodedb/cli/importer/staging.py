@@ -43,6 +43,8 @@ class ImportStep(NamedTuple):
     place: SourcePlace
     what: str
     grade: Grade
+    then: tuple[str, ...] = ()
+    """Statements that follow it, each in a transaction of its own."""
 
 
 class StagingDatabase:
@@ -110,10 +112,11 @@ class StagingDatabase:
 
     def define(self, step: ImportStep, client: SqlClient | None = None) -> bool:
         """Run a step, and list it if it fails."""
-        error = self.attempt(step.sql, client)
-        if error is not None:
-            self.findings.add(step.grade, step.place, step.what, error.whole_message)
-        return error is None
+        for sql in (step.sql, *step.then):
+            if error := self.attempt(sql, client):
+                self.findings.add(step.grade, step.place, step.what, error.whole_message)
+                return False
+        return True
 
     def set_everywhere(self, sql: str) -> SqlFailed | None:
         """Change a setting in all connections."""

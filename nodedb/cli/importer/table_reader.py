@@ -125,7 +125,8 @@ def read_column(words: SourceWords, table: SourceTable) -> SourceColumn:
 
 
 def _type(words: SourceWords, column: SourceColumn) -> None:
-    start, base = words.offset, []
+    start = words.offset
+    base: list[str] = []
     stops = _AFTER_TYPE_OF[words.dialect]
     while words.key() not in stops or (not base and words.key() in ("BINARY", "CHARACTER")):
         base.append(words.value().lower())

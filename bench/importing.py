@@ -1,0 +1,81 @@
+"""Rows a second of ``nodedb import``, and its memory: ``python -m bench.importing [ROWS]``.
+
+One table of six columns with a primary key and an index, in each dialect's dump, into a new node.
+"""
+
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import nodedb
+from bench.servers import NODEDB, cpu_seconds
+
+COLUMNS = "customer int NOT NULL, mail varchar(60), total decimal(10,2), placed {}, note text"
+
+
+def values(number: int) -> tuple[str, ...]:
+    day = f"2024-{number % 12 + 1:02}-{number % 28 + 1:02} 10:00:00"
+    total = f"{number % 9999 / 100:.2f}"
+    return str(number), str(number % 5000), f"u{number}@example.org", total, day, "by the back door"
+
+
+def row(number: int) -> str:
+    return "({},{},'{}',{},'{}','{}')".format(*values(number))
+
+
+def mysql(count: int) -> Iterator[str]:
+    columns = COLUMNS.format("datetime")
+    yield f"CREATE TABLE sale (id int AUTO_INCREMENT PRIMARY KEY, {columns}, KEY (customer));\n"
+    for start in range(1, count + 1, 10_000):
+        numbers = range(start, min(start + 10_000, count + 1))
+        yield f"INSERT INTO sale VALUES {','.join(map(row, numbers))};\n"
+
+
+def sqlite(count: int) -> Iterator[str]:
+    columns = COLUMNS.format("datetime")
+    yield f"PRAGMA foreign_keys=OFF;\nCREATE TABLE sale (id INTEGER PRIMARY KEY, {columns});\n"
+    yield from (f"INSERT INTO sale VALUES{row(number)};\n" for number in range(1, count + 1))
+    yield "CREATE INDEX by_customer ON sale (customer);\n"
+
+
+def postgresql(count: int) -> Iterator[str]:
+    yield "--\n-- PostgreSQL database dump\n--\n"
+    yield f"CREATE TABLE public.sale (id int NOT NULL, {COLUMNS.format('timestamp')});\n"
+    yield "COPY public.sale FROM stdin;\n"
+    yield from ("\t".join(values(number)) + "\n" for number in range(1, count + 1))
+    yield "\\.\n\n--\n-- Name: sale sale_pkey; Type: CONSTRAINT; Schema: public; Owner: -\n--\n\n"
+    yield "ALTER TABLE ONLY public.sale\n    ADD CONSTRAINT sale_pkey PRIMARY KEY (id);\n"
+    yield "CREATE INDEX by_customer ON public.sale (customer);\n"
+    yield "--\n-- PostgreSQL database dump complete\n--\n"
+
+
+def main() -> None:
+    count = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
+    print("| dump | MB | rows a second | CPU of the command | CPU of the node | memory, MB |")
+    print("| --- | --- | --- | --- | --- | --- |")
+    for write in (postgresql, mysql, sqlite):
+        with tempfile.TemporaryDirectory() as folder, nodedb.start(Path(folder, "store")) as node:
+            dump = Path(folder, "sales.sql")
+            with dump.open("w") as file:
+                file.writelines(write(count))
+            started, used = time.monotonic(), cpu_seconds(node.process_id)
+            command = [str(NODEDB), "import", str(dump), "--quiet"]
+            environment = os.environ | {"NODEDB_URL": node.url}
+            process = subprocess.Popen(command, stdout=subprocess.DEVNULL, env=environment)
+            _, status, usage = os.wait4(process.pid, 0)
+            assert status == 0
+            print(
+                f"| {write.__name__} | {dump.stat().st_size / 1e6:.0f} "
+                f"| {count / (time.monotonic() - started):,.0f} "
+                f"| {usage.ru_utime + usage.ru_stime:.1f} s "
+                f"| {cpu_seconds(node.process_id) - used:.1f} s | {usage.ru_maxrss / 1024:.0f} |",
+                flush=True,
+            )
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,30 @@
+"""One node for all imports, and servers to import from."""
+
+import itertools
+from collections.abc import Iterator
+
+import pytest
+
+from tests.e2e.node_process import NodeProcess, running
+from tests.moving.importing import Importer
+from tests.moving.mysql_server import MysqlServer, mysql_server
+
+_NUMBERS = itertools.count()
+
+
+@pytest.fixture(scope="session")
+def import_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with running(tmp_path_factory.mktemp("moving") / "store", "--set", "autovacuum=off") as node:
+        yield node
+
+
+@pytest.fixture
+def importer(import_node, tmp_path, capsys) -> Iterator[Importer]:
+    yield Importer(import_node, f"moved_{next(_NUMBERS)}", tmp_path, capsys)
+    import_node.close_connections()
+
+
+@pytest.fixture(scope="session", params=["mariadb", "mysql"])
+def source_server(request, tmp_path_factory) -> Iterator[MysqlServer]:
+    with mysql_server(request.param, tmp_path_factory.mktemp(request.param)) as server:
+        yield server

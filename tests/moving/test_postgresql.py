@@ -1,0 +1,146 @@
+"""Imports from PostgreSQL 15: every form of pg_dump, and the running server."""
+
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from bench import servers
+from nodedb.cli.importer import postgresql_programs
+from tests.moving import facts
+from tests.moving.importing import Importer
+
+HEAD = "--\n-- PostgreSQL database dump\n--\n"
+END = "--\n-- PostgreSQL database dump complete\n--\n"
+FARM = r"""
+CREATE EXTENSION citext;
+CREATE TYPE soil AS ENUM ('clay', 'sand');
+CREATE TABLE field (id serial PRIMARY KEY, name citext UNIQUE, soil soil, crops text[], map bytea, flags bit(2),
+    area numeric CHECK (area > 0), doubled numeric GENERATED ALWAYS AS (area * 2) STORED);
+CREATE TABLE harvest (id bigint GENERATED ALWAYS AS IDENTITY, day date, field_id int REFERENCES field ON DELETE CASCADE,
+    tons float8, is_dry bool, "a ""note"" of it" text, PRIMARY KEY (id, day)) PARTITION BY RANGE (day);
+CREATE TABLE harvest_old PARTITION OF harvest FOR VALUES FROM (MINVALUE) TO ('2021-01-01');
+CREATE TABLE harvest_new PARTITION OF harvest DEFAULT;
+CREATE INDEX ON harvest (field_id);
+CREATE TABLE meadow (cows int) INHERITS (field);
+INSERT INTO field (name, soil, crops, map, area, flags) SELECT 'Größe ' || n, 'clay', ARRAY['a b', NULL], '\x00ff', n, B'10' FROM generate_series(1, 20) n;
+INSERT INTO meadow (name, area, cows) VALUES ('wet', 1, 3);
+INSERT INTO harvest (day, field_id, tons, is_dry, "a ""note"" of it")
+    SELECT DATE '2020-01-01' + n, n % 20 + 1, n / -7.0, n % 2 = 0, E'it''s;\n\\.\n\t' || n FROM generate_series(1, 600) n;
+CREATE FUNCTION total(int) RETURNS bigint LANGUAGE sql BEGIN ATOMIC SELECT 1; SELECT count(*) FROM harvest WHERE field_id = $1; END;
+CREATE FUNCTION sanded() RETURNS trigger LANGUAGE plpgsql AS $body$ BEGIN NEW.soil := 'sand'; /* it's */ RETURN NEW; END $body$;
+CREATE TRIGGER sanding BEFORE INSERT ON field FOR EACH ROW EXECUTE FUNCTION sanded();
+CREATE VIEW yield AS SELECT name, total(id) FROM field;
+CREATE MATERIALIZED VIEW kept AS SELECT count(*) FROM harvest;
+COMMENT ON COLUMN field.area IS 'In hectares';
+COMMENT ON DATABASE postgres IS 'The farm';
+ALTER DATABASE postgres SET work_mem = '9MB';
+SELECT lo_from_bytea(4242, 'large');
+"""
+
+
+@pytest.fixture(scope="module")
+def farm() -> Iterator[servers.Server]:
+    try:
+        servers.find_program("postgres")
+    except servers.Unavailable as error:
+        pytest.skip(str(error))
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder).chmod(0o755)
+        with servers.postgresql(Path(folder) / "source") as server:
+            with server.connect() as connection:
+                connection.execute(FARM)
+            yield server
+
+
+def drawn_and_undone(farm: servers.Server) -> dict:
+    with farm.connect() as connection:
+        found = facts.of_nodedb(connection)
+        connection.execute("SELECT setval('harvest_id_seq', 600)")
+    return found
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "flags",
+    ["", "--create --clean --encoding=LATIN1", "--clean --inserts", "--column-inserts --rows-per-insert=50 --on-conflict-do-nothing", "--load-via-partition-root --compress=5", "-Fc", "-Fd", "-Ft", "live"],
+)  # fmt: skip
+def test_the_farm_arrives_whole(importer: Importer, farm: servers.Server, flags: str) -> None:
+    source = f"postgresql://bench:unasked@127.0.0.1:{farm.port}/postgres"
+    if flags != "live":
+        source = importer.folder / "farm.dump"
+        command = [servers.find_program("pg_dump"), *flags.split(), f"--file={source}"]
+        subprocess.run(command, env=farm.environment(), check=True)
+    importer.run(source, "--no-owner", "--strict")
+    facts.assert_alike(facts.of_nodedb(importer.connect()), drawn_and_undone(farm))
+    assert importer.rows("SELECT count, lo_get(4242) FROM kept") == [(600, b"large")]
+    assert importer.rows("INSERT INTO field (area) VALUES (1) RETURNING id, soil") == [(22, "sand")]
+    if flags.startswith(("live", "--create")):
+        assert importer.rows("SHOW work_mem") == [("9MB",)]
+
+
+@pytest.mark.slow
+def test_what_the_programs_say_is_passed_on(importer: Importer, farm: servers.Server) -> None:
+    errors = importer.fails(f"postgresql://bench:secret@127.0.0.1:{farm.port}/missing")
+    assert 'database "missing" does not exist' in errors
+    assert "secret" not in errors
+    archive = subprocess.check_output(
+        [servers.find_program("pg_dump"), "-Fc"], env=farm.environment()
+    )
+    assert "pg_restore: error: could not read" in importer.fails(importer.file(archive[:-500]))
+
+
+def test_a_missing_program_is_named(importer: Importer, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shutil, "which", lambda _: None)
+    monkeypatch.setattr(postgresql_programs.glob, "glob", lambda _: [])
+    assert "needs pg_restore, which is not installed" in importer.fails(importer.file("PGDMP"))
+
+
+def test_roles_that_are_missing_and_what_is_beyond_the_database(importer: Importer) -> None:
+    listed = importer.text(
+        f"""{HEAD}\\restrict key
+        SET transaction_timeout = 0;
+        CREATE TABLE public.t (a int);
+        ALTER TABLE public.t OWNER TO farmer;
+        CREATE ROLE stranger PASSWORD 'secret';
+        DROP DATABASE nodedb;
+        COMMENT ON DATABASE nodedb IS 'Moved';
+        COPY public.t (a) FROM stdin;\n1\n\\N\n\\.
+        GRANT SELECT ON public.t TO farmer;
+        CREATE EXTENSION postgis;
+        {END}""",
+        status=3,
+    ).listed
+    assert 'dump.sql:7: left out: role "farmer": it does not exist here, so 2 statements' in listed
+    assert "dump.sql:8: left out: CREATE ROLE stranger" in listed
+    assert "dump.sql:16: left out: CREATE EXTENSION postgis" in listed
+    assert "secret" not in listed
+    assert importer.rows("SELECT a FROM t ORDER BY a") == [(1,), (None,)]
+    commented = (
+        "SELECT datname FROM pg_database WHERE shobj_description(oid, 'pg_database') = 'Moved'"
+    )
+    assert importer.rows(commented) == [(importer.database,)]
+
+
+def test_a_script_of_ones_own_is_run_in_its_order(importer: Importer) -> None:
+    children = "".join(f"{n}\t{n - 1}\n" for n in range(2, 9000))
+    importer.text(
+        f"""BEGIN; CREATE TABLE t (id serial PRIMARY KEY, parent int REFERENCES t);
+        INSERT INTO t VALUES (1.2, NULL);
+        COPY t FROM stdin;\n{children}\\.
+        DELETE FROM t WHERE id > 8000; COMMIT;"""
+    )
+    assert importer.rows("SELECT count(*), min(id) FROM t") == [(8000, 1)]
+
+
+def test_rows_that_do_not_arrive_are_missed(importer: Importer) -> None:
+    dump = importer.file(
+        """CREATE TABLE t (a int);
+        CREATE FUNCTION lose() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+        CREATE TRIGGER losing BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.a = 2) EXECUTE FUNCTION lose();
+        COPY t FROM stdin;\n1\n2\n\\.\n"""
+    )
+    assert "t has 1 rows, but 2 were read for it" in importer.fails(dump)
