@@ -31,9 +31,11 @@ if TYPE_CHECKING:
     from nodedb.cli.sql_client import SqlClient
     from nodedb.copy.backup_message import KeyName
 
-LOCK_MILLISECONDS: Final = 100
-"""The longest that anybody waits behind the restore while it waits for a lock itself."""
-LOCK_PAUSE_SECONDS: Final = 0.4
+LOCK_SECONDS_FIRST: Final = 0.1
+LOCK_SECONDS_MAX: Final = 1.0
+"""So long the restore waits for a lock, and others behind it. It waits longer from turn to turn,
+or it would never get one among transactions that overlap."""
+LOCK_PAUSE_FACTOR: Final = 3
 LOCK_WAIT_SECONDS_MAX: Final = 600.0
 KEPT_BYTES_MIN: Final = 64 << 20
 """A refusal leaves so many loaded rows for the next attempt; fewer are cleared away."""
@@ -137,16 +139,18 @@ class TablesRestore(StagedRestore):
 
     def _step_when_free(self, request: RestoreTables) -> TablesReport:
         deadline = self._clock.monotonic() + LOCK_WAIT_SECONDS_MAX
+        seconds = LOCK_SECONDS_FIRST
         while True:
             try:
-                return self._step(request)
+                return self._step(request, lock_seconds=seconds)
             except SqlFailed as error:
                 if error.sqlstate != _LOCK_NOT_AVAILABLE or self._clock.monotonic() > deadline:
                     raise
             if not request.is_repeated:
                 self._progress.note("waiting for transactions on the tables that it is tied to")
             request = replace(request, is_repeated=True)
-            time.sleep(LOCK_PAUSE_SECONDS)
+            time.sleep(LOCK_PAUSE_FACTOR * seconds)
+            seconds = min(1.5 * seconds, LOCK_SECONDS_MAX)
 
     def _tell_if_finished(self, checked: TablesReport, error: BaseException) -> None:
         """Raise CommandFailed if what stopped the last step came after its commit."""
@@ -165,13 +169,13 @@ class TablesRestore(StagedRestore):
                 f"Left to do: {statements}"
             ) from error
 
-    def _step(self, request: RestoreTables) -> TablesReport:
+    def _step(self, request: RestoreTables, *, lock_seconds: float = 0) -> TablesReport:
         reports: list[TablesReport] = []
 
         def send(client: SqlClient) -> None:
             nonlocal request
             data, request = encode(request), replace(request, is_repeated=True)
-            client.run(f"SET lock_timeout = {LOCK_MILLISECONDS if request.step == 'finish' else 0}")
+            client.run(f"SET lock_timeout = {round(lock_seconds * 1000)}")
             client.send(REQUEST, [data])
             told = [notice for notice in client.take_notices() if notice["M"] == REPORT_NOTICE]
             reports.append(msgspec.json.decode(told[-1]["D"], type=TablesReport))

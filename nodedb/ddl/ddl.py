@@ -35,6 +35,7 @@ from nodedb.catalog.ddl.newer import (
     tool_feature,
 )
 from nodedb.catalog.ddl.row_changes import follow_row_changes
+from nodedb.catalog.saved import STAGING_DATABASE
 from nodedb.context.cluster_version import has_version, require_version
 from nodedb.ddl import online_index
 from nodedb.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
@@ -50,9 +51,11 @@ from sql.errors import InternalError, SerializationFailure
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from nodedb.catalog.claims import CatalogPair
     from nodedb.context.context import NodeContext, SessionContext
     from sql.ast.ddl import DdlStatement
     from sql.catalog.descriptor import AnyDescriptor
+    from sql.catalog.snapshot import CatalogSnapshot
 
 ATTEMPTS_MAX: Final = 100
 """Attempts of one statement before it gives up with 40001."""
@@ -120,7 +123,7 @@ async def change_catalog(
             tag = await plan(environment)
             overlay = block.ensure_overlay()
             changed = overlay.changed_since(before)
-            if await follow_row_changes(environment, changed):
+            if await follow_row_changes(environment, _in_use(overlay.base, changed)):
                 changed = overlay.changed_since(before)
             if not has_version(session.node, TOOLS_VERSION):
                 for _, after in changed:
@@ -148,6 +151,16 @@ async def change_catalog(
         block.undo_callbacks(callbacks)
         del session.notices[notice_count:]
     raise SerializationFailure("could not serialize access due to concurrent update")
+
+
+def _in_use(base: CatalogSnapshot, changed: list[CatalogPair]) -> list[CatalogPair]:
+    """Leave out staging tables: nothing has used them when a restore gives them other types."""
+    staging = base.database(STAGING_DATABASE)
+    if staging is None:
+        return changed
+    return [
+        (old, new) for old, new in changed if old is None or base.database_of(old) != staging.id
+    ]
 
 
 def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:

@@ -139,7 +139,7 @@ def test_a_dropped_table_is_back_as_of_the_second_before(tmp_path: Path, size: i
         assert len(query(node, "SELECT * FROM orders_by_writer")) == WRITERS
         assert query(node, "SELECT convalidated FROM pg_constraint WHERE contype = 'f'") == [(True,)]
         print(
-            f"\n{done.stdout}{(datetime.now(UTC) - began).total_seconds():.0f} s on {size} nodes: "
+            f"\n{done.stderr}{done.stdout}{(datetime.now(UTC) - began).total_seconds():.0f} s on {size} nodes: "
             f"{sum(2 * w.rounds + len(w.orders) for w in writers)} writes, "
             f"{sum(w.retries for w in writers)} retried, no connection lost, the longest took "
             f"{max(w.longest_seconds for w in writers):.2f} s; the restore {took.total_seconds():.1f} s"

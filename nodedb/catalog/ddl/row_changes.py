@@ -25,7 +25,6 @@ from nodedb.catalog.ddl.type_use import (
     type_users,
 )
 from nodedb.catalog.ddl.typed_tables import require_as_type
-from nodedb.catalog.saved import STAGING_DATABASE
 from sql.ast.query import Star
 from sql.ast.walk import walk
 from sql.catalog.descriptor import Table, View
@@ -49,12 +48,9 @@ async def follow_row_changes(
 ) -> bool:
     """Bring in line what uses the rows of changed objects; tell whether any has other fields."""
     has_followed = False
-    staging = env.overlay.base.database(STAGING_DATABASE)
     for old, new in changed:
         if old is None or not isinstance(new, Table | View | Composite):
             continue
-        if staging is not None and env.overlay.base.database_of(old) == staging.id:
-            continue  # A restore gives it its true types, and nothing has used it so far.
         before, after = attributes_in(old) or (), attributes_in(new) or ()
         if before == after:
             continue
