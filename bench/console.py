@@ -1,10 +1,13 @@
 """Each page of the console in Chromium, from the click to the frame that has its data.
 
-On one node and on three, with many tables that have rows and two indexes each. A first visit has
-nothing of the page in the browser or on the node; "load" is the first page's, from the address on.
-Later visits come after the node has dropped what it kept, so they ask it anew. CPU, of all nodes
-and of the page, is what a busy machine changes least. The lists of tables and indexes
-are drawn with guessed sizes; when the measured ones have come is told below.
+On one node and on three, with many tables that have rows and two indexes each, and a day of
+made-up history. A first visit has nothing of the page in the browser or on the node. Later visits
+come after the node has dropped what it kept, so they ask it anew. CPU, of all nodes and of the
+page, is what a busy machine changes least.
+
+Told beside that, and not held against the bound: the load of the first page into a new browser,
+which is no click; and when measured sizes have replaced the guessed ones that the lists of tables
+and indexes are drawn with.
 
 Usage: ``python -m bench.console [--tables 1000] [--rows 200] [--nodes 1 3] [--visits 3]``
 """
@@ -23,6 +26,8 @@ from typing import Final
 from bench.servers import cpu_seconds
 from nodedb.console.files import PAGES
 from nodedb.console.sections import SECTIONS
+from nodedb.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, HistorySample
+from nodedb.latency import BUCKET_COUNT
 from tests.browser.chromium import CHROMIUM, Page, chromium
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess, running
@@ -82,15 +87,35 @@ def is_quiet(nodes: list[NodeProcess]) -> bool:
     return cpu_of(nodes) - before < QUIET_SHARE * len(nodes)
 
 
+def give_history(node: NodeProcess) -> None:
+    """Write a day of samples into the store of a node that is stopped."""
+    path, history, now = node.store / "history", History(0), int(time.time())
+    path.unlink(missing_ok=True)
+    history.ring.keep_in(path)
+    for at in range(now - HISTORY_SECONDS, now, SAMPLE_SECONDS):
+        load = 1 + math.sin(at / 3000)
+        sizes = 10**8, 10**10, 10**8
+        buckets = [round(100 * load)] * BUCKET_COUNT
+        history.add(
+            HistorySample(at * 10**6, SAMPLE_SECONDS, 0, load, load, *sizes, 5, 0, {}, buckets)
+        )
+
+
 @contextlib.contextmanager
 def started(folder: Path, count: int) -> Iterator[list[NodeProcess]]:
     """Run a node by itself, or a cluster; the first is one that does not lead, if there is one."""
     if count == 1:
         with running(folder / "store") as node:
-            yield [node]
+            node.kill()
+            give_history(node)
+            yield [node.start()]
         return
     with running_cluster(folder, count) as cluster:
-        leader = cluster.leader()
+        for node in cluster.nodes:
+            node.kill()
+        for node in cluster.nodes:
+            give_history(node)
+        leader = cluster.start().leader()
         yield sorted(cluster.nodes, key=lambda node: node is leader)
 
 
@@ -118,9 +143,9 @@ def measure(page: Page, nodes: list[NodeProcess], visits: int) -> float:
     page.open(f"{nodes[0].http_url}/console/")
     loaded = float(page.evaluate("loaded"))
     page.call("Performance.enable")
-    first = {PAGES[0]: (loaded, math.nan, math.nan)}
+    first = {}
     measured = 0.0
-    for name in PAGES[1:]:
+    for name in (*PAGES[1:], PAGES[0]):
         first[name] = visit(page, name, nodes)
         if name == "tables":
             is_measured = "!document.querySelector('.figures').innerText.includes('≈')"
@@ -136,8 +161,8 @@ def measure(page: Page, nodes: list[NodeProcess], visits: int) -> float:
     for name in PAGES:
         columns = list(zip(*later[name], strict=True))
         figures = *first[name], *map(median, columns), max(columns[0])
-        label = f"{name} (load)" if name == PAGES[0] else name
-        print(f"{label:16}" + "".join(f"{each:9.0f}" for each in figures).replace("nan", "  -"))
+        print(f"{name:16}" + "".join(f"{each:9.0f}" for each in figures))
+    print(f"a new browser has loaded and drawn the first page after {loaded:.0f} ms")
     print(f"measured sizes replace the guessed ones after {measured:.0f} ms")
     if page.complaints:
         raise SystemExit(f"the browser complains: {page.complaints}")

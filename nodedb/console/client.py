@@ -126,6 +126,7 @@ class ConsoleClient:
         self._usage = usage
         self._login = login
         self.is_in_transaction = False
+        """As the server has said after the last statement; False if it has said nothing."""
         self._rows_max = 0
         """Of the statement that runs; 0 for all rows, read as JSON has them."""
         self._value_bytes_max = VALUE_BYTES_MAX
@@ -184,6 +185,7 @@ class ConsoleClient:
         if self._is_closed:
             raise StatementFailed("08006", "the session has ended")
         self._answer, self._failure = StatementAnswer([], [], []), None
+        self.is_in_transaction = False
         self._rows_max, self._tag, self._is_cut, self._readers = rows_max, "", False, []
         self._turn = asyncio.get_running_loop().create_future()
         body = b"\0" + text.encode() + b"\0\0\0"

@@ -87,7 +87,7 @@ class QueryRun:
 
     async def _run_all(self) -> None:
         query, send = self._query, self._writer.send
-        prefix, start, is_open = _EXPLAIN[query.mode], 0, False
+        prefix, start = _EXPLAIN[query.mode], 0
         try:
             spans = await asyncio.to_thread(_spans, query.text)
             _check_count(len(spans), query)
@@ -95,16 +95,14 @@ class QueryRun:
                 if query.mode == "analyze":
                     await client.run("BEGIN")
                 for start, end in spans:
-                    is_open = client.is_in_transaction
                     await send("result", await self._run_one(prefix + query.text[start:end]))
-                is_open = client.is_in_transaction
         except StatementFailed as error:
             # From 1, in characters of the whole text; that of the statement if it names none.
             position = start + max(error.position - len(prefix), 1)
             failure = {"message": error.message, "detail": error.detail, "hint": error.hint}
             place = {"position": position, "is_exact": error.position > len(prefix)}
             await send("failure", {"sqlstate": error.sqlstate, **failure, **place})
-        await send("end", {"is_rolled_back": is_open})
+        await send("end", {"is_rolled_back": self._client.is_in_transaction})
 
     async def _run_one(self, text: str) -> dict[str, Any]:
         if self._is_cancelled:

@@ -70,6 +70,8 @@ def test_rows_are_limited_and_writes_are_whole(browser: Browser, node: NodeProce
     written = one("INSERT INTO t SELECT generate_series(1, 50) RETURNING id", 7)
     assert (len(written["rows"]), written["is_cut"]) == (7, True)
     assert query(node, "SELECT count(*) FROM t") == [(50,)]
+    assert one("WITH u AS (UPDATE t SET id = -id RETURNING id) TABLE u", 7)["is_cut"]
+    assert query(node, "SELECT max(id) FROM t") == [(-1,)]
     assert not one("TABLE t", 50)["is_cut"]
     assert one("TABLE t", 49)["is_cut"]
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) TABLE n"

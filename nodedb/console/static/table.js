@@ -11,13 +11,15 @@ export function rowsOf(data) {
   });
 }
 
-const collator = new Intl.Collator("en", { numeric: true });
+// Made when first needed: it takes as long as a page does.
+let collator;
 
 function compare(left, right) {
   const isLeftMissing = left === null || left === undefined || left === "";
   const isRightMissing = right === null || right === undefined || right === "";
   if (isLeftMissing || isRightMissing) return isLeftMissing - isRightMissing;
   if (typeof left === "number" && typeof right === "number") return left - right;
+  collator ??= new Intl.Collator("en", { numeric: true });
   return collator.compare(String(left), String(right));
 }
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from types import SimpleNamespace
 from typing import Any
 
@@ -9,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.message import JoinRequest
 from cluster.metadata.command import (
     Batch,
     GroupReplicas,
@@ -20,6 +22,8 @@ from cluster.metadata.command import (
 from cluster.metadata.data import VshardRange
 from cluster.metadata.settings import LACKS_PROCESSOR
 from cluster.raft.config import RaftConfig
+from nodedb.clock import SystemClock
+from nodedb.member.admitting import Admission
 from nodedb.member.view import REFUSAL_SECONDS, REFUSALS_MAX, LiveClusterView
 from tests.lib.small_cluster import SmallCluster
 
@@ -168,6 +172,26 @@ def test_refusals_end_with_the_join_or_when_they_are_not_repeated(cluster: Small
     assert not view.note_refused_join("c", "clock")
     peers.time += 2
     assert view.refusals() == [("c", "clock")]
+
+
+def test_to_be_told_to_retry_is_no_refusal(cluster: SmallCluster) -> None:
+    node = cluster.node(2)
+    view = view_of(node, Peers())
+    unused: Any = None
+    admission = Admission(
+        replicator=node.replicator,
+        metadata=node.metadata,
+        clock=SystemClock(),
+        secret=b"",
+        address_of=lambda _: None,  # As while it knows no leader.
+        propose=unused,
+        place=unused,
+        view=view,
+    )
+    peer: Any = SimpleNamespace(spki_pin="")
+    answer = asyncio.run(admission.answer(peer, JoinRequest(0, "n4:9400", 1, "", "s4", 1)))
+    assert answer.error.endswith("retry")
+    assert view.refusals() == []
 
 
 def test_where_vshards_and_groups_are(cluster: SmallCluster) -> None:
