@@ -108,6 +108,7 @@ def main() -> None:
         count = options.transactions * options.rounds
         measure("transaction", count, lambda n: pgbench(n, *flags, each_client), options.rounds)
         measure("loaded row", options.rows, partial(load, row_count=options.rows), 1)
+        time.sleep(SETTLE_SECONDS + IDLE_SECONDS)  # For ANALYZE, and the collection of versions.
         measure("idle second", IDLE_SECONDS, lambda _: None, 0)
         began = time.process_time()
         with ClusterAsOf(Repository.open(str(location), None), "latest") as moment:

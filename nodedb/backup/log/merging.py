@@ -64,7 +64,7 @@ class MergedTable:
                 yield rows
                 continue
             keys, at = self._keys(rows), 0
-            while (state := self._next) is not None and state.key <= keys[-1]:
+            while state := self._up_to(keys[-1]):
                 place = bisect_left(keys, state.key, at)
                 if place > at:
                     yield rows[at:place]
@@ -74,6 +74,9 @@ class MergedTable:
             yield rows[at:]
         while self._next is not None:
             yield self._take(self._next, b"")
+
+    def _up_to(self, key: bytes) -> RowState | None:
+        return self._next if self._next is not None and self._next.key <= key else None
 
     def _take(self, state: RowState, old: bytes) -> Sequence[bytes]:
         """Return what stands in the place of a row of the backup, or of none."""
