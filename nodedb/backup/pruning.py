@@ -21,7 +21,7 @@ from nodedb.backup.backups import (
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
 from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, RepositoryLease, RepositoryUse
 from nodedb.backup.log.segments import PARTS
-from nodedb.backup.log.upkeep import needless_log
+from nodedb.backup.log.upkeep import needless_log, needs_earlier
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.pieces import PIECES
 from nodedb.backup.progress import SILENT, BackupProgress
@@ -147,6 +147,8 @@ class _Pruning:
             count += 1
             is_far_enough = not retention.keep_seconds or physical_ms(summary.timestamp) <= start_ms
             if count >= retention.keep_count and is_far_enough:
+                if needs_earlier(self._repository, summary):
+                    continue
                 damaged = set(self._ids).difference(self._summaries)
                 oldest = id_start(summary.timestamp)
                 return {*self._is_whole, *(each for each in damaged if each >= oldest)}

@@ -22,6 +22,7 @@ from nodedb.backup.log.moments import restorable
 from nodedb.backup.log.segments import PARTS, read_segment, stored_segments
 from nodedb.backup.log.upkeep import log_faults, needless_log
 from nodedb.backup.manifest import moment_of
+from nodedb.backup.pruning import Retention, prune
 from nodedb.catalog.saved import decode_saved
 from nodedb.cli.main import main
 from nodedb.cli.restore_staged import Restore
@@ -290,6 +291,7 @@ def test_a_backup_amid_a_restore_into_the_cluster_is_passed_over(archived: Archi
     archived.mark()
     archived.archiver.step()
     query(node, "DROP DATABASE again")
+    assert prune(archived.repository, Retention(keep_count=1)).removed == []
     assert archived.compare_all() == 1
     with ClusterAsOf(archived.repository, "latest") as moment:
         assert moment.base.timestamp < amid.timestamp

@@ -19,7 +19,7 @@ from sql.catalog.descriptor import Sequence, Table
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.backup.log.segments import Segment, SegmentName
+    from nodedb.backup.log.segments import ArchivedSegment, SegmentName
     from nodedb.backup.repository import Repository
     from nodedb.catalog.saved import SavedCatalog
     from nodedb.copy.log_message import LoggedChange
@@ -48,11 +48,7 @@ class ReplayedCatalog:
         assert saved.base is not None
         self._exact, self._stored = {}, dict(saved.base.reserved)
         puts = decode_change(saved.base.withheld).puts
-        self.withheld_storages = {
-            each.storage_id
-            for each in puts
-            if isinstance(each, Table) and saved.snapshot.get(each.id) is None
-        }
+        self.withheld_storages = withheld_storages(saved)
         changed: dict[int, AnyDescriptor | None] = {each.id: each for each in puts}
         next_id = saved.snapshot.next_id
         for logged in self._in_effect(repository, segments, saved.base.change_count):
@@ -93,7 +89,7 @@ class ReplayedCatalog:
             return finished.get(change.awaited, self._timestamp + 1) <= self._timestamp
         return (change.rows_at or change.timestamp) <= self._timestamp
 
-    def take_sequences(self, segment: Segment, position: int) -> None:
+    def take_sequences(self, segment: ArchivedSegment, position: int) -> None:
         """Take what a segment says of them behind a timestamp."""
         for key, value in segment.sequences:
             if position < timestamp_in(key) <= self._timestamp:
@@ -109,3 +105,13 @@ class ReplayedCatalog:
         stored = self._stored.get(sequence.storage_id or sequence.id)
         state = msgspec.msgpack.decode(stored) if stored else (sequence.start, False)
         return SequenceValue(sequence.id, *state)
+
+
+def withheld_storages(saved: SavedCatalog) -> set[int]:
+    """Return the storages that a backup has left out, though their tables may come to count."""
+    puts = () if saved.base is None else decode_change(saved.base.withheld).puts
+    return {
+        each.storage_id
+        for each in puts
+        if isinstance(each, Table) and not (each.temporary_session or saved.snapshot.get(each.id))
+    }

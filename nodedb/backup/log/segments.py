@@ -1,7 +1,7 @@
 """The archived log in a repository.
 
-* ``log/segments/DAY/END-START-LINE-FIRST-NEXT-KIND``: a ``Segment``: the commits in (START, END]
-  and the catalog's changes [FIRST, NEXT). KIND is ``c`` if it is needed to know the catalog.
+* ``log/segments/DAY/END-START-LINE-FIRST-NEXT-KIND``: an ``ArchivedSegment``: the commits in
+  (START, END] and the catalog's changes [FIRST, NEXT). KIND is ``c`` if the catalog needs it.
 * ``log/parts/START-TOKEN-NUMBER``: rows of a long segment, which is written after them.
 * ``log/idle/LINE``: an ``IdleStretch``, written anew while nothing happens.
 
@@ -43,7 +43,7 @@ class SegmentPart(msgspec.Struct, frozen=True):
     storage_ids: list[int]
 
 
-class Segment(msgspec.Struct, frozen=True):
+class ArchivedSegment(msgspec.Struct, frozen=True):
     """What a server has sent (``nodedb.copy.log_message``); ``rows`` follow those of ``parts``."""
 
     format: int
@@ -161,11 +161,11 @@ def runs_of(segments: Iterable[SegmentName]) -> list[LogRun]:
     return sorted(runs, key=lambda run: run.end)
 
 
-def read_segment(repository: Repository, name: SegmentName) -> Segment:
+def read_segment(repository: Repository, name: SegmentName) -> ArchivedSegment:
     """Fetch a segment, without its parts. Raises BackupFailed."""
     if not name.size:
-        return Segment(LOG_FORMAT_VERSION)
-    segment = repository.get_record(name.path, Segment)
+        return ArchivedSegment(LOG_FORMAT_VERSION)
+    segment = repository.get_record(name.path, ArchivedSegment)
     if segment.format > LOG_FORMAT_VERSION:
         raise BackupFailed(
             f"{repository.location}/{name.path} is of format {segment.format}: a newer release "

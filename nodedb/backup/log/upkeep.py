@@ -6,8 +6,10 @@ from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
+from nodedb.backup.backups import StoredBackup
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.log.moments import gap_in_words
+from nodedb.backup.log.replayed_catalog import withheld_storages
 from nodedb.backup.log.segments import (
     IDLE,
     PARTS,
@@ -21,8 +23,10 @@ from nodedb.backup.log.segments import (
 )
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.progress import SILENT, BackupProgress
+from nodedb.catalog.saved import decode_saved
 
 if TYPE_CHECKING:
+    from nodedb.backup.backups import BackupSummary
     from nodedb.backup.log.segments import SegmentName
     from nodedb.backup.object_store import StoredObject
     from nodedb.backup.repository import Repository
@@ -70,6 +74,17 @@ def _fault(repository: Repository, name: SegmentName) -> str:
         is_pruned = name not in stored_segments(repository, name.end)
         return "" if is_pruned else str(error)
     return ""
+
+
+def needs_earlier(repository: Repository, backup: BackupSummary) -> bool:
+    """Tell whether the log can go on from a backup only with one before it."""
+    if next(repository.list(SEGMENTS), None) is None:
+        return False
+    try:
+        saved = decode_saved(StoredBackup(repository, backup).catalog())
+    except (ObjectMissing, ObjectDamaged):
+        return True
+    return bool(withheld_storages(saved))
 
 
 def needless_log(repository: Repository, oldest_backup: int) -> list[StoredObject]:

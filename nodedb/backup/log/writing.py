@@ -10,8 +10,8 @@ import msgspec
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.log.segments import (
     IDLE,
+    ArchivedSegment,
     IdleStretch,
-    Segment,
     SegmentName,
     SegmentPart,
     part_name,
@@ -91,7 +91,7 @@ class SegmentWriter:
     def finish(self) -> None:
         """Make the segment durable."""
         name, end = self.received()
-        segment = Segment(
+        segment = ArchivedSegment(
             LOG_FORMAT_VERSION, self._changes, end.finished, end.sequences, self._parts, self._rows
         )
         self.byte_count += self._repository.put_record(name.path, segment)
