@@ -21,7 +21,7 @@ from sql import errors
 from tests.e2e.node_process import running
 from tests.fault.test_cluster_upgrade import LAST_COMMITS
 from tests.manual.page import GENERATED, pages, text_of
-from tests.tidy.test_tidy import PACKAGES, python_files
+from tests.tidy.test_tidy import python_files
 
 
 def rows(page: str, heading: str = "") -> list[list[str]]:
@@ -35,25 +35,30 @@ def rows(page: str, heading: str = "") -> list[list[str]]:
 
 
 @functools.cache
-def sentences() -> str:
-    """Return the product's strings but for docstrings, one a line; what is filled in is a blank."""
+def sentences(name: str) -> str:
+    """Return a module's strings but for docstrings, one a line; what is filled in is a blank."""
+    nodes = list(ast.walk(ast.parse(text_of(name))))
+    documentation = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
     found = []
-    for name in python_files(*PACKAGES):
-        if name.startswith("sql/") or name.endswith("_table.py"):
-            continue
-        nodes = list(ast.walk(ast.parse(text_of(name))))
-        documentation = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
-        for node in nodes:
-            if isinstance(node, ast.JoinedStr):
-                found.append(
-                    "".join(
-                        str(getattr(p, "value", "")) if isinstance(p, ast.Constant) else " "
-                        for p in node.values
-                    )
-                )
-            elif isinstance(node, ast.Constant) and id(node) not in documentation:
-                found.append(node.value if isinstance(node.value, str) else "")
+    for node in nodes:
+        if isinstance(node, ast.JoinedStr):
+            parts = (p.value if isinstance(p, ast.Constant) else " " for p in node.values)
+            found.append("".join(map(str, parts)))
+        elif isinstance(node, ast.Constant) and id(node) not in documentation:
+            found.append(str(node.value))
     return "\n".join(found)
+
+
+def is_said(quoted: str) -> bool:
+    """Tell whether the product has a message; ``...`` stands for what is filled in."""
+    pattern = re.compile(".*".join(re.escape(part) for part in quoted.split("...")))
+    words = re.findall(r"\w+", quoted)
+    sources = [
+        name for name in python_files("nodedb", "cluster") if all(w in text_of(name) for w in words)
+    ]
+    # A message may be broken over lines: those who have it in one are only asked first.
+    sources.sort(key=lambda name: pattern.search(text_of(name)) is None)
+    return any(pattern.search(sentences(name)) for name in sources)
 
 
 def test_each_message_of_the_page_of_errors_is_in_the_source() -> None:
@@ -62,8 +67,8 @@ def test_each_message_of_the_page_of_errors_is_in_the_source() -> None:
     quoted += re.findall(
         r"`([a-z ]+ [a-z]+)`", text_of("docs/errors.md").split("## A full")[1].split("##")[0]
     )
-    patterns = {text: ".*".join(re.escape(part) for part in text.split("...")) for text in quoted}
-    assert not [text for text, pattern in patterns.items() if not re.search(pattern, sentences())]
+    assert not [text for text in quoted if not is_said(text)]
+    assert not is_said("the store is on fire")
 
 
 def test_each_sqlstate_of_the_manual_is_one_that_is_raised() -> None:

@@ -1,3 +1,4 @@
+# slow
 # As if the reader stood in a clone whose .venv is the one that runs this test.
 enter_clone() {
     mkdir -p .venv/bin

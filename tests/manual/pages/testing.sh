@@ -1,0 +1,2 @@
+# slow
+. "$REPOSITORY/tests/manual/pages/readme.sh"
