@@ -1,2 +1,5 @@
 # slow
-. "$REPOSITORY/tests/manual/pages/readme.sh"
+
+enter_clone() {
+    . "$REPOSITORY/tests/manual/pages/readme.sh" && enter_clone
+}
