@@ -188,7 +188,7 @@ def _import(arguments: argparse.Namespace, database: StagingDatabase) -> int:
     endings = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     handlers = {number: signal.getsignal(number) for number in endings}
     for number, handler in handlers.items():
-        if handler is not signal.SIG_IGN:  # as under nohup
+        if (number, handler) != (signal.SIGHUP, signal.SIG_IGN):  # as under nohup
             signal.signal(number, signal.default_int_handler)
     status, advice = 1, ""
     try:

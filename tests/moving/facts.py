@@ -114,6 +114,9 @@ def of_mysql(connection: pymysql.Connection) -> dict:
             f"USING (constraint_schema, constraint_name) WHERE {here} GROUP BY 1, 2, 3, 4, 5"
         )
     ]
+    counting = ask(
+        f"SELECT table_name FROM information_schema.columns WHERE {here} AND extra = 'auto_increment'"
+    )
     comments = {name.lower(): text for name, _, text in tables if text not in ("", "VIEW")}
     comments |= dict(
         ask(
@@ -125,7 +128,7 @@ def of_mysql(connection: pymysql.Connection) -> dict:
     return {
         "contents": {name.lower(): contents(cursor, f"`{name}`") for name, *_ in tables},
         "keys": sorted(keys),
-        "next": {name.lower(): number for name, number, _ in tables if number},
+        "next": {name.lower(): number for name, number, _ in tables if (name,) in counting},
         "comments": comments,
     }
 

@@ -164,6 +164,8 @@ def test_sources_that_are_none(importer: Importer) -> None:
         closed.bind(("127.0.0.1", 0))
         errors = importer.fails(f"mysql://root:secret@127.0.0.1:{closed.getsockname()[1]}/shop")
     assert "Can't connect" in errors
+    errors += importer.fails("postgresql://root:secret/secret@127.0.0.1/shop")
+    assert "%2F" in errors
     assert "secret" not in errors
 
 

@@ -130,3 +130,10 @@ def test_a_cut_file_is_named(importer: Importer) -> None:
     path = made(importer, "CREATE TABLE t (a); INSERT INTO t VALUES (zeroblob(100000));")
     path.write_bytes(path.read_bytes()[:50_000])
     assert "made.db: SQLite says: database disk image is malformed" in importer.fails(path)
+
+
+def test_names_with_capitals_beyond_ascii(importer: Importer) -> None:
+    script = """CREATE TABLE Ärzte (Übung TEXT); INSERT INTO Ärzte VALUES ('a');
+        CREATE VIEW Alle AS SELECT ÜBUNG FROM ÄRZTE"""
+    importer.run(made(importer, script))
+    assert importer.rows("SELECT Übung FROM Alle") == [("a",)]

@@ -189,7 +189,9 @@ class CockroachDump(postgresql.PostgresqlDump):
                 super()._take(sql, place)
             elif words.accept("ALTER TABLE", "COMMENT", "CREATE VIEW", "CREATE MATERIALIZED VIEW"):
                 self._later.append((self._translator.query(sql), place))
-            elif not words.accept("USE", "CREATE SCHEMA PUBLIC"):
+            elif words.accept("USE"):
+                self._meta_command("connect", words.name(), place)
+            else:
                 if words.accept("CREATE SCHEMA IF NOT EXISTS", "CREATE SCHEMA"):
                     self._translator.schemas.add(words.path()[-1])
                 super()._take(self._translator.query(sql), place)

@@ -28,6 +28,7 @@ from nodedb.cli.importer.functions import (
     sqlite_function,
     written,
 )
+from nodedb.cli.importer.quoting import folded_name
 from nodedb.cli.importer.words import NotUnderstood
 
 if TYPE_CHECKING:
@@ -104,13 +105,13 @@ class DialectTranslator:
                     output.replace(exp.alias_(output.copy(), name, quoted=True))
         for column in list(tree.find_all(exp.Column)):
             is_string = self._dialect == "sqlite" and own and column.this.args.get("quoted")
-            if is_string and column.name.lower() not in self._relations.get(own, {}):
+            if is_string and folded_name(column.name) not in self._relations.get(own, {}):
                 column.replace(exp.Literal.string(column.name))
         for identifier in tree.find_all(exp.Identifier):
-            identifier.set("this", identifier.name.lower())
+            identifier.set("this", folded_name(identifier.name))
             identifier.set("quoted", value=True)
         for node in tree.find_all(exp.Table, exp.Column):
-            if node.text("db") in (self.database, "main"):
+            if node.text("db").lower() in (self.database, "main"):
                 node.set("db", None)
         for column in list(tree.find_all(exp.Column)):
             if self._kinds.source_of(column) is None:

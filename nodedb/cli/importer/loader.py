@@ -176,8 +176,8 @@ class LoaderPool:
         column = re.search(r", line \d+, (column .*?):", error.fields.get("W", ""))
         reason = (f"{column[1]}: " if column else "") + error.whole_message[:400]
         if error.sqlstate == "22021" and "0x00" not in reason:
-            reason += ". If the dump is in another encoding, give --encoding"
-        elif error.sqlstate.startswith("22"):
+            reason += ". If it is from a dump in another encoding, give --encoding"
+        if error.sqlstate.startswith("22"):
             reason += batch.hint
         place, what = batch.locate(batch.origins[offset]), f"a row of {batch.table}"
         self._findings.add(Grade.REFUSED, place, what, reason, batch.rows[offset])

@@ -74,7 +74,7 @@ class MysqlSchema:
         place = words.place
         if words.has_ended or words.accept(*_WITHOUT_EFFECT):
             return
-        if words.accept("GRANT", "CREATE USER", "CREATE ROLE"):
+        if words.accept("GRANT", "CREATE USER", "ALTER USER", "CREATE ROLE"):
             reason = "accounts are not taken: use CREATE ROLE and GRANT"
             self._staging.findings.add(Grade.LEFT_OUT, place, "an account's statement", reason)
         elif words.accept("CREATE"):

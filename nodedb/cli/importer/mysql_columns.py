@@ -98,7 +98,7 @@ def choose_types(table: SourceTable, choices: ImportChoices, findings: ImportFin
     """Give each column its type here. Raises NotUnderstood."""
     for column in table.columns:
         # MariaDB's json is a text with this check.
-        is_valid = f"json_valid(`{column.name}`)"
+        is_valid = f"json_valid(`{column.name}`)".lower()
         checks = [check for check in table.checks if check.condition.lower() != is_valid]
         if column.base == "longtext" and len(checks) < len(table.checks):
             column.base = column.declared = "json"

@@ -14,7 +14,7 @@ import pymysql.cursors
 from nodedb.cli.address import BadUrl
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
 from nodedb.cli.importer.mysql import MysqlSchema
-from nodedb.cli.importer.quoting import NULL_FIELD, quoted_name, quoted_names
+from nodedb.cli.importer.quoting import NULL_FIELD, folded_name, quoted_name, quoted_names
 from nodedb.cli.importer.schema import TYPE_HINT
 from nodedb.cli.importer.words import SourceWords
 
@@ -137,7 +137,7 @@ class LiveMysql:
             self._copy(name)
 
     def _copy(self, name: str) -> None:
-        table = self._schema.builder.tables.get(quoted_name(name.lower()))
+        table = self._schema.builder.tables.get(quoted_name(folded_name(name)))
         if table is None:
             return
         columns = [column for column in table.columns if not column.generated]

@@ -25,6 +25,11 @@ def quoted_text(text: str) -> str:
     return "'" + text.replace("'", "''") + "'"
 
 
+def folded_name(name: str) -> str:
+    """Return a name as it is read without quotes, here and by SQLite: only ASCII has a case."""
+    return name.encode().lower().decode()
+
+
 def clipped_name(name: str, room: int = NAME_BYTES_MAX) -> str:
     """Return as much of a name as the server keeps."""
     return name.encode()[:room].decode(errors="ignore")

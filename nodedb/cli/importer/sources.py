@@ -80,6 +80,9 @@ def detect(head: bytes, name: str) -> str:
 def read_source(source: str, staging: StagingDatabase, choices: ImportChoices) -> None:
     """Import a source into the staging database. Raises ImportStopped."""
     name = shown_name(source)
+    if is_url(source) and re.search(r"[/?#].*@", source.partition("://")[2]):
+        # Else a part of the password would be taken for the host, and be shown.
+        raise ImportStopped(f"{name}: in a user or password, write / ? # as %2F %3F %23")
     with contextlib.ExitStack() as stack:
         if source.startswith(("mysql://", "mariadb://")):
             LiveMysql(source, name, staging, choices).run()

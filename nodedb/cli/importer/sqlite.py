@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.cli.importer import sqlite_columns, table_reader
 from nodedb.cli.importer.expressions import DialectTranslator
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace, excerpt
-from nodedb.cli.importer.quoting import NULL_FIELD, quoted_name, quoted_names
+from nodedb.cli.importer.quoting import NULL_FIELD, folded_name, quoted_name, quoted_names
 from nodedb.cli.importer.schema import TYPE_HINT, SchemaBuilder
 from nodedb.cli.importer.script import PLAIN_STRING, ScriptReader, ScriptSyntax
 from nodedb.cli.importer.words import NotUnderstood, SourceWords
@@ -137,7 +137,7 @@ class SqliteSource:
             found = insert.match(text)
             if found and "sqlite_" not in found[1]:
                 if (cursor := self._execute(text, place)) and cursor.rowcount == 1:
-                    yield found[1].strip("\"'").lower(), cursor.lastrowid or 0, place.line
+                    yield folded_name(found[1].strip("\"'")), cursor.lastrowid or 0, place.line
             elif word := re.match(r"(?i)(BEGIN|COMMIT|END|ROLLBACK)\b", text):
                 if word[1].upper() == "ROLLBACK":
                     raise ImportStopped(

@@ -6,6 +6,7 @@ import re
 from typing import Final, NamedTuple
 
 from nodedb.cli.importer.findings import SourcePlace, excerpt
+from nodedb.cli.importer.quoting import folded_name
 
 _COMMENT: Final = r"--[^\n]*|/\*.*?\*/"
 _PLAIN: Final = r"'[^']*(?:''[^']*)*'"
@@ -165,7 +166,7 @@ class SourceWords:
         if kind in ("mark", "number"):
             raise self.fault("expected a name")
         name = self.value()
-        return name if kind == "name" and self.dialect == "postgres" else name.lower()
+        return name if kind == "name" and self.dialect == "postgres" else folded_name(name)
 
     def path(self) -> list[str]:
         """Take a name with what qualifies it."""
