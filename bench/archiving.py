@@ -98,8 +98,8 @@ def main() -> None:
                 for each, seconds in zip(process_ids, before, strict=True)
             )
             print(
-                f"{what:12} node {plain:7.1f} us, archived {archived:7.1f} us; archiver {own:6.1f} us;"
-                f" log {(log_bytes(location) - size) / count:5.1f} bytes",
+                f"{what:12} node {plain:7.1f} us, archived {archived:7.1f} us; "
+                f"archiver {own:6.1f} us; log {(log_bytes(location) - size) / count:5.1f} bytes",
                 flush=True,
             )
 
