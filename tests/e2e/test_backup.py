@@ -85,6 +85,7 @@ INSERT INTO heap SELECT g, repeat('x', g) FROM generate_series(1, 2500) g;
 ANALYZE heap;
 CREATE TABLE public.spread (tenant int, id int, PRIMARY KEY (tenant, id)) WITH (distribute_by = 'tenant');
 INSERT INTO spread SELECT g % 7, g FROM generate_series(1, 100) g;
+ANALYZE spread;
 CREATE VIEW goods.both AS SELECT i.id, k.code FROM goods.item i JOIN goods.kind k ON k.id = i.kind;
 CREATE VIEW public.dear WITH (security_invoker = true) AS
     SELECT * FROM goods.item WHERE price > 5 WITH LOCAL CHECK OPTION;
