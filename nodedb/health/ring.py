@@ -8,19 +8,27 @@ left out, and what a full disk refuses is still in memory.
 from __future__ import annotations
 
 import logging
-import os
 import struct
 from collections import deque
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 from zlib import crc32
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 _LOGGER: Final = logging.getLogger("nodedb.health")
 RING_FORMAT: Final = 1
 _CRC: Final = struct.Struct("<I")
 _HEAD: Final = struct.Struct("<BQH")
+
+
+class RingSlots(Protocol):
+    """Where the slots lie; reading and writing raise OSError."""
+
+    name: str
+
+    def read(self, byte_count: int) -> bytes:
+        """Return so many bytes from the beginning, or fewer."""
+
+    def write(self, offset: int, data: bytes) -> None:
+        """Replace bytes at any place."""
 
 
 class RecordRing:
@@ -32,13 +40,13 @@ class RecordRing:
         self._slot_bytes = _CRC.size + _HEAD.size + record_bytes
         self._records: deque[bytes] = deque(maxlen=count)
         self._sequence = 0
-        self._path: Path | None = None
+        self._file: RingSlots | None = None
         self._is_read = True
         self._has_complained = False
 
-    def keep_in(self, path: Path) -> None:
+    def keep_in(self, file: RingSlots) -> None:
         """Use a file from now on. It is read when first needed, so that no start waits for it."""
-        self._path, self._is_read = path, False
+        self._file, self._is_read = file, False
 
     def records(self) -> list[bytes]:
         """Return all, oldest first."""
@@ -50,34 +58,27 @@ class RecordRing:
         assert len(record) <= self._record_bytes, len(record)
         self._read()
         self._records.append(record)
-        if self._path is not None:
-            self._write(self._path, record)
+        if self._file is not None:
+            self._write(self._file, record)
 
-    def _write(self, path: Path, record: bytes) -> None:
+    def _write(self, file: RingSlots, record: bytes) -> None:
         body = _HEAD.pack(RING_FORMAT, self._sequence, len(record)) + record
         offset = self._sequence % self._count * self._slot_bytes
         self._sequence += 1
         try:
-            descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
-            try:
-                os.pwrite(descriptor, _CRC.pack(crc32(body)) + body, offset)
-            finally:
-                os.close(descriptor)
+            file.write(offset, _CRC.pack(crc32(body)) + body)
         except OSError as error:
-            self._complain(error)
+            self._complain(file, error)
 
     def _read(self) -> None:
-        if self._is_read or self._path is None:
+        if self._is_read or self._file is None:
             return
         self._is_read = True
         data = b""
         try:
-            with self._path.open("rb") as file:
-                data = file.read(self._count * self._slot_bytes)
-        except FileNotFoundError:
-            pass
+            data = self._file.read(self._count * self._slot_bytes)
         except OSError as error:
-            self._complain(error)
+            self._complain(self._file, error)
         found = []
         for start in range(0, len(data) - _CRC.size - _HEAD.size + 1, self._slot_bytes):
             head = start + _CRC.size
@@ -92,7 +93,7 @@ class RecordRing:
         for record in early:
             self.append(record)
 
-    def _complain(self, error: OSError) -> None:
+    def _complain(self, file: RingSlots, error: OSError) -> None:
         if not self._has_complained:
             self._has_complained = True
-            _LOGGER.warning('"%s" may not outlast a restart: %s', self._path, error.strerror)
+            _LOGGER.warning('"%s" may not outlast a restart: %s', file.name, error.strerror)

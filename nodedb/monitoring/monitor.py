@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.clock import processor_seconds
 from nodedb.health.history import SAMPLE_SECONDS, HistorySample
+from nodedb.monitoring.ring_file import RingFile
 from nodedb.monitoring.witness import ClusterWitness
 
 if TYPE_CHECKING:
@@ -55,8 +56,8 @@ class NodeMonitor:
     def __init__(self, node: SessionManager, store: Path, meter: VitalsMeter) -> None:
         self.meter = meter
         self._node = node
-        node.events.ring.keep_in(store / "events")
-        node.history.ring.keep_in(store / "history")
+        node.events.ring.keep_in(RingFile(store / "events"))
+        node.history.ring.keep_in(RingFile(store / "history"))
         node.vitals = meter.measure
         self._witness = ClusterWitness(node)
         self._counters = self._count()

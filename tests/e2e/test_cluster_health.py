@@ -195,16 +195,19 @@ def test_looking_wakes_no_group(tmp_path: Path) -> None:
         node = cluster.nodes[0]
         groups = "SELECT term, last_index, quiescent FROM [SHOW RAFT GROUPS]"
         samples = "SHOW NODE HISTORY FOR '1 hour' STEP '10 s'"
+        connection = node.connect()
+        fell_asleep: tuple[object, int] = (None, 0)
 
         def sleeps_on() -> bool:
-            """Look until all have sampled twice. On a busy machine a suspicion may wake a group."""
-            before, count = query(node, groups), len(query(node, samples))
-            while all(row[2] for row in before) and query(node, groups) == before:
-                if len(query(node, samples)) > count + 3:
-                    return True
-                for what in ("NODE HEALTH", "ALERTS", "EVENTS", "LOCK WAITS"):
-                    query(node, f"SHOW {what}")
-            return False
+            """Tell whether all have sampled since. On a busy machine a suspicion wakes groups."""
+            nonlocal fell_asleep
+            for what in ("NODE HEALTH", "ALERTS", "EVENTS", "LOCK WAITS"):
+                connection.execute(f"SHOW {what}")
+            count = connection.execute(samples).rowcount
+            state = connection.execute(groups).fetchall()
+            if state != fell_asleep[0] or not all(row[2] for row in state):
+                fell_asleep = state, count
+            return count >= fell_asleep[1] + 3
 
         wait_for(sleeps_on, SECONDS, "time asleep")
 

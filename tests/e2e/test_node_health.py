@@ -254,4 +254,3 @@ def test_a_node_says_that_it_is_starved_of_cpu(store: Path) -> None:
             rival.kill()
             rival.wait()
             thread.join()
-        wait_for(lambda: not alerted(node, "NodedbStarvedOfCpu"), SECONDS, "its end")

@@ -13,6 +13,7 @@ from nodedb.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, Hist
 from nodedb.health.ring import RecordRing
 from nodedb.health.vitals import Vitals
 from nodedb.latency import BUCKET_COUNT
+from nodedb.monitoring.ring_file import RingFile
 
 SECOND = 1_000_000
 DAY = 86_400 * SECOND
@@ -30,7 +31,7 @@ class Time:
 
 def ring_in(path: Path) -> RecordRing:
     ring = RecordRing(5, 8)
-    ring.keep_in(path)
+    ring.keep_in(RingFile(path))
     return ring
 
 
@@ -66,7 +67,7 @@ def test_what_came_before_the_file_follows_what_is_in_it(tmp_path: Path) -> None
     ring_in(tmp_path / "ring").append(b"old")
     ring = RecordRing(5, 8)
     ring.append(b"early")
-    ring.keep_in(tmp_path / "ring")
+    ring.keep_in(RingFile(tmp_path / "ring"))
     assert ring.records() == ring_in(tmp_path / "ring").records() == [b"old", b"early"]
 
 
@@ -102,7 +103,7 @@ def test_witnesses_of_one_event_make_one() -> None:
 
 def test_a_day_is_kept_and_added_up(tmp_path: Path) -> None:
     history, count = History(1), HISTORY_SECONDS // SAMPLE_SECONDS
-    history.ring.keep_in(tmp_path / "history")
+    history.ring.keep_in(RingFile(tmp_path / "history"))
     for n in range(count + 360):
         at_us, buckets = (10 * n + 5) * SECOND, [n] + [1] * (BUCKET_COUNT - 1)
         behind = {1: n % 3, 2: n % 100, 3: 1}
@@ -111,7 +112,7 @@ def test_a_day_is_kept_and_added_up(tmp_path: Path) -> None:
         )
     assert (tmp_path / "history").stat().st_size < 1_500_000
     history = History(1)
-    history.ring.keep_in(tmp_path / "history")
+    history.ring.keep_in(RingFile(tmp_path / "history"))
     hours = list(history.add_up(0, 3600 * SECOND))
     assert [each.at_us for each in hours] == [3600 * SECOND * n for n in range(1, 25)]
     buckets = [sum(range(360, 720))] + [360] * (BUCKET_COUNT - 1)
