@@ -60,6 +60,12 @@ def is_full_due(backups: Sequence[BackupSummary], full_seconds: float, now_us: i
     return now_us - microseconds(first.timestamp) >= full_seconds * SECOND_US * 0.99
 
 
+def has_expired(backups: Sequence[BackupSummary], retention_seconds: float, now_us: int) -> bool:
+    """Tell whether the oldest backup is needed for no moment that is to be kept."""
+    kept_from_us = now_us - retention_seconds * SECOND_US
+    return len(backups) > 1 and microseconds(backups[1].timestamp) <= kept_from_us
+
+
 def retry_us(failures: int) -> int:
     """Return how long to wait after so many failures in a row."""
     return int(min(RETRY_SECONDS_FIRST * 2 ** min(failures - 1, 30), RETRY_SECONDS_MAX) * SECOND_US)

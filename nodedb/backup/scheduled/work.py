@@ -192,8 +192,13 @@ class ScheduledWork:
 
     def _prune_now(self, repository: Repository, orders: BackupOrders) -> None:
         job = self._prune
+        job.description = "after a backup, when an older one has expired"
+        if not timetable.has_expired(self._backups, orders.retention_seconds, self._now()):
+            # A pruner that is killed keeps others waiting until its lease expires: none in vain.
+            self._is_prune_wanted = False
+            _settle(job)
+            return
         job.status, job.started_us, job.next_us = "running", self._now(), 0
-        job.description = "after each backup"
         pruned = prune(repository, Retention(keep_seconds=orders.retention_seconds))
         self._is_prune_wanted = False
         if pruned.removed:

@@ -56,6 +56,13 @@ def test_a_weekly_full_backup_stays_on_its_day() -> None:
     assert timetable.is_full_due(series, 0, at(6, 4))
 
 
+def test_a_backup_expires_when_the_next_one_reaches_back_far_enough() -> None:
+    backups = [backup(at(1, 3)), backup(at(2, 3))]
+    assert not timetable.has_expired(backups, WEEK, at(9, 2))
+    assert timetable.has_expired(backups, WEEK, at(9, 3))
+    assert not timetable.has_expired(backups[:1], WEEK, at(30, 3))
+
+
 def test_retries_come_later_and_never_stop() -> None:
     assert [timetable.retry_us(n) // 1_000_000 for n in (1, 2, 3, 10, 5000)] == [1, 2, 4, 300, 300]
 
