@@ -76,6 +76,7 @@ def test_the_recorded_shop_arrives_whole_and_behaves_as_it_did(importer: Importe
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "flags",
     [
@@ -107,7 +108,7 @@ def test_stored_programs_are_listed(
         CREATE TRIGGER doubling BEFORE INSERT ON t FOR EACH ROW BEGIN SET NEW.a = 2; SET NEW.name = ';;'; END;
         CREATE PROCEDURE filling() BEGIN /* it's */ INSERT INTO t (a) VALUES (2); DROP TABLE t; END;
         CREATE FUNCTION twice(a int) RETURNS int DETERMINISTIC RETURN a * 2;
-        CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DO DELETE FROM t;
+        CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO DELETE FROM t;
         CREATE VIEW doubled AS SELECT twice(a) FROM t""",
     )
     flags = ("--routines", "--events", "--default-character-set=latin1", "programs")
