@@ -105,7 +105,7 @@ def as_root(checkout: Path) -> Iterator[Callable[[str], str]]:
 def test_the_service_under_systemd(as_root: Callable[[str], str]) -> None:
     def sql(statement: str) -> str:
         command = "/opt/nodedb/bin/nodedb sql --url postgresql://?store=/var/lib/nodedb/data"
-        return as_root(f'{command} --format csv -c "{statement}"').splitlines()[-1]
+        return as_root(f'{command} --format csv -c "{statement}"').strip().rpartition("\n")[2]
 
     def shown(name: str) -> str:
         return as_root(f"systemctl show --value --property {name} nodedb").strip()

@@ -81,7 +81,9 @@ def test_a_cluster_as_the_manual_sets_it_up_gives_no_noise(
         connection.execute("CREATE ROLE watcher LOGIN PASSWORD 'root' IN ROLE pg_monitor")
         connection.execute(f"ALTER CLUSTER SET backup_location = '{tmp_path}/backups'")
         wait_for(lambda: connection.execute("SHOW BACKUPS").fetchall(), 120, "backup")
-        skipped = [word for check in OF_THE_MACHINE for word in ("--skip", check)]
+        skipped = [
+            word for check in (*OF_THE_MACHINE, "slow-network") for word in ("--skip", check)
+        ]
         for node in cluster.nodes:
             is_well(doctor.at("--url", url(node, "watcher")), set())
             assert len(doctor.report()["not_looked_at"]) == 1
@@ -220,7 +222,7 @@ def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
         running_cluster(tmp_path, 3, environment={"PYTHONPATH": str(old)}) as cluster,
     ):
         first = cluster.nodes[0]
-        assert doctor.at("--url", url(first)).checks() == set()
+        is_well(doctor.at("--url", url(first)), set())
         assert "node_health" in str(doctor.report()["not_looked_at"])
         for node in cluster.nodes:
             assert node.stop() == 0

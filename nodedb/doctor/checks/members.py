@@ -229,7 +229,7 @@ def slow_network(
         return
     slowest = max(cluster.peers, key=lambda peer: peer.round_trip_ms or 0)
     trip_ms = slowest.round_trip_ms or 0
-    if trip_ms * _TRIPS_PER_ELECTION > value_of("election_timeout_min", given):
+    if trip_ms / 1000 * _TRIPS_PER_ELECTION > value_of("election_timeout_min", given):
         seconds = min(int(trip_ms * _TRIPS_PER_ELECTION * 2 / 1000) + 1, 60)
         yield DoctorFinding(
             FindingWeight.WARNING,
