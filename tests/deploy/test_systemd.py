@@ -97,7 +97,7 @@ def test_a_node_tells_when_it_serves_reloads_and_drains(store: Path, processes: 
             assert int.from_bytes(sender[:4], "little") == node.process_id
             assert http(node, "/healthz")[0] == 200
             settings.write_text(f'processes = {processes}\nset = ["work_mem=77MB"]\n')
-            node.signal(signal.Signals["SIG" + UNIT["ExecReload"].split()[1].lstrip("-")])
+            node.signal(signal.Signals["SIG" + re.findall(r"kill -(\w+)", UNIT["ExecReload"])[0]])
             shown = "SHOW work_mem"
             wait_for(lambda: node.connect().execute(shown).fetchone() == ("77MB",), 30, "reload")
             busy = node.connect(autocommit=False)
