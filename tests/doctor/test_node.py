@@ -264,7 +264,9 @@ def test_a_node_without_processor_time(store: Path, doctor: Doctor) -> None:
 @pytest.mark.slow
 def test_a_node_near_its_memory(store: Path, doctor: Doctor) -> None:
     with running(store, "--memory-bytes", str(256 << 20)) as node:
-        doctor.at("--store", store, "--threshold", "memory_share=0.6")
+        # A transaction is refused long before the node is full, so the mark is near.
+        ((used,),) = query(node, "SELECT memory_bytes FROM nodedb_internal.node_health")
+        doctor.at("--store", store, "--threshold", f"memory_share={(used / (1 << 20) + 16) / 256}")
         assert "memory-short" not in doctor.checks()
         hoarder = node.connect(autocommit=False)
         hoarder.execute("CREATE TABLE t (a text); SET max_transaction_bytes = '1GB'")
