@@ -1,8 +1,9 @@
 """What does archiving the log cost a node that writes, and one that is idle?
 
-pgbench runs the same transactions on two nodes in turns, one of them with ``nodedb backup archive``
-beside it; then both load rows in bulk, and rest. Times are processor times, which other work on the
-machine changes least. At last the newest moment is read back, as a restore would.
+Two nodes rest, one of them with ``nodedb backup archive`` beside it; pgbench runs the same
+transactions on both in turns; then both load rows in bulk.
+Times are processor times, which other work on the machine changes least. At last the newest moment
+is read back, as a restore would.
 
 Usage: ``python -m bench.archiving [--transactions 4000] [--rounds 3] [--rows 200000] [--groups 0]``
 """
@@ -41,19 +42,16 @@ def load(server: servers.Server, row_count: int) -> None:
         connection.execute(f"INSERT INTO bulk {rows}", (row_count,))
 
 
+def backup(server: servers.Server, location: Path, *words: str) -> list[str]:
+    """Return the command ``nodedb backup`` for a server."""
+    url = f"postgresql://nodedb@127.0.0.1:{server.port}/nodedb?sslmode=disable"
+    return [str(servers.NODEDB), "backup", *words, "--url", url, "--repository", str(location)]
+
+
 @contextlib.contextmanager
 def archiver(server: servers.Server, location: Path) -> Iterator[int]:
     """Archive for the length of a block, from a first backup on; gives the process id."""
-    url = f"postgresql://nodedb@127.0.0.1:{server.port}/nodedb?sslmode=disable"
-    command = [
-        str(servers.NODEDB),
-        "backup",
-        "archive",
-        "--url",
-        url,
-        "--repository",
-        str(location),
-    ]
+    command = backup(server, location, "archive")
     subprocess.run([*command, "--once"], capture_output=True, check=True)
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL)
     try:
@@ -80,8 +78,6 @@ def main() -> None:
             stack.enter_context(servers.nodedb(folder / name, groups=options.groups))
             for name in ("plain", "archived")
         ]
-        for node in nodes:
-            pgbench(node, "--initialize", "--scale=1")
         process_ids = [node.process_id for node in nodes]
         process_ids.append(stack.enter_context(archiver(nodes[1], location)))
 
@@ -103,13 +99,15 @@ def main() -> None:
                 flush=True,
             )
 
+        measure("idle second", IDLE_SECONDS, lambda _: None, 0)
+        for node in nodes:
+            pgbench(node, "--initialize", "--scale=1")
+        subprocess.run(backup(nodes[1], location), capture_output=True, check=True)
         flags = "--no-vacuum", "--protocol=prepared", "--client=4"
         each_client = f"--transactions={options.transactions // 4}"
         count = options.transactions * options.rounds
         measure("transaction", count, lambda n: pgbench(n, *flags, each_client), options.rounds)
         measure("loaded row", options.rows, partial(load, row_count=options.rows), 1)
-        time.sleep(SETTLE_SECONDS + IDLE_SECONDS)  # For ANALYZE, and the collection of versions.
-        measure("idle second", IDLE_SECONDS, lambda _: None, 0)
         began = time.process_time()
         with ClusterAsOf(Repository.open(str(location), None), "latest") as moment:
             source = moment.read()

@@ -146,7 +146,8 @@ def test_a_sequence_is_ahead_of_values_that_were_reserved_before_the_backup(
     insert(archived, "second")
     with ClusterAsOf(archived.repository, "latest") as moment:
         saved = decode_saved(moment.read().catalog())
-    (value,) = (each for each in saved.sequences if saved.snapshot.get(each.id).name == "t_id_seq")  # type: ignore[union-attr]
+    ids = [each.id for each in saved.snapshot.everything() if each.name == "t_id_seq"]
+    (value,) = (each for each in saved.sequences if each.id in ids)
     assert not any(read_segment(archived.repository, s).sequences for s in segments(archived))
     assert value.is_called
     assert value.last_value >= 2

@@ -90,7 +90,7 @@ def disturb(cluster: ClusterProcess, random: Random, *, may_move: bool) -> None:
         return
     node = cluster.leader() if random.random() < 0.6 else random.choice(cluster.nodes)
     node.kill()
-    node.start()
+    node.start(SECONDS)
 
 
 @pytest.mark.slow
@@ -107,8 +107,7 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
         archived.archiver.step()
         archived.back_up()
         workloads = [
-            LogWorkload(lambda n=n: cluster.nodes[n].connect(), seed + n)  # type: ignore[misc]
-            for n in range(3)
+            LogWorkload(lambda n=n: cluster.nodes[n].connect(), seed + n) for n in range(3)
         ]
 
         def work(workload: LogWorkload) -> None:
@@ -123,7 +122,7 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
                 for _ in range(MARKS):
                     goal = sum(each.done.total() for each in workloads) + random.randint(3, 20)
                     wait_for(
-                        lambda goal=goal: sum(w.done.total() for w in workloads) >= goal,  # type: ignore[misc]
+                        lambda goal=goal: sum(w.done.total() for w in workloads) >= goal,
                         SECONDS,
                         "progress",
                     )
@@ -179,12 +178,12 @@ def test_a_moment_in_an_encrypted_store_that_was_away_is_restored_into_another_c
         following = pool.submit(archiver.run, reports.append, stop)
         try:
             for fault in ("", "drop", "lose", ""):
-                proxy.rule = lambda _method, _path, fault=fault: fault  # type: ignore[misc]
+                proxy.rule = lambda _method, _path, fault=fault: fault
                 for _ in range(20):
                     workload.step()
                 wait_for(
                     lambda f=fault: reports and bool(reports[-1].error) == bool(f), SECONDS, fault
-                )  # type: ignore[misc]
+                )
             workload.close()
             expected, timestamp = contents(node), archived.mark()
             query(node, "SELECT pg_sleep(0.002)")  # Moments are named by the millisecond.
