@@ -632,8 +632,12 @@ def _revoked(line: str) -> str:
     return prefix + line.removesuffix(" WITH GRANT OPTION").replace(" TO ", " FROM ")
 
 
-OWN: Final = (
+LOOKING: Final = (
     "SHOW RANGES",
+    "SHOW NODE HEALTH",
+    "SHOW NODE HISTORY",
+    "SHOW EVENTS",
+    "SHOW ALERTS",
     "SHOW NODES",
     "SHOW NODE 1",
     "SHOW CLUSTER",
@@ -645,6 +649,10 @@ OWN: Final = (
     "SELECT count(*) FROM nodedb_internal.ranges",
     "SELECT count(*) FROM nodedb_internal.connections",
     "SELECT count(*) FROM nodedb_internal.nodes",
+)
+"""Those of ``OWN`` that pg_monitor opens too."""
+OWN: Final = (
+    *LOOKING,
     "SELECT count(*) FROM nodedb_ddl_audit",
     "ALTER CLUSTER SET nosuch = 1",
     "ALTER CLUSTER RESET nosuch",

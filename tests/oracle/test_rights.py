@@ -27,7 +27,7 @@ from rights_run import (
     run,
     run_postgresql,
 )
-from rights_table import OWN, statements
+from rights_table import LOOKING, OWN, statements
 from rights_world import ROLES
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ def test_a_part_of_it_as_postgresql_has_answered(world: World) -> None:
 
 @pytest.mark.parametrize("statement", OWN)
 def test_nodedbs_own_statements_are_for_superusers(world: World, statement: str) -> None:
-    for user, is_allowed in OPERATORS.items():
+    for user, is_allowed in (OPERATORS | {"monitor": statement in LOOKING}).items():
         answer = world.answer(user, statement)
         assert answer.startswith("42501") != is_allowed, f"as {user}: {answer}"
 
