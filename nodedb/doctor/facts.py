@@ -216,6 +216,8 @@ class MachineFacts(msgspec.Struct, kw_only=True):
     too_new: str = ""
     damage: str = ""
     is_decommissioned: bool = False
+    is_leaving: bool = False
+    """The last that it has heard is that its decommission has begun."""
     is_member: bool = False
     pinned_key: str = ""
     disk_free_bytes: int | None = None

@@ -155,6 +155,7 @@ def _read_stores(machine: MachineFacts, root: Path) -> str:
         own = topology.node(identity.node_id) if identity and topology else None
         if own is not None:
             machine.is_decommissioned = own.state == STATE_CODES["decommissioned"]
+            machine.is_leaving = own.state == STATE_CODES["draining"]
             machine.pinned_key = own.spki_pin.hex()
     return identity.cluster_id if identity is not None and not is_enclosed else ""
 

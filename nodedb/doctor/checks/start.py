@@ -153,6 +153,14 @@ def store_decommissioned(
         summary = "the store is that of a node that was decommissioned"
         advice = "With an empty store the machine joins as a new node."
         yield DoctorFinding(_CRITICAL, summary, advice, _put_aside(machine))
+    elif machine.is_leaving:
+        yield DoctorFinding(
+            FindingWeight.WARNING,
+            "the store is that of a node that was being decommissioned",
+            "If SHOW NODES has it as draining, start it: it may have rows to hand over. Only if it "
+            "is decommissioned there, the store never starts again, and an empty one joins anew:",
+            _put_aside(machine),
+        )
 
 
 @CHECKS.add
