@@ -135,6 +135,7 @@ class DialectTranslator:
 
     def _convert_arguments(self, node: Any) -> None:
         kinds = self._kinds
+        argument: Any
         if isinstance(node, (exp.Where, exp.Having, exp.Not)):
             self._to_condition(node.this)
         elif isinstance(node, exp.Connector):
