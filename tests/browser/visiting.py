@@ -45,7 +45,7 @@ def sign_in(page: Page, role: str, password: str) -> None:
 
 
 def wait_until_well(page: Page, words: str) -> None:
-    """Wait for the first page to find nothing wrong, unless the machine of the tests is too busy."""
+    """Wait for the first page to find nothing wrong, unless the tests' machine is too busy."""
     cards = "[...document.querySelectorAll('.problems li')]"
     is_busy = f"{cards}.length > 0 && {cards}.every((card) => card.id.includes('StarvedOfCpu'))"
     verdict = json.dumps(f"Nothing is wrong: {words}.")
