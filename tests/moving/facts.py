@@ -92,7 +92,8 @@ def of_mysql(connection: pymysql.Connection) -> dict:
     ask("/*!80000 SET information_schema_stats_expiry = 0 */")
     here = "table_schema = database()"
     tables = ask(
-        f"SELECT table_name, auto_increment, table_comment FROM information_schema.tables WHERE {here}"
+        f"SELECT table_name, auto_increment, table_comment FROM information_schema.tables WHERE "
+        f"{here}"
     )
     # What is unique by a prefix, and a full text index, are indexes of an expression here.
     keys = [
@@ -107,21 +108,25 @@ def of_mysql(connection: pymysql.Connection) -> dict:
         f"{table}({own}) -> {parent}({theirs})".lower()
         + f" {delete}, {update}".replace("RESTRICT", "NO ACTION")
         for _, table, parent, delete, update, own, theirs in ask(
-            "SELECT constraint_name, k.table_name, k.referenced_table_name, delete_rule, update_rule, "
+            "SELECT constraint_name, k.table_name, k.referenced_table_name, delete_rule, "
+            "update_rule, "
             "group_concat(column_name ORDER BY ordinal_position SEPARATOR ', '), "
             "group_concat(referenced_column_name ORDER BY ordinal_position SEPARATOR ', ') "
-            "FROM information_schema.key_column_usage k JOIN information_schema.referential_constraints "
+            "FROM information_schema.key_column_usage k JOIN "
+            "information_schema.referential_constraints "
             f"USING (constraint_schema, constraint_name) WHERE {here} GROUP BY 1, 2, 3, 4, 5"
         )
     ]
     counting = ask(
-        f"SELECT table_name FROM information_schema.columns WHERE {here} AND extra = 'auto_increment'"
+        f"SELECT table_name FROM information_schema.columns WHERE {here} AND extra = "
+        f"'auto_increment'"
     )
     comments = {name.lower(): text for name, _, text in tables if text not in ("", "VIEW")}
     comments |= dict(
         ask(
             "SELECT lower(concat(table_name, '.', column_name)), column_comment "
-            "FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name) "
+            "FROM information_schema.columns JOIN information_schema.tables USING "
+            "(table_schema, table_name) "
             f"WHERE {here} AND column_comment <> '' AND table_type <> 'VIEW'"
         )
     )
@@ -145,7 +150,8 @@ def of_sqlite(connection: sqlite3.Connection) -> dict:
         ]
 
     relations = ask(
-        "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite%'"
+        "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT LIKE "
+        "'sqlite%'"
     )
     keys, following = [], {}
     for table in (name for name, kind in relations if kind == "table"):
@@ -154,7 +160,8 @@ def of_sqlite(connection: sqlite3.Connection) -> dict:
             keys.append(f"primary {table}({', '.join(key)})".lower())
         if key and "pk" not in [origin for *_, origin in indexes]:  # the rowid
             used = ask(
-                f'SELECT max(rowid) FROM "{table}" UNION SELECT seq FROM sqlite_sequence WHERE name = ?',
+                f'SELECT max(rowid) FROM "{table}" UNION SELECT seq FROM sqlite_sequence WHERE '
+                f"name = ?",
                 table,
             )
             following[table.lower()] = max(used)[0] + 1
@@ -170,7 +177,8 @@ def of_sqlite(connection: sqlite3.Connection) -> dict:
                     f"{'unique' if is_unique else 'index'} {table}({', '.join(names)})".lower()
                 )
         for parent, delete, update, own, theirs in ask(
-            'SELECT "table", on_delete, on_update, group_concat("from", \', \'), group_concat("to", \', \') '
+            'SELECT "table", on_delete, on_update, group_concat("from", \', \'), '
+            "group_concat(\"to\", ', ') "
             "FROM pragma_foreign_key_list(?) GROUP BY id",
             table,
         ):

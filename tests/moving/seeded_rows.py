@@ -70,7 +70,7 @@ def _fill(
     references: list[tuple[str, list[str], list[str]]],
     count: int,
 ) -> None:
-    """Columns are (name, type, may be NULL, is wide); references (table, own columns, its columns)."""
+    """Columns: (name, type, may be NULL, is wide). References: (table, own columns, its)."""
     for _ in range(count):
         row = {name: _value(chance, kind, is_wide=wide) for name, kind, _, wide in columns}
         for parent, own, theirs in references:

@@ -16,10 +16,12 @@ from tests.moving.importing import MYSQL_HEAD, Importer, wait_until
 
 DUMPS = {
     "mysql": "/*!40101 SET @OLD_SQL_MODE=@@SQL_MODE */;\nCREATE TABLE t (a int, b text);\n"
-    "INSERT INTO t VALUES (1,'Größe;\\n'),\n(2,'it\\'s');\n/*!40101 SET SQL_MODE=@OLD_SQL_MODE */;\n",
+    "INSERT INTO t VALUES (1,'Größe;\\n'),\n(2,'it\\'s');\n/*!40101 SET SQL_MODE=@OLD_SQL_MODE "
+    "*/;\n",
     "sqlite": "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION; CREATE TABLE t (a int, b text);\n"
     "INSERT INTO t VALUES(1,'Größe;\n'); INSERT INTO t VALUES(2,'it''s');\nCOMMIT;\n",
-    "postgresql": "-- PostgreSQL database dump\nCREATE TABLE t (a int, b text); COPY t FROM stdin;\n"
+    "postgresql": "-- PostgreSQL database dump\n"
+    "CREATE TABLE t (a int, b text); COPY t FROM stdin;\n"
     "1\tGröße;\\n\n2\tit's\n\\.\n-- PostgreSQL database dump complete\n",
     "cockroachdb": "CREATE TABLE t (a INT8 NULL, b STRING NULL,\nFAMILY f (a, b));\n"
     "INSERT INTO t (a, b) VALUES (1, e'Größe;\\n'),\n(2, e'it\\'s');\n",

@@ -10,38 +10,56 @@ from tests.moving.importing import Importer
 from tests.moving.mysql_server import MysqlServer
 
 ROWS = """INSERT INTO t VALUES
-    (1, 7, 2, 2.50, 0.5, 1, 'Ab@c.d', 'b', '2020-02-28', '2020-01-31 23:59:58', '{"a": [1, 2], "s": "x", "n": 3}'),
+    (1, 7, 2, 2.50, 0.5, 1, 'Ab@c.d', 'b', '2020-02-28', '2020-01-31 23:59:58',
+    '{"a": [1, 2], "s": "x", "n": 3}'),
     (2, -7, 0, -0.05, 2.25, 0, 'größe', 'a', '2021-12-31', '2022-03-01 00:00:01', '{"n": 1}'),
     (3, 30000, 30000, 0, 0, 0, 'AB@C.D', 'b', '2024-01-01', '2024-01-01 12:00:00', '{}'),
     (4, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);"""
 BOTH = """
-i / k; i % k; i * k; -i + flag; abs(n); round(n, 1); round(f * 3, 1); NOT i; i AND flag; flag = 1; flag <> k
-flag IN (1, 2); (i > 0) + (k > 0); coalesce(flag, 5); coalesce(s, i); nullif(i, 7); ifnull(e, 'none')
+i / k; i % k; i * k; -i + flag; abs(n); round(n, 1); round(f * 3, 1); NOT i; i AND flag
+flag = 1; flag <> k
+flag IN (1, 2); (i > 0) + (k > 0); coalesce(flag, 5); coalesce(s, i); nullif(i, 7)
+ifnull(e, 'none')
 CASE flag WHEN 1 THEN 'y' ELSE i END; CASE WHEN k THEN n END; i BETWEEN 0 AND 10; i & 3; i IS NULL
-s = 'ab@c.d'; s IN ('AB@c.d', 'x'); s LIKE 'a_@%'; s NOT LIKE '%B%'; e LIKE 'A'; i LIKE '7%'; length(s); lower(e)
-substr(s, 2, 3); substr(s, -3); substr(s, -3, 1); substr(s, -30, 2); replace(s, 'b', 'x'); trim(s); instr(s, 'b')
+s = 'ab@c.d'; s IN ('AB@c.d', 'x'); s LIKE 'a_@%'; s NOT LIKE '%B%'; e LIKE 'A'; i LIKE '7%'
+length(s); lower(e)
+substr(s, 2, 3); substr(s, -3); substr(s, -3, 1); substr(s, -30, 2); replace(s, 'b', 'x')
+trim(s); instr(s, 'b')
 CAST(i AS char); date(m); d < m; d = '2020-02-28'; json_extract(j, '$.n') > 2
 (SELECT count(DISTINCT s) FROM t); (SELECT max(flag) FROM t); (SELECT sum(i) / count(*) FROM t)
-(SELECT min(e) FROM t); (SELECT id FROM t ORDER BY i LIMIT 1); (SELECT id FROM t ORDER BY s DESC, id LIMIT 1 OFFSET 1)
+(SELECT min(e) FROM t); (SELECT id FROM t ORDER BY i LIMIT 1)
+(SELECT id FROM t ORDER BY s DESC, id LIMIT 1 OFFSET 1)
 row_number() OVER (ORDER BY k, id); sum(flag) OVER (ORDER BY id)
 """
 MYSQL = """
-i DIV 2; n / 3; truncate(n, 1); if(flag, s, 0); concat(s, '-', i, n, flag, d); concat_ws(',', s, e, i); i <=> k
-concat(s, 'X') = 'AB@C.Dx'; left(s, 2); right(s, 2); lpad(i, 6, '0'); locate('B', s); char_length(s); s REGEXP '^a'
-substring_index(s, '@', -1); find_in_set(e, 'a,b'); greatest(i, k); least(n, 1); flag XOR k; CAST(n AS signed); e + 0
-year(d); month(m); dayofmonth(d); hour(m); second(m); quarter(d); dayofweek(d); weekday(d); dayofyear(d); last_day(d)
-datediff(m, d); to_days(d); timestampdiff(MONTH, d, m); timestampdiff(HOUR, d, m); d + INTERVAL 1 MONTH
-date_sub(m, INTERVAL k DAY); date_format(m, '%d.%m.%Y %H:%i:%s'); date_format(m, '%e %M, week day %W')
-unix_timestamp(m); json_unquote(json_extract(j, '$.a[1]')); s COLLATE utf8mb4_bin = 'ab@c.d'; md5(s); e < 'b'
+i DIV 2; n / 3; truncate(n, 1); if(flag, s, 0); concat(s, '-', i, n, flag, d)
+concat_ws(',', s, e, i); i <=> k
+concat(s, 'X') = 'AB@C.Dx'; left(s, 2); right(s, 2); lpad(i, 6, '0'); locate('B', s)
+char_length(s); s REGEXP '^a'
+substring_index(s, '@', -1); find_in_set(e, 'a,b'); greatest(i, k); least(n, 1); flag XOR k
+CAST(n AS signed); e + 0
+year(d); month(m); dayofmonth(d); hour(m); second(m); quarter(d); dayofweek(d); weekday(d)
+dayofyear(d); last_day(d)
+datediff(m, d); to_days(d); timestampdiff(MONTH, d, m); timestampdiff(HOUR, d, m)
+d + INTERVAL 1 MONTH
+date_sub(m, INTERVAL k DAY); date_format(m, '%d.%m.%Y %H:%i:%s')
+date_format(m, '%e %M, week day %W')
+unix_timestamp(m); json_unquote(json_extract(j, '$.a[1]')); s COLLATE utf8mb4_bin = 'ab@c.d'
+md5(s); e < 'b'
 (SELECT avg(i) FROM t); (SELECT group_concat(e, i ORDER BY id DESC) FROM t); floor(n); ceil(f)
 json_valid(j); concat(json_extract(j, '$.n'))
 """
 SQLITE = """
-s || i || flag; iif(k, 1, 0); max(i, k); CAST(n AS INTEGER); CAST(i AS REAL) / 2; s GLOB '[A-Z]b*'; i IS NOT 7; n % 2
-date(m, 'start of month', '+1 month', '-1 day'); datetime(m, '+90 minutes'); time(m); date(m, '+1 month')
-datetime(i, 'unixepoch'); strftime('%d.%m.%Y %H:%M', m); strftime('%Y-%m-%dT%H', m); strftime('%s', m) + 0
-strftime('%Y', d) = '2020'; julianday(d); json_extract(j, '$.a[0]'); length(hex(randomblob(4))); upper(e); rowid
-(SELECT total(i) FROM t); (SELECT group_concat(e, '-') FROM t WHERE e = 'b'); (SELECT avg(k) FROM t WHERE id < 3)
+s || i || flag; iif(k, 1, 0); max(i, k); CAST(n AS INTEGER); CAST(i AS REAL) / 2
+s GLOB '[A-Z]b*'; i IS NOT 7; n % 2
+date(m, 'start of month', '+1 month', '-1 day'); datetime(m, '+90 minutes'); time(m)
+date(m, '+1 month')
+datetime(i, 'unixepoch'); strftime('%d.%m.%Y %H:%M', m); strftime('%Y-%m-%dT%H', m)
+strftime('%s', m) + 0
+strftime('%Y', d) = '2020'; julianday(d); json_extract(j, '$.a[0]'); length(hex(randomblob(4)))
+upper(e); rowid
+(SELECT total(i) FROM t); (SELECT group_concat(e, '-') FROM t WHERE e = 'b')
+(SELECT avg(k) FROM t WHERE id < 3)
 """
 
 
@@ -71,7 +89,8 @@ def test_those_of_sqlite(importer: Importer) -> None:
     path = importer.folder / "source.db"
     with contextlib.closing(sqlite3.connect(path)) as source:
         source.executescript(
-            "CREATE TABLE t (id INTEGER PRIMARY KEY, i INT, k INT, n DECIMAL(6, 2), f REAL, flag BOOLEAN,"
+            "CREATE TABLE t (id INTEGER PRIMARY KEY, i INT, k INT, n DECIMAL(6, 2), f REAL, "
+            "flag BOOLEAN,"
             f" s TEXT COLLATE NOCASE, e TEXT, d DATE, m DATETIME, j JSON); {ROWS} {script}"
         )
         assert differences(importer, path, source.cursor(), expressions) == {}
@@ -82,7 +101,8 @@ def test_those_of_mysql(importer: Importer, source_server: MysqlServer) -> None:
     expressions, script = views(BOTH, MYSQL)
     with source_server.connect() as source, source.cursor() as cursor:
         cursor.execute(
-            "CREATE DATABASE viewed; USE viewed; CREATE TABLE t (id int PRIMARY KEY, i smallint, k smallint,"
+            "CREATE DATABASE viewed; USE viewed; CREATE TABLE t (id int PRIMARY KEY, i "
+            "smallint, k smallint,"
             " n decimal(6, 2), f double, flag tinyint(1), s varchar(20), e enum('b', 'a'), d date,"
             f" m datetime, j json); {ROWS} {script}"
         )

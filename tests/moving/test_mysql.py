@@ -23,7 +23,8 @@ RECORDED_FACTS = HERE / "shop.facts.jsonl"
 def made(server: MysqlServer, database: str, script: str) -> str:
     with server.connect() as connection, connection.cursor() as cursor:
         cursor.execute(
-            f"DROP DATABASE IF EXISTS {database}; CREATE DATABASE {database}; USE {database}; {script}"
+            f"DROP DATABASE IF EXISTS {database}; CREATE DATABASE {database}; USE {database}; "
+            f"{script}"
         )
         while cursor.nextset():
             pass
@@ -104,8 +105,10 @@ def test_stored_programs_are_listed(
     made(
         source_server,
         "programs",
-        """CREATE TABLE t (a int, name varchar(9), place point); INSERT INTO t VALUES (1, 'Größe €', point(1, 2));
-        CREATE TRIGGER doubling BEFORE INSERT ON t FOR EACH ROW BEGIN SET NEW.a = 2; SET NEW.name = ';;'; END;
+        """CREATE TABLE t (a int, name varchar(9), place point); INSERT INTO t VALUES (1,
+        'Größe €', point(1, 2));
+        CREATE TRIGGER doubling BEFORE INSERT ON t FOR EACH ROW BEGIN SET NEW.a = 2;
+        SET NEW.name = ';;'; END;
         CREATE PROCEDURE filling() BEGIN /* it's */ INSERT INTO t (a) VALUES (2); DROP TABLE t; END;
         CREATE FUNCTION twice(a int) RETURNS int DETERMINISTIC RETURN a * 2;
         CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO DELETE FROM t;
@@ -137,7 +140,8 @@ def test_what_only_mariadb_has(importer: Importer, source_server: MysqlServer) -
         source_server,
         "own",
         """CREATE SEQUENCE tickets START WITH 50 INCREMENT BY 5 NOCACHE;
-        CREATE TABLE t (n int DEFAULT nextval(tickets), u uuid, a inet6, hidden int INVISIBLE DEFAULT 7) WITH SYSTEM VERSIONING;
+        CREATE TABLE t (n int DEFAULT nextval(tickets), u uuid, a inet6,
+        hidden int INVISIBLE DEFAULT 7) WITH SYSTEM VERSIONING;
         INSERT INTO t (u, a) VALUES ('123e4567-e89b-12d3-a456-426655440000', '::1')""",
     )
     for source in (source_server.url("own"), source_server.dump(importer.folder / "o.sql", "own")):
@@ -187,8 +191,10 @@ def test_keys_that_come_after_the_rows_as_phpmyadmin_writes_them(importer: Impor
         (4, NULL);
         INSERT INTO `vote` VALUES (4);
         ALTER TABLE `post` ADD PRIMARY KEY (`id`), ADD KEY `at` (`at`) USING BTREE;
-        ALTER TABLE `post` MODIFY `id` bigint(20) UNSIGNED NOT NULL AUTO_INCREMENT, AUTO_INCREMENT=9;
-        ALTER TABLE `vote` ADD CONSTRAINT `of` FOREIGN KEY (`post`) REFERENCES `post` (`id`) ON DELETE CASCADE;
+        ALTER TABLE `post` MODIFY `id` bigint(20) UNSIGNED NOT NULL AUTO_INCREMENT,
+        AUTO_INCREMENT=9;
+        ALTER TABLE `vote` ADD CONSTRAINT `of` FOREIGN KEY (`post`) REFERENCES `post` (`id`) ON
+        DELETE CASCADE;
         COMMIT;"""
     )
     found = facts.of_nodedb(importer.connect())
@@ -203,8 +209,10 @@ def test_keys_that_come_after_the_rows_as_phpmyadmin_writes_them(importer: Impor
 
 def test_values_as_people_write_them(importer: Importer) -> None:
     importer.text(
-        r"""CREATE TABLE t (id int AUTO_INCREMENT KEY, a text, n int DEFAULT 7, b blob, f bit(3)) ENGINE=InnoDB;
-        insert into t values (null, "it's ""so"" \"", 0x10, x'00ff', 5), (7, concat('a', 'b'), 1 + 2, 'x', b'11');
+        r"""CREATE TABLE t (id int AUTO_INCREMENT KEY, a text, n int DEFAULT 7, b blob,
+        f bit(3)) ENGINE=InnoDB;
+        insert into t values (null,
+        "it's ""so"" \"", 0x10, x'00ff', 5), (7, concat('a', 'b'), 1 + 2, 'x', b'11');
         INSERT INTO t (a, n) VALUES ('50\%', DEFAULT), ( _utf8mb4'x' , TRUE );"""
     )
     assert importer.rows("SELECT * FROM t ORDER BY id") == [

@@ -18,20 +18,27 @@ END = "--\n-- PostgreSQL database dump complete\n--\n"
 FARM = r"""
 CREATE EXTENSION citext;
 CREATE TYPE soil AS ENUM ('clay', 'sand');
-CREATE TABLE field (id serial PRIMARY KEY, name citext UNIQUE, soil soil, crops text[], map bytea, flags bit(2),
+CREATE TABLE field (id serial PRIMARY KEY, name citext UNIQUE, soil soil, crops text[],
+    map bytea, flags bit(2),
     area numeric CHECK (area > 0), doubled numeric GENERATED ALWAYS AS (area * 2) STORED);
-CREATE TABLE harvest (id bigint GENERATED ALWAYS AS IDENTITY, day date, field_id int REFERENCES field ON DELETE CASCADE,
-    tons float8, is_dry bool, "a ""note"" of it" text, PRIMARY KEY (id, day)) PARTITION BY RANGE (day);
+CREATE TABLE harvest (id bigint GENERATED ALWAYS AS IDENTITY, day date,
+    field_id int REFERENCES field ON DELETE CASCADE,
+    tons float8, is_dry bool, "a ""note"" of it" text, PRIMARY KEY (id,
+    day)) PARTITION BY RANGE (day);
 CREATE TABLE harvest_old PARTITION OF harvest FOR VALUES FROM (MINVALUE) TO ('2021-01-01');
 CREATE TABLE harvest_new PARTITION OF harvest DEFAULT;
 CREATE INDEX ON harvest (field_id);
 CREATE TABLE meadow (cows int) INHERITS (field);
-INSERT INTO field (name, soil, crops, map, area, flags) SELECT 'Größe ' || n, 'clay', ARRAY['a b', NULL], '\x00ff', n, B'10' FROM generate_series(1, 20) n;
+INSERT INTO field (name, soil, crops, map, area, flags) SELECT 'Größe ' || n, 'clay',
+    ARRAY['a b', NULL], '\x00ff', n, B'10' FROM generate_series(1, 20) n;
 INSERT INTO meadow (name, area, cows) VALUES ('wet', 1, 3);
 INSERT INTO harvest (day, field_id, tons, is_dry, "a ""note"" of it")
-    SELECT DATE '2020-01-01' + n, n % 20 + 1, n / -7.0, n % 2 = 0, E'it''s;\n\\.\n\t' || n FROM generate_series(1, 600) n;
-CREATE FUNCTION total(int) RETURNS bigint LANGUAGE sql BEGIN ATOMIC SELECT 1; SELECT count(*) FROM harvest WHERE field_id = $1; END;
-CREATE FUNCTION sanded() RETURNS trigger LANGUAGE plpgsql AS $body$ BEGIN NEW.soil := 'sand'; /* it's */ RETURN NEW; END $body$;
+    SELECT DATE '2020-01-01' + n, n % 20 + 1, n / -7.0, n % 2 = 0,
+    E'it''s;\n\\.\n\t' || n FROM generate_series(1, 600) n;
+CREATE FUNCTION total(int) RETURNS bigint LANGUAGE sql BEGIN ATOMIC SELECT 1;
+    SELECT count(*) FROM harvest WHERE field_id = $1; END;
+CREATE FUNCTION sanded() RETURNS trigger LANGUAGE plpgsql AS $body$ BEGIN NEW.soil := 'sand';
+    /* it's */ RETURN NEW; END $body$;
 CREATE TRIGGER sanding BEFORE INSERT ON field FOR EACH ROW EXECUTE FUNCTION sanded();
 CREATE VIEW yield AS SELECT name, total(id) FROM field;
 CREATE MATERIALIZED VIEW kept AS SELECT count(*) FROM harvest;
@@ -66,8 +73,18 @@ def drawn_and_undone(farm: servers.Server) -> dict:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "flags",
-    ["", "--create --clean --encoding=LATIN1", "--clean --inserts", "--column-inserts --rows-per-insert=50 --on-conflict-do-nothing", "--load-via-partition-root --compress=5", "-Fc", "-Fd", "-Ft", "live"],
-)  # fmt: skip
+    [
+        "",
+        "--create --clean --encoding=LATIN1",
+        "--clean --inserts",
+        "--column-inserts --rows-per-insert=50 --on-conflict-do-nothing",
+        "--load-via-partition-root --compress=5",
+        "-Fc",
+        "-Fd",
+        "-Ft",
+        "live",
+    ],
+)
 def test_the_farm_arrives_whole(importer: Importer, farm: servers.Server, flags: str) -> None:
     source = f"postgresql://bench:unasked@127.0.0.1:{farm.port}/postgres"
     if flags != "live":
@@ -140,7 +157,8 @@ def test_rows_that_do_not_arrive_are_missed(importer: Importer) -> None:
     dump = importer.file(
         """CREATE TABLE t (a int);
         CREATE FUNCTION lose() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
-        CREATE TRIGGER losing BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.a = 2) EXECUTE FUNCTION lose();
+        CREATE TRIGGER losing BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.a = 2) EXECUTE FUNCTION
+        lose();
         COPY t FROM stdin;\n1\n2\n\\.\n"""
     )
     assert "t has 1 rows, but 2 were read for it" in importer.fails(dump)

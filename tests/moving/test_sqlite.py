@@ -56,7 +56,8 @@ def test_the_library_arrives_whole(importer: Importer, form: str) -> None:
         expected = facts.of_sqlite(source) | {"comments": COMMENTS}
     facts.assert_alike(facts.of_nodedb(connection), expected)
 
-    insert = """INSERT INTO Member (Email, "first name", LastName) VALUES (%s, 'a', 'b') RETURNING IsActive"""
+    insert = """INSERT INTO Member (Email, "first name", LastName)
+        VALUES (%s, 'a', 'b') RETURNING IsActive"""
     assert connection.execute(insert, ["Some@example.org"]).fetchall() == [(True,)]
     with pytest.raises(psycopg.errors.UniqueViolation):
         connection.execute(insert, ["SOME@example.org"])
@@ -74,15 +75,39 @@ def test_values_decide_the_types(importer: Importer) -> None:
         importer,
         """CREATE TABLE t (k TEXT PRIMARY KEY, flag BOOLEAN, at DATETIME, zoned DATETIME, big REAL,
             raw TEXT, price DECIMAL(4, 1), free, doc JSON, id UUID);
-        INSERT INTO t VALUES (NULL, 't', 1700000000, '2020-01-01T10:00:00+02:00', 9e999, x'00ff', 1.25, 1, '{', 'x');
-        INSERT INTO t VALUES ('b', 0, '2020-01-01', '2020-01-01 10:00:00Z', 0.1, 'a', 2, 2, '1', NULL);""",
+        INSERT INTO t VALUES (NULL, 't', 1700000000, '2020-01-01T10:00:00+02:00', 9e999,
+        x'00ff', 1.25, 1, '{', 'x');
+        INSERT INTO t VALUES ('b', 0, '2020-01-01', '2020-01-01 10:00:00Z', 0.1, 'a', 2, 2,
+        '1', NULL);""",
     )
     listed = importer.run(path, "--numeric-dates", "seconds").listed
     assert "its primary key has NULLs" in listed
-    assert importer.rows("SELECT flag, at, zoned::text, big, raw, price::text, free, doc, id FROM t ORDER BY k") == [
-        (False, datetime.datetime(2020, 1, 1), "2020-01-01 10:00:00+00", 0.1, b"a", "2", 2, "1", None),
-        (True, datetime.datetime(2023, 11, 14, 22, 13, 20), "2020-01-01 08:00:00+00", float("inf"), b"\0\xff", "1.25", 1, "{", "x"),
-    ]  # fmt: skip
+    assert importer.rows(
+        "SELECT flag, at, zoned::text, big, raw, price::text, free, doc, id FROM t ORDER BY k"
+    ) == [
+        (
+            False,
+            datetime.datetime(2020, 1, 1),
+            "2020-01-01 10:00:00+00",
+            0.1,
+            b"a",
+            "2",
+            2,
+            "1",
+            None,
+        ),
+        (
+            True,
+            datetime.datetime(2023, 11, 14, 22, 13, 20),
+            "2020-01-01 08:00:00+00",
+            float("inf"),
+            b"\0\xff",
+            "1.25",
+            1,
+            "{",
+            "x",
+        ),
+    ]
 
 
 @pytest.mark.parametrize("form", ["file", "dump"])
@@ -92,7 +117,8 @@ def test_triggers_virtual_tables_and_orphans_are_listed(importer: Importer, form
         """CREATE TABLE parent (id INTEGER PRIMARY KEY, body TEXT);
         CREATE TABLE child (parent_id TEXT REFERENCES parent);
         CREATE VIRTUAL TABLE words USING fts5(body, content = parent);
-        CREATE TRIGGER adding AFTER INSERT ON parent BEGIN INSERT INTO child VALUES (new.id); SELECT ';'; END;
+        CREATE TRIGGER adding AFTER INSERT ON parent BEGIN INSERT INTO child VALUES (new.id);
+        SELECT ';'; END;
         INSERT INTO parent VALUES (1, 'a'); INSERT INTO child VALUES (2); ANALYZE;""",
     )
     source = dumped(path) if form == "dump" else path
