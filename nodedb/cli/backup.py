@@ -82,6 +82,7 @@ _ACTIONS: Final = {
     "keygen": _BackupAction("backup_upkeep:run_keygen", (), "write a new key to FILE"),
 }
 _TAKING_FLAGS: Final = ("full",)
+_FLAGS: Final = (*_TAKING_FLAGS, *(flag for each in _ACTIONS.values() for flag in each.flags))
 
 
 def add_parser(commands: Any) -> None:
@@ -124,6 +125,9 @@ def run(arguments: argparse.Namespace) -> int:
     """Do what the first word says, or take a backup; says in one line what is in it."""
     words = arguments.words
     action = _ACTIONS.get(words[0]) if words else None
+    if action is not None and _is_a_directory(arguments):
+        print(f"nodedb: no repository is given, so {words[0]} is a directory", file=sys.stderr)
+        return _into_directory(arguments, words[0])
     _refuse_other_flags(arguments, action)
     places = words[1:] if action else words
     if len(places) > 1 or not (words or location_of(arguments)):
@@ -145,10 +149,25 @@ def run(arguments: argparse.Namespace) -> int:
     return status
 
 
+def _is_a_directory(arguments: argparse.Namespace) -> bool:
+    """Tell whether this is a script's ``nodedb backup DIR`` with an action's word for DIR.
+
+    Commit 04c3864 knows only ``verify``. At a terminal it is rather a forgotten repository.
+    """
+    given = [getattr(arguments, flag) for flag in (*_FLAGS, "key_file", "passphrase_file")]
+    return (
+        len(arguments.words) == 1
+        and arguments.words[0] != "verify"
+        and location_of(arguments) is None
+        and all(value is None or value is False for value in given)
+        and not sys.stderr.isatty()
+    )
+
+
 def _refuse_other_flags(arguments: argparse.Namespace, action: _BackupAction | None) -> None:
     """Refuse the flag of another action: a ``--dry-run`` must not be passed over."""
     own = _TAKING_FLAGS if action is None else action.flags
-    for flag in (*_TAKING_FLAGS, *(flag for each in _ACTIONS.values() for flag in each.flags)):
+    for flag in _FLAGS:
         value = getattr(arguments, flag)
         if flag not in own and value is not None and value is not False:
             what = "taking a backup" if action is None else arguments.words[0]

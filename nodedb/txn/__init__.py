@@ -12,6 +12,8 @@ Limits and differences: Isolation and locks
   MATERIALIZED VIEW gets 40001, unless that was CONCURRENTLY.
 * A statement outside a block that gets 40001 is run again, unless rows of it have left, or it has
   drawn from a sequence or taken or released a session's advisory lock.
+* With one data group, a single SELECT at a node that does not lead does not wait behind another
+  session's LOCK TABLE: it reads what was committed before.
 * Rows of a ROLLBACK are free when it is answered, unless their leader takes more than 1 s.
 * ``pg_locks`` does not list a row's lock by itself: its holder has its ``transactionid``, the first
   in line waits for that, the others for the ``tuple``; pages and tuple numbers stand for keys.

@@ -234,3 +234,15 @@ def test_list_plan_verify_and_prune_know_the_log(tmp_path: Path) -> None:
         assert contents(node, "late") == {"t": [(0,), (1,), (2,)]}
         max(after).write_bytes(b"cut")
         assert f"the log: damaged\n  {max(after)}" in command("backup", "verify", *where, status=1)
+
+
+def test_a_script_may_name_its_directory_as_an_action_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    with running(tmp_path / "store") as node:
+        said = command("backup", "--url", url_of(node), "archive")
+        assert "archive is a directory" in said
+        command("backup", "--url", url_of(node), "prune", "--keep", "1d", status=1)
+    command("backup", "verify", "archive")
+    assert not (tmp_path / "prune").exists()
