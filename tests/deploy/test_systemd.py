@@ -78,7 +78,8 @@ def test_install_makes_account_unit_and_settings_and_keeps_changed_ones(tmp_path
     assert settings.read_text() == "# mine\n"
 
 
-@pytest.mark.parametrize("processes", [1, pytest.param(2, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("processes", [1, 2])
 def test_a_node_tells_when_it_serves_reloads_and_drains(store: Path, processes: int) -> None:
     settings = store.with_name("nodedb.toml")
     settings.write_text(f"processes = {processes}\n")

@@ -92,6 +92,7 @@ def test_a_session_that_holds_others_up(node: NodeProcess, doctor: Doctor) -> No
 
 
 @causes("connections-near-limit", "no-connection-left")
+@pytest.mark.slow
 def test_too_many_clients(node: NodeProcess, doctor: Doctor) -> None:
     for _ in range(16):
         node.connect()
@@ -108,6 +109,7 @@ def test_too_many_clients(node: NodeProcess, doctor: Doctor) -> None:
 
 
 @causes("index-invalid")
+@pytest.mark.slow
 def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> None:
     with in_odd(node) as connection:
         connection.execute("CREATE TABLE twice AS SELECT 1 AS a FROM generate_series(1, 2)")
@@ -123,6 +125,7 @@ def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> N
 
 
 @causes("sequence-runs-out")
+@pytest.mark.slow
 def test_sequences_near_their_end(node: NodeProcess, doctor: Doctor) -> None:
     with in_odd(node) as connection:
         connection.execute("CREATE SEQUENCE round MAXVALUE 10 START 10 CYCLE")
@@ -145,6 +148,7 @@ def test_a_slot_that_nobody_reads(node: NodeProcess, doctor: Doctor) -> None:
 
 
 @causes("read-only")
+@pytest.mark.slow
 def test_read_only(node: NodeProcess, doctor: Doctor) -> None:
     query(node, "ALTER CLUSTER SET read_only = on")
     doctor.mends(doctor.names("read-only", "the cluster"))
