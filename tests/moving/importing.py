@@ -30,7 +30,7 @@ class Importer:
     capsys: pytest.CaptureFixture[str]
 
     def arguments(self, source: object, *flags: str) -> list[str]:
-        url = f"postgresql://nodedb@{self.node.host}:{self.node.port}/nodedb"
+        url = f"postgresql://nodedb@{self.node.host}:{self.node.port}/nodedb?sslmode=disable"
         return ["import", str(source), "--url", url, "--database", self.database, *flags]
 
     def file(self, content: str | bytes) -> Path:
