@@ -28,6 +28,7 @@ from nodedb.console.files import PAGES
 from nodedb.console.sections import SECTIONS
 from nodedb.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, HistorySample
 from nodedb.latency import BUCKET_COUNT
+from nodedb.monitoring.ring_file import RingFile
 from tests.browser.chromium import CHROMIUM, Page, chromium
 from tests.e2e.cluster_process import query, running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess, running
@@ -91,7 +92,7 @@ def give_history(node: NodeProcess) -> None:
     """Write a day of samples into the store of a node that is stopped."""
     path, history, now = node.store / "history", History(0), int(time.time())
     path.unlink(missing_ok=True)
-    history.ring.keep_in(path)
+    history.ring.keep_in(RingFile(path))
     for at in range(now - HISTORY_SECONDS, now, SAMPLE_SECONDS):
         load = 1 + math.sin(at / 3000)
         sizes = 10**8, 10**10, 10**8
