@@ -165,8 +165,9 @@ def measure(page: Page, nodes: list[NodeProcess], visits: int) -> float:
         print(f"{name:16}" + "".join(f"{each:9.0f}" for each in figures))
     print(f"a new browser has loaded and drawn the first page after {loaded:.0f} ms")
     print(f"measured sizes replace the guessed ones after {measured:.0f} ms")
-    if page.complaints:
-        raise SystemExit(f"the browser complains: {page.complaints}")
+    # The browser asks for an icon of /health/live, which names none.
+    if complaints := [each for each in page.complaints if not each.endswith("/favicon.ico")]:
+        raise SystemExit(f"the browser complains: {complaints}")
     return max(each[0] for name in PAGES for each in (first[name], *later[name]))
 
 
