@@ -28,6 +28,9 @@ if TYPE_CHECKING:
     Rows = list[Sequence[Any]]
 
 _MEASURED_TOGETHER: Final = 16
+_REST: Final = 4
+"""Measuring rests so many times as long as it has worked: clients and other pages go first."""
+_REST_SECONDS_MAX: Final = 0.05
 _TABLE_COLUMNS: Final = (
     "oid schema name rows bytes index_oids index_bytes seq_scans index_scans writes unused_indexes"
 )
@@ -116,9 +119,11 @@ async def _index_rows(session: SessionContext) -> Rows:
 async def _size_rows(session: SessionContext) -> Rows:
     oids = [each.id for _, table in _stored(session) for each in (table, *table.indexes)]
     rows: Rows = []
+    now = session.node.clock.monotonic
     for at in range(0, len(oids), _MEASURED_TOGETHER):
         if session.is_closed:  # The page has gone.
             break
-        some = oids[at : at + _MEASURED_TOGETHER]
+        some, began = oids[at : at + _MEASURED_TOGETHER], now()
         rows += zip(some, await bytes_of_each(session, some, with_long_values=True), strict=True)
+        await session.node.transactions.pause(min(_REST * (now() - began), _REST_SECONDS_MAX))
     return rows
