@@ -34,7 +34,7 @@ from nodedb.copy.backup_message import (
     encode,
     join_rows,
 )
-from nodedb.copy.cut import archived_lines, quiet_timestamp, reserved, settle
+from nodedb.copy.boundary import archived_lines, quiet_timestamp, reserved, settle
 from nodedb.copy.restored_rows import with_other_ids
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.context.api import Result
+from nodedb.copy.boundary import take_boundary
 from nodedb.copy.changed_objects import changed_objects
-from nodedb.copy.cut import take_cut
 from nodedb.copy.log_message import (
     LOG_FORMAT_VERSION,
     LogBegin,
@@ -66,14 +66,14 @@ async def send_log(session: SessionContext, statement: Copy) -> Result:
     name, place = _request(statement)
     session.block.ensure_transaction(session.query_start)
     session.block.note_other_effects()
-    now = await take_cut(session)
+    now = await take_boundary(session)
     if place.end > max(now, session.node.metadata.timestamp_window):
         place = LogPlace()  # Never given out here: a slot that is moved there would skip commits.
     reading = await session.node.slots.follow_cluster(
         name, place, session.process_id, session.interrupts
     )
     if reading.start > now:
-        now = max(reading.start, await take_cut(session))
+        now = max(reading.start, await take_boundary(session))
     result = Result("COPY")
     result.copy_out = _SegmentOut(session, reading, now)
     session.block.has_snapshot = True

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 PAUSE_SECONDS: Final = 0.002
 
 
-async def take_cut(session: SessionContext) -> int:
+async def take_boundary(session: SessionContext) -> int:
     """Return one of now, up to which the journals may be read. LeaderChanged (40001)."""
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
