@@ -123,6 +123,10 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
     logging.getLogger("nodedb").info("starting on %s", describe_build())
     automatic = layout.automatic_count(usable_cores(), process_limits(config.memory_bytes).resident)
     count = layout.process_count(config, automatic)
+    if 0 < config.memory_bytes < count * layout.IMPORTED_BYTES:
+        given_bytes = f"--memory-bytes {config.memory_bytes}"
+        print(f"nodedb: {given_bytes}: no node starts in so few bytes", file=sys.stderr)
+        return 2
     if config.processes is None and count == 1 < automatic:
         logging.getLogger("nodedb").info(
             "this node uses one core: for many clients, --processes auto uses %d", automatic

@@ -28,6 +28,8 @@ AUTOMATIC_MAX: Final = 8
 AUTOMATIC_MIN: Final = 4
 """Fewer processes spend on messages what they gain by cores."""
 PROCESS_BYTES_MIN: Final = 512 << 20
+IMPORTED_BYTES: Final = 32 << 20
+"""Less than a process has once its modules are imported."""
 _FOLDER: Final = "processes"
 _RETIRED: Final = "retired"
 

@@ -10,6 +10,7 @@ import lmdb
 from nodedb.errors import MapFull, StorageError, StorageFull, StoreCorrupted, TooManySnapshots
 from nodedb.storage.data_file import DataFile, allocate_lock_file, settle_file
 from nodedb.storage.log_file import sync_directory
+from nodedb.storage.short_file import require_uncut
 
 SPACES_MAX: Final = 4096
 READS_MAX: Final = 1024
@@ -37,6 +38,11 @@ class LmdbEnvironment:
                 lib_version=0,
                 mode=0o600,
             )
+            try:
+                require_uncut(self.lmdb, path)
+            except StoreCorrupted:
+                self.lmdb.close()
+                raise
             self.lmdb.sync(True)  # noqa: FBT003  LMDB's own
             sync_directory(path)
             self.file = DataFile(path)

@@ -25,6 +25,7 @@ from nodedb.storage.lmdb_environment import SPACES_MAX
 from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot, SpaceHandle
 from nodedb.storage.log_file import RealLogDirectory
+from nodedb.storage.short_file import require_uncut
 from nodedb.storage.store import read_manifest
 from nodedb.storage.wal import Wal
 
@@ -156,7 +157,7 @@ class ReadOnlyEngine:
         except lmdb.Error as error:
             raise self.fail(error) from error
         try:
-            self._check_size()
+            require_uncut(self._env, path)
             self._databases = self._read()
             self._snapshot = self.read_snapshot()
         except lmdb.Error as error:
@@ -165,14 +166,6 @@ class ReadOnlyEngine:
         except StorageError:
             self._env.close()
             raise
-
-    def _check_size(self) -> None:
-        """Refuse a file that was cut: reading its map behind the end would be a SIGBUS."""
-        needed = (self._env.info()["last_pgno"] + 1) * self._env.stat()["psize"]
-        size = os.path.getsize(os.path.join(self._path, "data.mdb"))
-        if size < needed:
-            message = f'the engine in "{self._path}" has {size} bytes of {needed}'
-            raise StoreCorrupted(message)
 
     def _read(self) -> dict[str, SpaceHandle]:
         """Return what reading each space needs; note what is applied."""

@@ -141,8 +141,7 @@ def test_damage(node: NodeProcess, doctor: Doctor, part: str, tries: bool) -> No
     else:
         name = "manifest.json" if part == "manifest" else "membership/topology.json"
         (node.store / name).write_text("{")
-    # Reading the map behind the end of a file that was cut is a SIGBUS: only doctor says why.
-    refuses(node, f"ended with {-signal.SIGBUS if part == 'engine' else 1}", tries=tries)
+    refuses(node, "ended with 1", tries=tries)
     doctor.mends(doctor.names("store-damaged", part))
     assert node.store.with_suffix(".old").is_dir()
     is_well(node, doctor, tries=tries)
@@ -198,7 +197,7 @@ def test_less_room_than_the_reserve(node: NodeProcess, doctor: Doctor) -> None:
 @causes("too-little-memory")
 def test_memory_given_in_the_wrong_unit(node: NodeProcess, doctor: Doctor, tries: bool) -> None:
     node.flags += ["--memory-bytes", "4096000"]
-    refuses(node, "ended with", tries=tries)
+    refuses(node, "no node starts in so few bytes", tries=tries)
     doctor.at(*flags_of(node)).names("too-little-memory", "3 MiB")
 
 
