@@ -49,6 +49,7 @@ CA_DAYS: Final = 3650
 LEAF_DAYS: Final = 1825
 SECRET_BYTES_MIN: Final = 16
 _SECRET_BYTES: Final = 32
+_NOT_ROOT: Final = -1
 KEY_MODE: Final = 0o600
 CERTIFICATE_MODE: Final = 0o644
 # A node whose clock is a little behind must not take a new certificate for one of the future.
@@ -348,6 +349,8 @@ def read_key(path: Path) -> ec.EllipticCurvePrivateKey:
 
 def _read_any_key(path: Path) -> ec.EllipticCurvePrivateKey:
     """Return a key of which only the public half is wanted; root may have lent it to a group."""
+    if problem := key_mode_problem(str(path), reader=_NOT_ROOT):
+        raise CertificateError(problem)
     try:
         key = load_pem_private_key(read_file(path), None)
     except (ValueError, TypeError) as error:

@@ -1,4 +1,4 @@
-"""What ``make run`` and ``make setup`` install, in either order, with a pip that only takes notes."""
+"""What ``make run`` and ``make setup`` install, in either order; pip only takes notes."""
 
 import os
 import shutil

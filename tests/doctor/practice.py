@@ -53,7 +53,7 @@ def cert(*words: object) -> None:
 
 
 def make_trust(base: Path, *names: str, days: int = 1825) -> None:
-    """Make ``authority``, ``secret``, ``password`` and a directory of certificates for each name."""
+    """Make ``authority``, ``secret``, ``password`` and certificates for each name."""
     cert("create-ca", "--certs-dir", base / "authority")
     cert("create-secret", base / "secret")
     (base / "password").write_text("root")

@@ -123,7 +123,8 @@ def test_a_dropped_table_is_back_as_of_the_second_before(tmp_path: Path, size: i
             wait_for(lambda: all(w.refusals for w in writers), PATIENCE_SECONDS, "missing table")
             wait_until_archived(node)
             asked = datetime.now(UTC)
-            what = ["--table", "nodedb.public.orders", "--at", moment.isoformat(), "--key-file", key]
+            what = ["--table", "nodedb.public.orders", "--at", moment.isoformat()]
+            what += ["--key-file", key]
             done = run_to_end(["restore", "--url", url_of(nodes[-1]), location, *what], PATIENCE_SECONDS)
             assert done.returncode == 0, done.stderr
             took = datetime.now(UTC) - asked

@@ -121,13 +121,14 @@ def refusal_by_peers(credentials: Credentials, address: str) -> str:
     return ""
 
 
-def key_mode_problem(file: str) -> str:
-    """Return why a file may not hold a key or a secret, "" if it may."""
+def key_mode_problem(file: str, reader: int | None = None) -> str:
+    """Return why a file may not hold a key or a secret, "" if it may; for this user, or another."""
     try:
         found = os.stat(file)
     except OSError as error:
         return f"{file}: {error.strerror}"
-    if is_exposed(found.st_mode, owner=found.st_uid, reader=os.geteuid()):
+    reader = os.geteuid() if reader is None else reader
+    if is_exposed(found.st_mode, owner=found.st_uid, reader=reader):
         return f"{file} has mode {stat.S_IMODE(found.st_mode):04o}; it must be 0600"
     return ""
 
