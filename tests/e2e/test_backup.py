@@ -327,10 +327,12 @@ def test_a_node_is_killed_during_backup_and_restore(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_backup_whose_leader_is_killed_begins_again(tmp_path: Path) -> None:
+@pytest.mark.parametrize("groups", ["1", "3"])
+def test_a_backup_outlasts_its_leader(tmp_path: Path, groups: str) -> None:
+    """With one group the leader runs it, so it begins again; with several, its own node does."""
     target = tmp_path / "backup"
     unfinished = tmp_path / "backup.incomplete" / "rows"
-    with running_cluster(tmp_path) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
         leader = cluster.leader()
         follower = next(node for node in cluster.nodes if node is not leader)
         for number in range(5):
@@ -354,7 +356,7 @@ def test_a_backup_whose_leader_is_killed_begins_again(tmp_path: Path) -> None:
         else:
             pytest.fail("no backup could be stopped before its end")
         assert command.returncode == 0, complaint
-        assert "beginning again" in complaint
+        assert "beginning again" in complaint or groups != "1"
         assert "5 tables, 100,000 rows" in said
     assert BackupReader(target).faults() == []
 
