@@ -50,6 +50,8 @@ _MOCK_SECRET_BYTES: Final = 32
 # Pieces of output_bytes_flush that the socket may hold before we wait for it.
 _WRITE_BUFFERS: Final = 4
 _IDLE_SWEEPS_PER_TIMEOUT: Final = 4
+# uvloop reads a socket that stays full 32 times in a row, 8 MB, before it looks at the next.
+_TURN_BYTES: Final = 128 * 1024
 
 
 class PgWireServer:
@@ -304,6 +306,7 @@ class _ClientProtocol(asyncio.Protocol):
         self._is_ended = False
         self._is_lost = False
         self._is_aborted = False
+        self._is_input_paused = False
         self.connection: Connection
         self.client_socket: ClientSocket
 
@@ -342,6 +345,8 @@ class _ClientProtocol(asyncio.Protocol):
         self.connection.receive(data)
         if self._outbox.waiting:
             self._outbox.send_overdue()
+        if len(data) >= _TURN_BYTES and self._was_admitted:
+            self._give_way()
 
     def eof_received(self) -> bool:
         self.connection.eof()
@@ -375,10 +380,12 @@ class _ClientProtocol(asyncio.Protocol):
             self._outbox.write(self._transport, data)
 
     def pause_input(self) -> None:
+        self._is_input_paused = True
         if not self._is_lost and self._transport is not None:
             self._transport.pause_reading()
 
     def resume_input(self) -> None:
+        self._is_input_paused = False
         if not self._is_lost and self._transport is not None:
             self._transport.resume_reading()
 
@@ -401,6 +408,19 @@ class _ClientProtocol(asyncio.Protocol):
         """The TLS session, None without one."""
         transport = self._transport
         return None if transport is None else transport.get_extra_info("ssl_object")
+
+    def _give_way(self) -> None:
+        """Read no more in this turn of the loop."""
+        if self._is_reading() and self._transport is not None:
+            self._transport.pause_reading()
+            self._loop.call_soon(self._read_on)
+
+    def _is_reading(self) -> bool:
+        return not self._is_input_paused and not self._is_lost and self._closing is None
+
+    def _read_on(self) -> None:
+        if self._is_reading():
+            self.resume_input()
 
     def _set_up_socket(self) -> None:
         assert self._transport is not None

@@ -3,6 +3,7 @@
 import asyncio
 import datetime
 import shutil
+import socket
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager
@@ -286,6 +287,26 @@ def test_a_slow_reader_holds_the_rows_back(run: Callable[[Awaitable[None]], None
             await soon(lambda: connection.is_write_paused)
             assert server.factory.sessions[0].log == ["simple numbers 200000 last"]
             assert len(await client.until_ready()) == 200_003
+
+    run(main())
+
+
+def test_a_long_message_is_read_in_turns(run: Callable[[Awaitable[None]], None]) -> None:
+    async def main() -> None:
+        async with serving() as server:
+            loop = asyncio.get_running_loop()
+            with socket.create_connection(("127.0.0.1", server.port)) as client:
+                client.sendall(startup(user="alice"))
+                await soon(lambda: bool(server.factory.sessions))
+                decoder = next(iter(server.protocols)).connection.decoder
+                unfinished = query("x" * (64 << 20))[:-1]
+                sending = loop.run_in_executor(None, client.sendall, unfinished)
+                longest_turn = 0
+                while (before := decoder.buffered_bytes) < len(unfinished):
+                    await asyncio.sleep(0)
+                    longest_turn = max(longest_turn, decoder.buffered_bytes - before)
+                await sending
+            assert longest_turn <= 1 << 20
 
     run(main())
 
