@@ -8,6 +8,11 @@ import pytest
 
 from tests.e2e.node_process import PSQL, NodeProcess, running
 
+USERS_SCHEMAS = (
+    "SELECT quote_ident(nspname) FROM pg_namespace"
+    " WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'"
+)
+
 
 @pytest.fixture(scope="session")
 def shared_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
@@ -17,9 +22,10 @@ def shared_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProces
 
 @pytest.fixture
 def node(shared_node: NodeProcess) -> Iterator[NodeProcess]:
-    """The session's node with an empty schema public; a test's connections are closed after it."""
+    """The session's node with no schema but an empty public; its connections are closed after."""
     with shared_node.connect() as connection:
-        connection.execute("DROP SCHEMA IF EXISTS public CASCADE")
+        for (name,) in connection.execute(USERS_SCHEMAS).fetchall():
+            connection.execute(f"DROP SCHEMA {name} CASCADE")
         connection.execute("CREATE SCHEMA public")
     yield shared_node
     shared_node.close_connections()
