@@ -10,6 +10,11 @@ and the CPU time that all processes of a side take for one operation.
 | nodes | 4 nodes, one replica | one node by itself |
 | replicas | 6 nodes, three replicas | 3 nodes, three replicas |
 | processes | 4 processes of one node | one node by itself |
+| apart-4 | 4 nodes, each by itself | one node by itself |
+| apart-6 | 6 nodes, each by itself | 3 such nodes |
+
+The last two are run on request. Their nodes exchange nothing, so they show what the machine allows:
+the more processes share its cores and caches, the more CPU time each takes for the same work.
 
 | row | what is counted |
 | --- | --- |
@@ -73,11 +78,15 @@ SCRIPTS = {
 
 
 class ClusterShape(NamedTuple):
-    """One side of a comparison; ``processes`` are those of each node."""
+    """One side of a comparison; ``processes`` are those of each node.
+
+    With ``is_apart`` the nodes do not know each other, and each has all rows.
+    """
 
     nodes: int = 1
     replicas: int = 1
     processes: int = 1
+    is_apart: bool = False
 
 
 class Throughput(NamedTuple):
@@ -89,10 +98,13 @@ class Throughput(NamedTuple):
 
 
 _OF_FOUR = {"select": 2.2, "update": 1.9, "transfer": 1.6, "insert": 1.5, "tpcb": 1.4}
+_NO_TARGETS = dict.fromkeys(_OF_FOUR, 0.0)
 COMPARISONS = {
     "nodes": ((ClusterShape(4), ClusterShape()), _OF_FOUR | {"room": 3.2}),
     "replicas": ((ClusterShape(6, 3), ClusterShape(3, 3)), {"update": 1.6, "room": 1.8}),
     "processes": ((ClusterShape(processes=4), ClusterShape()), _OF_FOUR),
+    "apart-4": ((ClusterShape(4, is_apart=True), ClusterShape()), _NO_TARGETS),
+    "apart-6": ((ClusterShape(6, is_apart=True), ClusterShape(3, is_apart=True)), _NO_TARGETS),
 }
 """The larger side and the smaller one, and the target of each row."""
 
@@ -105,8 +117,8 @@ def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=parent)))
         spread = ("--num-groups", "0", "--replication-factor", str(shape.replicas))
         cluster = ClusterProcess(folder, shape.nodes, *flags, *spread)
-        if shape.nodes == 1:
-            cluster.nodes = [NodeProcess(folder / "node", *flags)]
+        if shape.nodes == 1 or shape.is_apart:
+            cluster.nodes = [NodeProcess(folder / f"node{n}", *flags) for n in range(shape.nodes)]
         for node in cluster.nodes if disk_bytes else ():
             node.store = stack.enter_context(small_disk(node.store, disk_bytes)) / "store"
         stack.callback(cluster.close)
@@ -116,7 +128,7 @@ def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[
             for node in cluster.nodes
         ]
         try:
-            if shape != ClusterShape():
+            if shape != ClusterShape() and not shape.is_apart:
                 wait_for(lambda: is_balanced(servers[0], shape), SPREAD_SECONDS, "spread vshards")
             yield servers
         except Exception:
@@ -238,8 +250,9 @@ def compare(name: str, options: argparse.Namespace) -> Iterator[tuple[str, list[
     loads = [row for row in rows if row != "room"]
     with contextlib.ExitStack() as stack:
         sides = [stack.enter_context(running(each, options.folder)) for each in shapes if loads]
-        for servers in sides:
-            fill(servers[0], options.scale)
+        for shape, servers in zip(shapes, sides, strict=False):
+            for server in servers if shape.is_apart else servers[:1]:
+                fill(server, options.scale)
         for row in loads:
             rounds = [
                 [measure(each, process_ids(each), SCRIPTS[row], options) for each in sides]
@@ -257,7 +270,8 @@ def _median(runs: tuple[Throughput, ...]) -> Throughput:
 def report(name: str, row: str, larger: Throughput, smaller: Throughput) -> dict[str, Any]:
     """Print one line of the table, and return what the JSON says of it."""
     ratio, target = larger.rate / smaller.rate, COMPARISONS[name][1][row]
-    line = f"{name:<10}{row:<9}{larger.rate:>10,.0f}{smaller.rate:>10,.0f}{ratio:>7.2f}{target:>7}"
+    line = f"{name:<10}{row:<9}{larger.rate:>10,.0f}{smaller.rate:>10,.0f}{ratio:>7.2f}"
+    line += f"{target or '-':>7}"
     if smaller.cpu_us:
         line += f"{larger.cpu_us:>9.0f} /{smaller.cpu_us:>5.0f}"
         line += f" = {larger.cpu_us / smaller.cpu_us:.2f}{larger.busiest:>9.0%}"
@@ -271,7 +285,8 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--compare", choices=COMPARISONS, nargs="+", default=list(COMPARISONS))
+    usual = [name for name, (shapes, _) in COMPARISONS.items() if not shapes[0].is_apart]
+    parser.add_argument("--compare", choices=COMPARISONS, nargs="+", default=usual)
     parser.add_argument("--rows", default=",".join([*_OF_FOUR, "room"]), help="by commas")
     parser.add_argument("--scale", type=int, default=40, help="of pgbench")
     parser.add_argument("--clients", type=int, default=96, help="of all nodes together")
