@@ -115,7 +115,7 @@ class Watch:
         """``hurry`` has the next tick come early."""
         self._hurry = hurry
         self._kinds: dict[str, int] = {"<plan>": _VALUES}
-        """By file; compiled expressions have that name (``sql.planner.codegen``)."""
+        """By file; compiled expressions have that name (``sql.planner.compiling``)."""
         self._processes = ComputingProcesses()
         self._seen = 0
         self._ticks = 0

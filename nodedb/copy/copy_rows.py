@@ -33,7 +33,7 @@ from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.scan import EmptyNode
 from sql.executor.triggers import NO_COLUMNS, decide, decide_ahead
 from sql.planner import walk as bound_walk
-from sql.planner.codegen import Compiled, condition_function, row_function, value_function
+from sql.planner.codegen import condition_function, row_function, value_function
 from sql.planner.draws import drawn_sequences
 from sql.planner.modify import TargetCodes, verify_rows_function
 from sql.planner.routing import Routers
@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Column, Table
     from sql.executor.target import ChangeNotes
     from sql.functions.context import ExecutionContext
+    from sql.planner.writer import Compiled
     from sql.types.base import Row
 
 BATCH_ROWS_MAX: Final = 1000

@@ -9,7 +9,8 @@ from sql.binder.exclusion import bind_conflict_test
 from sql.executor.exclusion import Exclusion
 from sql.executor.search import SearchedKey
 from sql.indexes.classes import class_of, key_type, type_names
-from sql.planner.codegen import Writer, positions, seal
+from sql.planner.codegen import Writer, positions
+from sql.planner.writer import seal
 from sql.types.compare import is_comparable
 
 if TYPE_CHECKING:

@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 from sql.binder import bound as b
 from sql.executor.node import BATCH_ROWS
-from sql.planner.codegen import Compiled, SubPlanner, Value, Writer, positions, seal
+from sql.planner.codegen import Writer, positions
+from sql.planner.writer import Compiled, SubPlanner, Value, seal
 from sql.types.base import SqlType
 from sql.types.compare import hash_key, sort_key
 from sql.types.numeric import add_exactly

@@ -39,13 +39,11 @@ from sql.executor.triggers import NO_COLUMNS
 from sql.executor.violations import RowFaults, ViewFaults
 from sql.executor.wrappers import ForeignLock
 from sql.planner.codegen import (
-    Compiled,
     Writer,
     batch_function,
     condition_function,
     positions,
     row_function,
-    seal,
     value_function,
 )
 from sql.planner.column_use import note_handed_on
@@ -57,6 +55,7 @@ from sql.planner.routing import Routers
 from sql.planner.tables import bind_defaults, bind_target, target_access
 from sql.planner.triggers import plan_triggers
 from sql.planner.walk import used_columns
+from sql.planner.writer import Compiled, seal
 from sql.planner.written_members import MemberCodes, changed_columns, row_faults
 
 if TYPE_CHECKING:

@@ -33,7 +33,6 @@ from sql.executor.sort import SortNode
 from sql.planner import estimate as est
 from sql.planner.access import hashed_type
 from sql.planner.codegen import (
-    Compiled,
     batch_function,
     condition_function,
     positions,
@@ -59,6 +58,7 @@ from sql.types.compare import hash_key, sort_key
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.executor.wrappers import ForeignLock
+    from sql.planner.writer import Compiled
 
 
 @dataclass(frozen=True, slots=True)

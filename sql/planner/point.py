@@ -21,7 +21,7 @@ from sql.catalog.triggers import is_active
 from sql.executor.triggers import NO_COLUMNS, decide
 from sql.functions.long_calls import TakesLong
 from sql.planner.access import Sargable, sargables
-from sql.planner.codegen import Compiled, Writer, condition_function, positions, row_function, seal
+from sql.planner.codegen import Writer, condition_function, positions, row_function
 from sql.planner.members import member_plan
 from sql.planner.modify import assigned_keys, new_row, verify_function
 from sql.planner.physical import PointPlan, PointRoute
@@ -39,6 +39,7 @@ from sql.planner.walk import (
     used_columns,
     walk,
 )
+from sql.planner.writer import Compiled, seal
 from sql.planner.written_members import changed_columns, row_faults
 
 if TYPE_CHECKING:

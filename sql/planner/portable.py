@@ -22,9 +22,10 @@ from sql.binder import bound as b
 from sql.executor.ordering import SortSpec
 from sql.executor.store import PushdownMessage
 from sql.functions.builtin import REGISTRY
-from sql.planner.codegen import Writer, positions, seal, value_function
+from sql.planner.codegen import Writer, positions, value_function
 from sql.planner.loops import accumulate_function, key_rows_function, sums_of_averages
 from sql.planner.walk import called_functions, has_subquery, is_volatile, used_columns
+from sql.planner.writer import seal
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BOOL, type_by_oid
 from sql.types.collated import is_collated
@@ -37,7 +38,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
     from sql.functions.registry import AggregateFunction, Function, Operator
-    from sql.planner.codegen import Compiled
+    from sql.planner.writer import Compiled
     from sql.types.base import Datum, Row, SqlType
 
 _MERGED: Final = {

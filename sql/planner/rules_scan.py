@@ -27,12 +27,7 @@ from sql.planner.access import (
     index_keys,
     sargables,
 )
-from sql.planner.codegen import (
-    Compiled,
-    positions,
-    row_function,
-    value_function,
-)
+from sql.planner.codegen import positions, row_function, value_function
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
 from sql.planner.lookup import finish_scan
@@ -61,6 +56,7 @@ if TYPE_CHECKING:
         Planner,
         Want,
     )
+    from sql.planner.writer import Compiled
     from sql.types.base import SqlType
 
 

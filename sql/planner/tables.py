@@ -21,8 +21,9 @@ from sql.catalog.descriptor import Index
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
 from sql.functions.entry_context import EntryContext
-from sql.planner.codegen import Writer, positions, seal
+from sql.planner.codegen import Writer, positions
 from sql.planner.walk import substitute
+from sql.planner.writer import seal
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
     from sql.functions.registry import Function
-    from sql.planner.codegen import Compiled
     from sql.planner.plan import Planner
+    from sql.planner.writer import Compiled
     from sql.types.base import SqlType
 
 

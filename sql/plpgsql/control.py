@@ -14,7 +14,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.errors import CaseNotFound
-from sql.planner.codegen import Writer, seal
+from sql.planner.codegen import Writer
+from sql.planner.writer import seal
 from sql.plpgsql import cursors, queries, reports
 from sql.plpgsql import syntax as s
 from sql.plpgsql.assignments import AssignmentSite

@@ -28,7 +28,6 @@ PACKAGES = ("nodedb", "sql", "cluster")
 # Files longer than FILE_LINES_MAX that are not tables; each may only shrink to below it.
 LONG_FILES = {
     "sql/binder/bound.py",
-    "sql/planner/codegen.py",
     "sql/errors.py",  # one class per SQLSTATE
     "sql/parser/expressions.py",
     "sql/planner/plan.py",

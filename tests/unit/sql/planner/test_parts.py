@@ -9,7 +9,7 @@ import pytest
 from sql.catalog.descriptor import Index, IndexKey
 from sql.errors import DivisionByZero
 from sql.executor import scan
-from sql.planner import codegen
+from sql.planner import writer
 from sql.planner.parts import PART_ITEMS
 from sql.types.array import ArrayValue
 from sql.types.catalog import INT4
@@ -62,13 +62,13 @@ def test_its_value_and_the_length_of_what_is_compiled(
     db: Runner, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lengths = []
-    define = codegen._define
+    define = writer.define
 
     def measuring(source: str, *rest: Any) -> Any:
         lengths.append(source.count("\n") + source.count(","))
         return define(source, *rest)
 
-    monkeypatch.setattr(codegen, "_define", measuring)
+    monkeypatch.setattr(writer, "define", measuring)
     text, expected = EXPRESSIONS[name]
     rows, _ = db.execute(f"select {text} from t order by t.id", 100)
     assert [value for (value,) in rows] == expected
