@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import struct
 from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -62,6 +63,15 @@ def has_answered(node: NodeProcess, client: RawClient) -> bool:
         return watcher.execute(text, (process_id,)).fetchone() == (True,)
 
 
+def is_all_read(client: RawClient) -> bool:
+    """Tell whether the system holds nothing that a client has sent, at either end."""
+    port = f":{client._socket.getsockname()[1]:04X}"
+    sockets = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()]
+    unsent = [each[4][:8] for each in sockets if each[1].endswith(port)]
+    unread = [each[4][-8:] for each in sockets if each[2].endswith(port)]
+    return not any(int(count, 16) for count in unsent + unread)
+
+
 LONG = {
     "computed": [query(f"SELECT repeat('x', {VALUE_BYTES})")],
     "stored": [query("SELECT body FROM long WHERE id = 1")],
@@ -105,6 +115,7 @@ def test_unfinished_messages_have_a_limit(clients: list[RawClient]) -> None:
     message = b"Q" + struct.pack("!i", len(text) + 4) + text
     for client in clients[:3]:
         client.send(message[:-10])  # The third one is refused by now, and is told so at the end.
+        wait_for(lambda c=client: is_all_read(c), 20, "reading of the message")
     outcomes = []
     for client in clients[:3]:
         client.send(message[-10:])
