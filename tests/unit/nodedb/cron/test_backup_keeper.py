@@ -1,4 +1,4 @@
-"""The alerts of the cluster's own backups, with a made-up worker and a clock that the test moves."""
+"""The alerts of the cluster's own backups, with a made-up worker and a clock that is moved."""
 
 from pathlib import Path
 
