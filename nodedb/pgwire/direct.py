@@ -40,7 +40,7 @@ _TEMPLATES_MAX: Final = 256
 
 
 @lru_cache(maxsize=256)
-def _without_rows(head: bytes, tag: str, status: bytes) -> bytes:
+def _ended(head: bytes, tag: str, status: bytes) -> bytes:
     return head + backend.command_complete(tag) + backend.READY_FOR_QUERY[status]
 
 
@@ -176,30 +176,29 @@ class DirectAnswers(ResultWriter):
     ) -> None:
         self.steps += 1
         out = self.out
-        columns = fast_path.columns
         status = session.quiet_status()
-        if columns is None and status and not out:
-            head = b"" if template is None else template.head
-            self.io.write(_without_rows(head, fast_path.tag, status))
-            return
-        encode = None
-        if template is not None:
+        if template is not None and (encode := template.encode) is not None:
             out += template.head
-            encode = template.encode
-        if columns is not None and (encode is None or template is None):
+            encode(fast_path.rows, out)
+        elif (columns := fast_path.columns) is not None:
             formats = () if template is None else template.result_formats
             shape = self._shapes.find(
                 session.format, columns, spread_formats(formats, len(columns))
             )
-            encode = shape.encode
-            if template is None:
-                out += shape.row_description
-        if encode is not None:
-            encode(fast_path.rows, out)
-        out += backend.command_complete(fast_path.tag)
-        if not status:
+            out += shape.row_description if template is None else template.head
+            shape.encode(fast_path.rows, out)
+        else:
+            head = b"" if template is None else template.head
+            if status and not out:
+                self.io.write(_ended(head, fast_path.tag, status))
+                return
+            out += head
+        if status:
+            out += _ended(b"", fast_path.tag, status)
+        else:
+            out += backend.command_complete(fast_path.tag)
             self._append_asynchronous(session)
-        out += backend.READY_FOR_QUERY[status or session.transaction_status]
+            out += backend.READY_FOR_QUERY[session.transaction_status]
         if len(out) > SMALL_BYTES and self._is_refused(fast_path):
             return
         self.io.write(bytes(out))

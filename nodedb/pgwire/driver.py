@@ -296,6 +296,8 @@ class _ClientProtocol(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         # The socket itself, below TLS.
         self._socket: asyncio.Transport | None = None
+        # The transport, until it is lost or closing.
+        self._open: asyncio.Transport | None = None
         self._closing: Closing | None = None
         self._was_admitted = False
         self._is_startup_seen = False
@@ -313,7 +315,7 @@ class _ClientProtocol(asyncio.Protocol):
     # asyncio.Protocol
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = self._socket = cast("asyncio.Transport", transport)
+        self._transport = self._socket = self._open = cast("asyncio.Transport", transport)
         self.client_socket = ClientSocket(self._transport)
         server = self._server
         peer = transport.get_extra_info("peername") or ("", 0)
@@ -357,7 +359,7 @@ class _ClientProtocol(asyncio.Protocol):
     def connection_lost(self, error: Exception | None) -> None:
         if self._is_lost:
             return
-        self._is_lost = True
+        self._is_lost, self._open = True, None
         if self._closing is not None:
             self._closing.stop()
         # Over TLS the end of what the client sends is the end of all.
@@ -376,8 +378,8 @@ class _ClientProtocol(asyncio.Protocol):
     # ConnectionIo
 
     def write(self, data: bytes) -> None:
-        if not self._is_lost and self._transport is not None and self._closing is None:
-            self._outbox.write(self._transport, data)
+        if self._open is not None:
+            self._outbox.write(self._open, data)
 
     def pause_input(self) -> None:
         self._is_input_paused = True
@@ -396,6 +398,7 @@ class _ClientProtocol(asyncio.Protocol):
         if self._upgrade is not None and not self._upgrade.done():
             self._socket.abort()  # Amid the TLS handshake nothing can be said.
             return
+        self._open = None
         self._closing = Closing(self._transport, self._socket, self._loop.call_later)
         self._closing.start()
         if self._transport is self._socket and not self._socket.get_write_buffer_size():
@@ -411,16 +414,13 @@ class _ClientProtocol(asyncio.Protocol):
 
     def _give_way(self) -> None:
         """Read no more in this turn of the loop."""
-        if self._is_reading() and self._transport is not None:
-            self._transport.pause_reading()
+        if self._open is not None and not self._is_input_paused:
+            self._open.pause_reading()
             self._loop.call_soon(self._read_on)
 
-    def _is_reading(self) -> bool:
-        return not self._is_input_paused and not self._is_lost and self._closing is None
-
     def _read_on(self) -> None:
-        if self._is_reading():
-            self.resume_input()
+        if self._open is not None and not self._is_input_paused:
+            self._open.resume_reading()
 
     def _set_up_socket(self) -> None:
         assert self._transport is not None
@@ -489,7 +489,7 @@ class _ClientProtocol(asyncio.Protocol):
             self.abort()
             self.connection_lost(None)
             return
-        self._transport = transport
+        self._transport = self._open = transport
         self._set_up_socket()
         client = transport.get_extra_info("ssl_object").getpeercert(binary_form=True)
         waiter.set_result(TlsChannel(offer.binding, client or b""))
