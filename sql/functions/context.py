@@ -6,6 +6,7 @@ receive it.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from sql.errors import OutOfMemory, ProgramLimitExceeded
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
 
 
 STEP_BYTES: Final = 1 << 20
+_ELEMENT_BYTES_MIN: Final = 48
+"""Of a row or a group in its container."""
 VALUE_BYTES_MAX: Final = 0x3FFFFFFF
 """What one value may have, as in PostgreSQL."""
 UNCHECKED_CHARACTERS_MAX: Final = 1 << 16
@@ -259,15 +262,16 @@ class MemoryBudget:
     ``charge`` raises OutOfMemory (53200) beyond ``limit_bytes``; operators release what they free.
     ``shared`` may refuse before that: it is asked for a step at a time. ``new_file`` makes
     files for what operators can do without for a while (``sql.executor.spill``); None: all stays in
-    memory. ``discard`` is given large containers that nobody uses any more, and may empty them
-    later.
+    memory. ``empty_later`` is given large containers that nobody uses any more; None: they are
+    freed at once.
     """
 
     __slots__ = (
         "__weakref__",
         "_bytes_asked",
+        "_empty_later",
         "_shared",
-        "discard",
+        "_unused",
         "limit_bytes",
         "new_file",
         "peak_bytes",
@@ -279,9 +283,10 @@ class MemoryBudget:
         limit_bytes: int,
         shared: SharedMemory | None = None,
         new_file: Callable[[], TemporaryFile] | None = None,
-        discard: Callable[[list[Any] | dict[Any, Any]], None] = lambda _: None,
+        empty_later: Callable[[list[Any] | dict[Any, Any]], None] | None = None,
     ) -> None:
-        self.discard = discard
+        self._empty_later = empty_later
+        self._unused: list[list[Any] | dict[Any, Any]] = []
         self.limit_bytes = limit_bytes
         self.new_file = new_file
         self.used_bytes = 0
@@ -291,10 +296,33 @@ class MemoryBudget:
 
     def charge(self, count: int) -> None:
         """Account for ``count`` more bytes."""
+        if self._unused:
+            self._free(count // _ELEMENT_BYTES_MIN)
         self.used_bytes += count
         if self.used_bytes > self._bytes_asked:
             self._ask()
         self.peak_bytes = max(self.peak_bytes, self.used_bytes)
+
+    def discard(self, container: list[Any] | dict[Any, Any]) -> None:
+        """Have a large container freed in steps."""
+        if self._empty_later is not None:
+            self._unused = [*filter(None, self._unused), container]
+            self._empty_later(container)
+
+    def _free(self, count: int) -> None:
+        """Free elements of what was discarded: a query may fill faster than others empty."""
+        while count > 0 and self._unused:
+            container = self._unused[-1]
+            taken = min(count, len(container))
+            if isinstance(container, list):
+                del container[-count:]
+            else:
+                with suppress(KeyError):  # Others go on while this is suspended.
+                    for _ in range(taken):
+                        container.popitem()
+            count -= taken
+            if not container:
+                self._unused.pop()
 
     def _ask(self) -> None:
         """Go on to hold more than before."""

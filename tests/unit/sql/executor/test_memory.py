@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import tracemalloc
+from typing import Any
 
 import pytest
 
@@ -148,3 +149,18 @@ def test_no_value_is_longer_than_a_gigabyte(text: str) -> None:
         assert tracemalloc.get_traced_memory()[1] < 100 << 20
     finally:
         tracemalloc.stop()
+
+
+@pytest.mark.parametrize("make", [list, dict.fromkeys])
+def test_what_was_discarded_goes_as_fast_as_more_is_charged(make: Any) -> None:
+    given: list[Any] = []
+    budget = MemoryBudget(100 * STEP_BYTES, empty_later=given.append)
+    first, second = make(range(10_000)), make(range(10_000))
+    budget.discard(first)
+    budget.discard(second)
+    assert given == [first, second]
+    budget.charge(1000 * 100)
+    assert 17_000 < len(first) + len(second) <= 19_000
+    budget.charge(19_000 * 100)
+    assert not first
+    assert not second
