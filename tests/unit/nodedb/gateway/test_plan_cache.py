@@ -76,7 +76,9 @@ def test_a_plan_that_is_dropped_leaves_nothing_to_the_collector(text: str) -> No
     try:
         plans = [plan()]
         # What only planning needed may wait for the collector, which finds it young.
-        gc.collect()
+        # And what other tests have left may take several rounds, for it has finalizers.
+        while gc.collect():
+            pass
         plans.clear()
         assert gc.collect() == 0
     finally:
