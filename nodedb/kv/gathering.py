@@ -44,6 +44,11 @@ class Gathering:
             self._left, self._until = self._turn_count, self._now() + GATHER_SECONDS
             self._soon(self._on_turn)
 
+    def join(self) -> None:
+        """Do as ``begin``, and count the turns anew: where one has come, more are likely to."""
+        self.begin()
+        self._left = self._turn_count
+
     def _on_turn(self) -> None:
         if self._left and self._now() < self._until:
             self._left -= 1

@@ -134,9 +134,9 @@ class LockTable:
         """Is given the steps in which released batches are freed."""
 
     @property
-    def has_waiters(self) -> bool:
-        """Tell whether anybody waits for a lock."""
-        return bool(self._waiting)
+    def waiter_count(self) -> int:
+        """How many wait for a lock."""
+        return len(self._waiting)
 
     def try_acquire(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Take the lock if nobody stands in the way; the hot path of every write."""

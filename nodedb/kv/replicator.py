@@ -254,7 +254,7 @@ class Replicator:
         self.check_size(payload)
         waiter: Waiter[int] = Waiter()
         self._pending.append(Proposal(group_id, payload, value, waiter))
-        self._gathering.begin()
+        self._gathering.join()
         return waiter
 
     def propose_together(self, entries: Sequence[tuple[int, bytes, Any]]) -> list[Waiter[int]]:

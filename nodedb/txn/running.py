@@ -175,8 +175,8 @@ class RunningTransactions:
 
     @property
     def has_siblings(self) -> bool:
-        """Tell whether a commit may wait for others: there are some, and none waits for a lock."""
-        return len(self._active) >= SIBLINGS_MIN and not self.locks.has_waiters
+        """Tell whether a commit may wait for others: enough of them wait for no lock."""
+        return len(self._active) - self.locks.waiter_count >= SIBLINGS_MIN
 
     def running(self) -> list[Transaction]:
         """Return the transactions that have not ended."""

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from nodedb.context.time_slice import SLICE_SECONDS
-from nodedb.kv.gathering import Gathering
+from nodedb.kv.gathering import GATHER_SECONDS, Gathering
 
 
 @pytest.mark.parametrize(
@@ -23,3 +23,17 @@ def test_in_which_turns_it_is_done(turn_seconds: float, expected: list[int]) -> 
         turn += 1
         due.pop()()
     assert (done, due) == (expected, [])
+
+
+def test_those_who_keep_joining_hold_it_up_for_a_bounded_time() -> None:
+    due: list[Any] = []
+    done: list[int] = []
+    turn = 0
+    schedule: Any = SimpleNamespace(soon=due.append)
+    turn_seconds = GATHER_SECONDS / 16
+    gathering = Gathering(schedule, lambda: turn * turn_seconds, lambda: done.append(turn), 3)
+    while not done and turn < 100:
+        gathering.join()
+        turn += 1
+        due.pop()()
+    assert (done, due) == ([16], [])

@@ -1,4 +1,6 @@
-"""A commit waits a few turns for those of its siblings, unless somebody waits for a lock."""
+"""A commit waits while those of its siblings keep coming; who waits for a lock is no sibling."""
+
+import pytest
 
 from nodedb.kv.locks import ROW_UPDATE
 from nodedb.kv.replicator import LOG_TURNS
@@ -25,13 +27,15 @@ def commit(session: Session) -> Waiter[int]:
     return waiter
 
 
-def test_commits_of_several_turns_share_a_flush_that_waits_for_no_straggler() -> None:
-    node, sessions = writers(SIBLINGS_MIN + LOG_TURNS)
+def test_commits_share_a_flush_while_they_keep_coming_but_it_waits_for_no_straggler() -> None:
+    node, (_, *sessions) = writers(SIBLINGS_MIN + LOG_TURNS)
     before, waiters = node.replicator.flush_count, []
-    for session in sessions[: LOG_TURNS + 1]:
-        assert not any(waiter.done for waiter in waiters)
+    for session in sessions:
         waiters.append(commit(session))
-        node.schedule.turn()
+        for _ in range(LOG_TURNS):
+            node.schedule.turn()
+        assert not any(waiter.done for waiter in waiters)
+    node.schedule.turn()
     assert all(waiter.done and waiter.error is None for waiter in waiters)
     assert node.replicator.flush_count == before + 1
 
@@ -43,10 +47,11 @@ def test_among_few_a_commit_waits_for_nobody() -> None:
     assert waiter.done
 
 
-def test_a_commit_keeps_nobody_waiting_for_its_locks() -> None:
-    node, (holder, other, *_) = writers(SIBLINGS_MIN)
+@pytest.mark.parametrize(("count", "is_at_once"), [(SIBLINGS_MIN, True), (SIBLINGS_MIN + 1, False)])
+def test_a_commit_does_not_wait_for_who_waits_for_a_lock(count: int, *, is_at_once: bool) -> None:
+    node, (holder, other, *_) = writers(count)
     assert node.transactions.locks.try_acquire(holder.transaction, b"a row", ROW_UPDATE)
     assert node.transactions.lock_waits.queue(other.transaction, b"a row", ROW_UPDATE, "updating")
     waiter = commit(holder)
     node.schedule.turn()
-    assert waiter.done
+    assert waiter.done == is_at_once
