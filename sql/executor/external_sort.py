@@ -62,17 +62,22 @@ class SortedRuns:
 
     async def finish(self) -> None:
         """Make the runs few enough to be merged at once; there will be no more."""
-        while len(self._runs) > _RUNS_MAX:
-            # Neighbours, so that equal rows keep their order.
+        runs, first = self._runs, 0
+        while len(runs) > _RUNS_MAX:
+            # Neighbours, so that equal rows keep their order; and none again before all had a turn.
+            if first >= len(runs) - 1:
+                first = 0
+            chosen = slice(first, first + min(_RUNS_MAX, len(runs) - _RUNS_MAX + 1))
             run: list[Block] = []
-            for rows, keys in self._merged(self._runs[:_RUNS_MAX]):
+            for rows, keys in self._merged(runs[chosen]):
                 step = block_rows(rows, self._context.memory)
                 run += [
                     self._file.write((rows[at : at + step], keys[at : at + step]))
                     for at in range(0, len(rows), step)
                 ]
                 await self._context.checkpoint()
-            self._runs[:_RUNS_MAX] = [run]
+            runs[chosen] = [run]
+            first += 1
 
     def batches(self) -> Iterator[list[Row]]:
         """Yield the rows in order, up to the bound if there is one."""

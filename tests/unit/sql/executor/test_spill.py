@@ -135,6 +135,20 @@ def test_runs_are_merged_in_several_steps_and_stay_stable() -> None:
     assert not space.open_files
 
 
+@pytest.mark.parametrize(("run_count", "times"), [(16, 1), (17, 1.2), (256, 2.1), (300, 2.3)])
+def test_how_often_merging_writes_a_row(run_count: int, times: float) -> None:
+    context = Runner(memory_bytes=1 << 20, new_file=Space().new_file).context()
+    runs = SortedRuns(context, [SortSpec(None, descending=False, nulls_first=False)])
+    for run in range(run_count):
+        keys = [(at * run_count + run,) for at in range(20)]
+        finish(runs.add([(*key, f"{key[0]:500}") for key in keys], keys))
+    written_once = runs.size
+    finish(runs.finish())
+    assert runs.size <= times * written_once
+    assert [row[0] for batch in runs.batches() for row in batch] == [*range(20 * run_count)]
+    runs.close()
+
+
 def test_kept_rows_are_read_while_they_grow() -> None:
     space = Space()
     kept = SpooledRows(Runner(memory_bytes=200_000, new_file=space.new_file).context())
