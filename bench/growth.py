@@ -1,10 +1,11 @@
 """Does large work grow as its rows do, and does anybody wait for it?
 
 For each size a fresh server loads a table, indexes it, updates and deletes all rows, and collects
-the garbage after both. Reported for each step:
+the garbage after both; then it runs the queries of ``bench.large`` that have as many rows in their
+text, their parameter or their sort. Reported for each step:
 
-* the server's CPU seconds, and how they grow from the smallest size to the largest; ten times the
-  rows may take 12 times the CPU;
+* the CPU seconds of the server and its workers, and how they grow from the smallest size to the
+  largest; ten times the rows may take 12 times the CPU;
 * how much the server's own memory has grown at most (PostgreSQL's shared buffers are not counted);
 * the longest that a reader and a writer of one row in another table have waited, as CPU time that
   the server has spent meanwhile: other programs on the machine do not change that.
@@ -26,11 +27,13 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 import psycopg
 
+from bench.large_table import ENTRIES, Entry
 from bench.servers import Server, Unavailable, find_program, nodedb, postgresql
 from bench.side_by_side import ROOT, machine, write_report
 
@@ -47,8 +50,11 @@ SETTLE_SECONDS = 0.2
 """What a server leaves for later, freeing and writing back, counts for the step."""
 READ = "SELECT n FROM small WHERE id = 1"
 WRITE = "UPDATE small SET n = n + 1 WHERE id = 2"
-QUICK_STEPS = ("count after delete",)
+QUICK_STEPS = ("count after delete", "min after delete")
 """These should not grow at all."""
+QUERIES = ("in-list", "values", "array-parameter", "sort")
+WARM_UP_ROWS = 50_000
+"""A query of so many goes first: starting a worker would make the smallest size look dear."""
 _OWN_MEMORY = re.compile(r"RssAnon:\s*([0-9]+) kB")
 
 
@@ -74,9 +80,14 @@ def read_all(process_ids: list[int], name: str) -> Iterator[str]:
             yield Path(f"/proc/{process_id}/{name}").read_text()
 
 
-def busy_seconds(process_ids: list[int]) -> float:
-    """Return for how long processes have run."""
-    return sum(int(text.split()[0]) for text in read_all(process_ids, "schedstat")) / 1e9
+def threads(process_ids: list[int]) -> list[int]:
+    """Return the threads of processes."""
+    return [int(path.name) for each in process_ids for path in Path(f"/proc/{each}/task").glob("*")]
+
+
+def busy_seconds(thread_ids: list[int]) -> float:
+    """Return for how long threads have run."""
+    return sum(int(text.split()[0]) for text in read_all(thread_ids, "schedstat")) / 1e9
 
 
 def own_bytes(process_ids: list[int]) -> int:
@@ -110,17 +121,19 @@ class Bench:
         self.worker, self._reader, self._writer = (
             stack.enter_context(server.connect()) for _ in range(3)
         )
-        self._processes = processes(server)
+        self._server = server
+        self._threads: list[int] = []
         self.worker.execute("CREATE TABLE small (id int PRIMARY KEY, n int)")
         self.worker.execute("INSERT INTO small VALUES (1, 0), (2, 0)")
 
     def measure(self, work: Callable[[], object], *, is_watched: bool = True) -> Cost:
         """Do a step; with others beside it if it ``is_watched``."""
-        ids = self._processes
-        before, began = own_bytes(ids), busy_seconds(ids)
+        ids = processes(self._server)
+        self._threads = threads(ids)
+        before, began = own_bytes(ids), busy_seconds(self._threads)
         if not is_watched:
             work()
-            return Cost(busy_seconds(ids) - began, 0, 0.0, 0.0)
+            return Cost(busy_seconds(self._threads) - began, 0, 0.0, 0.0)
         with (
             highest(lambda: own_bytes(ids) - before) as memory,
             highest(lambda: self._wait(self._reader, READ)) as read,
@@ -128,12 +141,12 @@ class Bench:
         ):
             work()
             time.sleep(SETTLE_SECONDS)
-        return Cost(busy_seconds(ids) - began, int(memory[0]), read[0], put[0])
+        return Cost(busy_seconds(self._threads) - began, int(memory[0]), read[0], put[0])
 
     def _wait(self, connection: psycopg.Connection, statement: str) -> float:
-        began, asked_at = busy_seconds(self._processes), time.monotonic()
+        began, asked_at = busy_seconds(self._threads), time.monotonic()
         connection.execute(statement.encode(), prepare=True)
-        return min(time.monotonic() - asked_at, busy_seconds(self._processes) - began)
+        return min(time.monotonic() - asked_at, busy_seconds(self._threads) - began)
 
     def run(self, statement: str, *, is_watched: bool = True) -> Cost:
         """Do a step that is one statement."""
@@ -144,6 +157,12 @@ class Bench:
         with self.worker.cursor() as cursor, cursor.copy("COPY big FROM STDIN") as copy:
             for chunk in chunks:
                 copy.write(chunk)
+
+    def query(self, entry: Entry, rows: int) -> Cost:
+        """Do an entry of ``bench.large`` on a fresh table that has statistics."""
+        for statement in ("DROP TABLE IF EXISTS t", *entry.setup(rows), "ANALYZE"):
+            self.worker.execute(statement.encode())
+        return self.measure(partial(entry.work(rows), self.worker))
 
     def collect(self, ttl_seconds: int) -> Cost:
         """Have all replaced versions removed, once they are old enough."""
@@ -175,7 +194,12 @@ def steps(bench: Bench, rows: int, ttl_seconds: int) -> Iterator[tuple[str, Cost
     yield "delete, rolled back", bench.run("BEGIN; DELETE FROM big; ROLLBACK")
     yield "delete", bench.run("DELETE FROM big")
     yield "count after delete", bench.run("SELECT count(*) FROM big", is_watched=False)
+    yield "min after delete", bench.run("SELECT min(bucket) FROM big", is_watched=False)
     yield "collect after delete", bench.collect(ttl_seconds)
+    for entry in ENTRIES:
+        if entry.name in QUERIES:
+            bench.query(entry, WARM_UP_ROWS)
+            yield entry.name, bench.query(entry, rows)
 
 
 def measure(name: str, rows: int, groups: int, folder: Path) -> dict[str, Cost]:
