@@ -237,6 +237,7 @@ class NodeMemory:
 
     def watch(self, schedule: Schedule) -> None:
         """Look every ``PERIOD_SECONDS`` whether memory is short."""
+        self._released_at = 0  # What was in use then may have been freed since.
         self.free_bytes = STEP_BYTES if self.room_bytes() >= 0 else 0
         schedule.later(PERIOD_SECONDS, lambda: self.watch(schedule))
 

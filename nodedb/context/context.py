@@ -169,7 +169,9 @@ class SessionContext:
         """By open large object: the timestamp that it reads at, and since when (monotonic)."""
         self.random = random.Random(client.secret_key)
         self.timeouts = Timeouts(node.schedule, self.interrupts, self.end)
-        self.time_slice = TimeSlice(node.clock, node.schedule, self.interrupts)
+        self.time_slice = TimeSlice(
+            node.clock, node.schedule, self.interrupts, node.transactions.memory
+        )
         self.checkpoint = self.time_slice.checkpoint
         """To be awaited every now and then by what takes long."""
         files = node.temporary_files

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.waiter import Waiter
 from sql.errors import QueryCanceled
 
@@ -19,12 +20,21 @@ SLICE_SECONDS: Final = 0.01
 class TimeSlice:
     """The present slice of one session's statement."""
 
-    __slots__ = ("_interrupts", "_monotonic", "_schedule", "start")
+    __slots__ = ("_interrupts", "_last_pause", "_memory", "_monotonic", "_schedule", "start")
 
-    def __init__(self, clock: Clock, schedule: Schedule, interrupts: Interrupts) -> None:
+    def __init__(
+        self,
+        clock: Clock,
+        schedule: Schedule,
+        interrupts: Interrupts,
+        memory: NodeMemory = UNLIMITED,
+    ) -> None:
         self._monotonic = clock.monotonic
         self._schedule = schedule
         self._interrupts = interrupts
+        self._memory = memory
+        self._last_pause = -1.0, 0
+        """The ``start`` of the slice that followed it, and the node's room then."""
         self.start = 0.0
         """On the monotonic clock; whoever begins a statement sets it."""
 
@@ -44,8 +54,12 @@ class TimeSlice:
     async def pause(self) -> None:
         """Do as at a checkpoint, amid the computation of a value (``nodedb.preemption``).
 
-        Half a slice is enough here, for the next chance may be a whole one away.
+        Half a slice is enough here, for the next chance may be a whole one away. Such work asks for
+        no memory, so it ends here (53200) if it is what grows into the node's reserve.
         """
+        start, room = self._last_pause
+        if start == self.start and self._memory.room_bytes() < min(room, 0):
+            self._memory.ensure(STEP_BYTES)
         try:
             self._interrupts.check()
             if self._monotonic() - self.start > SLICE_SECONDS / 2:
@@ -55,6 +69,7 @@ class TimeSlice:
             # has to stop them.
             self._interrupts.pending = error
             raise
+        self._last_pause = self.start, self._memory.room_bytes()
 
     async def give_way(self) -> None:
         """Let all else that is ready run. Raises what has interrupted the statement."""

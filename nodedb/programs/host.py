@@ -18,6 +18,7 @@ from nodedb.programs.nested import NestedCursor, NestedStatement
 from nodedb.transaction_control import committing
 from sql.ast.utility import EmptyStatement
 from sql.errors import InvalidTransactionTermination, ObjectNotInPrerequisiteState, SqlError
+from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
 from sql.programs.result_set import SpooledSet
 
@@ -64,10 +65,11 @@ class SessionHost(CallStack):
         plans, rules = self.session.node.plans, self.session.settings.rules
         known = plans.parsed_single(text, rules)
         try:
-            found = [known] if known else [p.statement for p in parse_statements(text, rules)]
+            parsed = () if known else self_contained(parse_statements, text, rules)
         except SqlError as error:
             error.within(text)
             raise
+        found = [known] if known else [each.statement for each in parsed]
         if known is None and len(found) == 1:
             plans.remember_single(text, found[0], rules)
         return [statement for statement in found if not isinstance(statement, EmptyStatement)]

@@ -66,8 +66,11 @@ def self_contained(
     """Call what changes nothing that others see, and may be suspended or ended anywhere."""
     try:
         return function(*args, **kwargs)
-    except Interrupted as interrupted:
-        raise interrupted.error from None
+    except (Interrupted, MemoryError) as end:
+        # The frames hold what the call has made, which may be all the memory that there is.
+        error = end.error if isinstance(end, Interrupted) else end
+        end.__traceback__ = None
+        raise error.with_traceback(None) from None
 
 
 def offer_pause() -> None:

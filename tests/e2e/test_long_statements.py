@@ -20,6 +20,10 @@ NUMBERS = ",".join(map(str, range(200_000)))
 FAULTY: dict[str, tuple[str, list[str] | None]] = {
     "text": (f"SELECT 1 IN ({NUMBERS}) syntax error", None),
     "text with parameters": (f"SELECT %s IN ({NUMBERS}) syntax error", ["1"]),
+    "dynamic": (
+        "DO $$ BEGIN EXECUTE 'SELECT 1 IN (' || repeat('1,', 200000) || '1) syntax error'; END $$",
+        None,
+    ),
     "statements": ("SET work_mem = 100;" * 20_000 + "SELECT 1 / 0", None),
     "array": ("SELECT %s::numeric[]", [f"{{{NUMBERS},{NUMBERS},x}}"]),
     "jsonb": ("SELECT %s::jsonb", [f"[{NUMBERS},{NUMBERS},x]"]),

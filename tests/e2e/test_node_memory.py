@@ -106,6 +106,26 @@ def test_one_statement_is_out_of_memory_and_no_other(small: NodeProcess, name: s
         connection.rollback()
 
 
+LONG_TEXTS = {
+    "list": "SELECT 1 IN ({})",
+    "body": "CREATE FUNCTION long() RETURNS bool LANGUAGE sql AS 'SELECT 1 IN ({})'",
+    "dynamic": "DO $$ BEGIN EXECUTE 'SELECT 1 IN ({})'; END $$",
+}
+"""What takes the memory by many small objects, up to the last byte if nobody stops it."""
+
+
+@pytest.mark.parametrize("name", LONG_TEXTS)
+def test_a_text_that_cannot_be_held_is_refused(tmp_path: Path, name: str) -> None:
+    text = LONG_TEXTS[name].format(", ".join(map(str, range(1_000_000))))
+    with limited_node(tmp_path, DATA_BYTES) as node, node.connect() as connection:
+        connection.execute("CREATE TABLE t (g int, x text)")
+        with pytest.raises(psycopg.errors.OutOfMemory) as caught:
+            connection.execute(text)
+        # Nothing is suspended amid a change of the catalog: there the system refuses.
+        assert name == "body" or "the node has" in str(caught.value.diag.message_detail)
+        check_goes_on(node, connection, "t")
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_900_000_rows_under_a_limit_of_420_megabytes(tmp_path: Path) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from nodedb.context.time_slice import TimeSlice
 from nodedb.memory import (
     NO_LIMITS,
     PERIOD_SECONDS,
@@ -18,8 +19,9 @@ from nodedb.memory import (
     process_limits,
     usage_reader,
 )
+from nodedb.waiter import Interrupts
 from sql.errors import OutOfMemory
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
 
 MIB = 1 << 20
 
@@ -65,6 +67,36 @@ def test_garbage_is_given_back_before_anybody_is_refused() -> None:
     for _ in range(10):
         assert not memory.has_room(400 * MIB)
     assert process.release_count == 1, "there was nothing more to be had"
+
+
+def test_what_was_freed_after_a_release_is_given_back_after_the_next_look() -> None:
+    process, schedule = Process(), SimulatedSchedule()
+    memory = NodeMemory(NO_LIMITS._replace(resident=800 * MIB), process.usage, process.release)
+    memory.watch(schedule)
+    process.bytes = 750 * MIB
+    assert not memory.has_room(MIB)
+    process.garbage = 600 * MIB
+    schedule.advance(PERIOD_SECONDS)
+    assert memory.has_room(MIB)
+
+
+def test_only_a_long_call_that_grows_into_the_reserve_is_ended() -> None:
+    process, schedule = Process(), SimulatedSchedule()
+    memory = NodeMemory(NO_LIMITS._replace(resident=800 * MIB), process.usage)
+    time_slice = TimeSlice(schedule, schedule, Interrupts(), memory)
+
+    def pause_at(mebibytes: int) -> None:
+        process.bytes = mebibytes * MIB
+        Task(time_slice.pause()).result()
+
+    pause_at(100)
+    pause_at(690)
+    schedule.advance(1)
+    time_slice.start = schedule.monotonic()
+    pause_at(750)  # Others took that before this statement began.
+    pause_at(750)
+    with pytest.raises(OutOfMemory):
+        pause_at(751)
 
 
 def test_nothing_is_free_while_memory_is_short() -> None:
