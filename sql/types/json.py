@@ -26,7 +26,8 @@ NESTING_MAX: Final = 900
 LONG_CHARACTERS: Final = 256 * 1024
 """Nothing suspends a decoder written in C: longer documents are given to it member by member."""
 _LEVELS_APART_MAX: Final = 4
-"""Each level that is taken apart is read once more."""
+"""Each level that is taken apart is read, or written, once more."""
+_ITEMS_AT_ONCE: Final = 1024
 
 
 class JsonObject(tuple[tuple[str, JsonTree], ...]):
@@ -60,13 +61,19 @@ def _key_order(key: str) -> tuple[int, bytes]:
 
 
 def _encoded_object(pairs: list[tuple[str, JsonTree]]) -> msgspec.Raw:
-    """Write an object as soon as it is read: a tree of all would take ten times the memory."""
+    """Write an object as soon as it is read: a tree of all would take ten times the memory.
+
+    A long one gets its blanks now, while its members are apart.
+    """
     members = dict(pairs)
     if len(members) > 1:
         keys = sorted(members)  # By code points, which is by bytes too.
         keys.sort(key=len if "".join(keys).isascii() else _byte_count)
         members = {key: members[key] for key in keys}
-    return msgspec.Raw(_encode(members))
+    if len(compact := _encode(members)) <= LONG_CHARACTERS:
+        return msgspec.Raw(compact)
+    texts = [b"%b: %b" % (_encode(key), _spaced(value)) for key, value in members.items()]
+    return msgspec.Raw(b"{%b}" % b", ".join(texts))
 
 
 def _byte_count(key: str) -> int:
@@ -179,24 +186,26 @@ def jsonb_in(text: str) -> str:
     """Return the canonical text of ``jsonb`` input."""
     if not _has_odd_escape(text):
         try:
-            return _spaced(_encode(_decode_encoded(text))).decode()
+            return _spaced(_decode_encoded(text)).decode()
         except (ValueError, _NotJson, RecursionError):
             pass  # Read again, for the exact error.
     return jsonb_canonical(jsonb_parse(text))
 
 
-def _spaced(compact: bytes | msgspec.Raw, levels: int = _LEVELS_APART_MAX) -> bytes:
-    """Put a blank behind each comma and colon."""
-    if len(compact) <= LONG_CHARACTERS or not levels:
-        return msgspec.json.format(compact, indent=0)
-    try:
-        level = _read_level(compact)
-    except msgspec.ValidationError:  # A long scalar.
-        return bytes(compact)
-    if isinstance(level, list):
-        return b"[%b]" % b", ".join([_spaced(item, levels - 1) for item in level])
-    members = [b"%b: %b" % (_encode(key), _spaced(item, levels - 1)) for key, item in level.items()]
-    return b"{%b}" % b", ".join(members)
+def _spaced(tree: JsonTree, levels: int = _LEVELS_APART_MAX) -> bytes:
+    """Write what ``_decode_encoded`` makes, with a blank behind each comma and colon."""
+    if isinstance(tree, msgspec.Raw) and len(tree) > LONG_CHARACTERS:
+        return bytes(tree)
+    if not isinstance(tree, list) or not levels:
+        return msgspec.json.format(_encode(tree), indent=0)
+    pieces: list[bytes] = []
+    for start in range(0, len(tree), _ITEMS_AT_ONCE):
+        items = tree[start : start + _ITEMS_AT_ONCE]
+        if len(compact := _encode(items)) <= LONG_CHARACTERS:
+            pieces.append(msgspec.json.format(compact, indent=0)[1:-1])
+        else:
+            pieces += [_spaced(item, levels - 1) for item in items]
+    return b"[%b]" % b", ".join(pieces)
 
 
 def quote_json(text: str) -> str:
