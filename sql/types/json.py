@@ -70,10 +70,21 @@ def _encoded_object(pairs: list[tuple[str, JsonTree]]) -> msgspec.Raw:
         keys = sorted(members)  # By code points, which is by bytes too.
         keys.sort(key=len if "".join(keys).isascii() else _byte_count)
         members = {key: members[key] for key in keys}
-    if len(compact := _encode(members)) <= LONG_CHARACTERS:
-        return msgspec.Raw(compact)
-    texts = [b"%b: %b" % (_encode(key), _spaced(value)) for key, value in members.items()]
-    return msgspec.Raw(b"{%b}" % b", ".join(texts))
+    for value in members.values():
+        if type(value) is list and len(value) > _ITEMS_AT_ONCE:
+            return _spaced_object(members)
+    compact = _encode(members)
+    return _spaced_object(members) if len(compact) > LONG_CHARACTERS else msgspec.Raw(compact)
+
+
+def _spaced_object(members: dict[str, JsonTree]) -> msgspec.Raw:
+    out = bytearray(b"{")
+    for key, value in members.items():
+        out += _encode(key) + b": "
+        _write_spaced(out, value)
+        out += b", "
+    out[-2:] = b"}"
+    return msgspec.Raw(out)
 
 
 def _byte_count(key: str) -> int:
@@ -186,26 +197,33 @@ def jsonb_in(text: str) -> str:
     """Return the canonical text of ``jsonb`` input."""
     if not _has_odd_escape(text):
         try:
-            return _spaced(_decode_encoded(text)).decode()
+            tree = _decode_encoded(text)
+            if len(text) <= LONG_CHARACTERS:
+                return msgspec.json.format(_encode(tree), indent=0).decode()
+            _write_spaced(out := bytearray(), tree)
+            return out.decode()
         except (ValueError, _NotJson, RecursionError):
             pass  # Read again, for the exact error.
     return jsonb_canonical(jsonb_parse(text))
 
 
-def _spaced(tree: JsonTree, levels: int = _LEVELS_APART_MAX) -> bytes:
+def _write_spaced(out: bytearray, tree: JsonTree, levels: int = _LEVELS_APART_MAX) -> None:
     """Write what ``_decode_encoded`` makes, with a blank behind each comma and colon."""
     if isinstance(tree, msgspec.Raw) and len(tree) > LONG_CHARACTERS:
-        return bytes(tree)
-    if not isinstance(tree, list) or not levels:
-        return msgspec.json.format(_encode(tree), indent=0)
-    pieces: list[bytes] = []
-    for start in range(0, len(tree), _ITEMS_AT_ONCE):
-        items = tree[start : start + _ITEMS_AT_ONCE]
-        if len(compact := _encode(items)) <= LONG_CHARACTERS:
-            pieces.append(msgspec.json.format(compact, indent=0)[1:-1])
-        else:
-            pieces += [_spaced(item, levels - 1) for item in items]
-    return b"[%b]" % b", ".join(pieces)
+        out += memoryview(tree)
+    elif isinstance(tree, list) and tree and levels:
+        out += b"["
+        for start in range(0, len(tree), _ITEMS_AT_ONCE):
+            items = tree[start : start + _ITEMS_AT_ONCE]
+            if len(compact := _encode(items)) <= LONG_CHARACTERS:
+                out += msgspec.json.format(compact, indent=0)[1:-1] + b", "
+                continue
+            for item in items:
+                _write_spaced(out, item, levels - 1)
+                out += b", "
+        out[-2:] = b"]"
+    else:
+        out += msgspec.json.format(_encode(tree), indent=0)
 
 
 def quote_json(text: str) -> str:

@@ -78,6 +78,7 @@ def _exactly(text: str) -> str:
 def test_canonical_text(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     rng = random.Random(seed)
     monkeypatch.setattr(json, "LONG_CHARACTERS", 8)
+    monkeypatch.setattr(json, "_ITEMS_AT_ONCE", 2)
     for _ in range(1000):
         text = _document(rng)
         expected = _outcome(_exactly, text)
