@@ -89,7 +89,7 @@ class RowBatches:
             return False
         if self._place(min(keys), max(keys)) is None:
             return any(map(self.find, keys))
-        return self._has_loose and not self.held.keys().isdisjoint(self._loose.get_all(keys, None))
+        return self._has_loose and any(map(self.held.__contains__, self._loose.get_all(keys, None)))
 
     def add(self, batch: RowBatch) -> bool:
         """Take a batch of rows that are in no other; False if one of them comes twice."""
