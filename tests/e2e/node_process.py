@@ -15,6 +15,8 @@ from pathlib import Path
 
 import psycopg
 
+from tests.e2e.forking import ForkedProcess, NodeParents
+
 READY_SECONDS = 60.0
 STOP_SECONDS = 45.0
 ANY_PORT = "127.0.0.1:0"
@@ -40,6 +42,9 @@ class NodeProcess:
     ``program`` is run in place of ``nodedb``.
     """
 
+    parents: NodeParents | None = None
+    """Where there are some, a node without a program or environment of its own is forked."""
+
     def __init__(
         self,
         store: Path,
@@ -60,7 +65,7 @@ class NodeProcess:
         self.host, self.port, self.http_url = "", 0, ""
         # Added to the next start's environment.
         self.environment: dict[str, str] = {"NODEDB_FAULT_FORWARD": "1"} if FORWARDS else {}
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: subprocess.Popen[bytes] | ForkedProcess | None = None
         self._output = b""
         self._connections: list[psycopg.Connection] = []
 
@@ -79,13 +84,15 @@ class NodeProcess:
     def start(self, timeout: float = READY_SECONDS) -> "NodeProcess":
         """Start and wait for the ready line."""
         assert self._process is None, "started twice"
+        command, environment = self.command(), _environment() | self.environment
+        parents = self.parents if command[0] == str(NODEDB) else None
         with self.log_path.open("ab") as log:
-            self._process = subprocess.Popen(
-                self.command(),
-                stdout=subprocess.PIPE,
-                stderr=log,
-                env=_environment() | self.environment,
-            )
+            if parents is not None and parents.can_start(environment):
+                self._process = parents.start(command, log)
+            else:
+                self._process = subprocess.Popen(
+                    command, stdout=subprocess.PIPE, stderr=log, env=environment
+                )
         self._output = b""
         self._wait_ready(time.monotonic() + timeout)
         return self
@@ -204,7 +211,13 @@ class NodeProcess:
 
 def _environment() -> dict[str, str]:
     """Return our environment without settings of nodedb or libpq that would leak into a test."""
-    return {k: v for k, v in os.environ.items() if not k.startswith(("NODEDB_", "PG"))}
+    leaking = ("NODEDB_", "PG", "PYTEST_CURRENT_TEST")
+    return {k: v for k, v in os.environ.items() if not k.startswith(leaking)}
+
+
+def fork_nodes() -> None:
+    """Have nodes forked from now on, where that makes no difference."""
+    NodeProcess.parents = NodeParents(_environment())
 
 
 @contextlib.contextmanager

@@ -16,6 +16,8 @@ import pytest
 
 from tests.e2e.node_process import NodeProcess, run_to_end, running
 
+pytestmark = pytest.mark.usefixtures("unforked")
+
 
 def http_get(node: NodeProcess, path: str) -> tuple[int, str]:
     """Return (status, body)."""
