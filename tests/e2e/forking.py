@@ -20,6 +20,8 @@ from typing import IO
 
 PARENT_COUNT = 3
 _MESSAGE_BYTES_MAX = 1 << 16
+_POLL_SECONDS = 0.02
+"""Not every build of Python has ``os.pidfd_open``."""
 
 
 class ForkedProcess:
@@ -103,35 +105,29 @@ def _inherited() -> list[str]:
 
 def _fork_on_request(channel: socket.socket) -> list[str]:
     """Return only in a child, with its command line."""
-    children: dict[int, tuple[int, int]] = {}
+    statuses: dict[int, int] = {}
     while True:
-        for ready in select.select([channel.fileno(), *children], [], [])[0]:
-            if ready in children:
-                pid, status = children.pop(ready)
-                code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
-                with contextlib.suppress(BrokenPipeError):
-                    os.write(status, b"%d" % code)
-                os.close(status)
-                os.close(ready)
-                continue
-            message, descriptors, _, _ = socket.recv_fds(channel, _MESSAGE_BYTES_MAX, 3)
-            if not message:
-                os._exit(0)
-            stdout, stderr, status = descriptors
-            if not (pid := os.fork()):
-                nothing = os.open(os.devnull, os.O_RDONLY)
-                channel.detach()
-                for number, descriptor in enumerate((nothing, stdout, stderr)):
-                    os.dup2(descriptor, number)
-                for descriptor in (nothing, *descriptors, *children):
-                    os.close(descriptor)
-                for _, descriptor in children.values():
-                    os.close(descriptor)
-                return json.loads(message)
-            os.close(stdout)
-            os.close(stderr)
-            children[os.pidfd_open(pid)] = pid, status
-            channel.send(b"%d" % pid)
+        while statuses and (ended := os.waitpid(-1, os.WNOHANG))[0]:
+            with contextlib.suppress(BrokenPipeError), os.fdopen(statuses.pop(ended[0]), "w") as to:
+                to.write(str(os.waitstatus_to_exitcode(ended[1])))
+        if not select.select([channel], [], [], _POLL_SECONDS if statuses else None)[0]:
+            continue
+        message, descriptors, _, _ = socket.recv_fds(channel, _MESSAGE_BYTES_MAX, 3)
+        if not message:
+            os._exit(0)
+        stdout, stderr, status = descriptors
+        if not (pid := os.fork()):
+            nothing = os.open(os.devnull, os.O_RDONLY)
+            channel.detach()
+            for number, descriptor in enumerate((nothing, stdout, stderr)):
+                os.dup2(descriptor, number)
+            for descriptor in (nothing, *descriptors, *statuses.values()):
+                os.close(descriptor)
+            return json.loads(message)
+        os.close(stdout)
+        os.close(stderr)
+        statuses[pid] = status
+        channel.send(b"%d" % pid)
 
 
 if __name__ == "__main__":
