@@ -217,7 +217,8 @@ def _environment() -> dict[str, str]:
 
 def fork_nodes() -> None:
     """Have nodes forked from now on, where that makes no difference."""
-    NodeProcess.parents = NodeParents(_environment())
+    if sys.platform == "linux":  # What a child inherits is read from /proc.
+        NodeProcess.parents = NodeParents(_environment())
 
 
 @contextlib.contextmanager
