@@ -1,4 +1,4 @@
-"""Which keys of some tables were written lately, for whoever holds a copy of their rows.
+"""Which keys of some tables were written lately, for whoever relies on having read their rows.
 
 A log begins when somebody asks for it, lives in memory, and ends when it has lost entries that
 nobody had read. Writers of other tables pay for one look at a dictionary.
@@ -82,6 +82,11 @@ class ChangeLogs:
             end = place[1] + len(page)
         log.read_to = max(log.read_to, end)
         return page, (log.number, end)
+
+    def ends_at(self, prefix: bytes, place: LogPlace) -> bool:
+        """Tell whether it is known that nothing was written behind a place."""
+        log = self.logs.get(prefix)
+        return log is not None and place == (log.number, log.start + len(log.entries))
 
     def end(self, prefix: bytes = b"") -> None:
         """End the logs of the ranges that have a prefix."""

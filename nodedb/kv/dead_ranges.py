@@ -139,9 +139,10 @@ class DeadRanges:
 def _leading_tombstones(items: list[KeyValue], timestamp: int) -> DeadRange | None:
     """Return the range of the first items that were deleted up to a timestamp, in either order."""
     bound = HEADER.pack(timestamp, 0xFFFF)
-    dead = list(takewhile(lambda item: len(item[1]) == HEADER_BYTES and item[1] <= bound, items))
+    dead = [value for _, value in items]
+    if max(map(len, dead)) > HEADER_BYTES or max(dead) > bound:
+        dead = list(takewhile(lambda value: len(value) == HEADER_BYTES and value <= bound, dead))
     if not dead:
         return None
-    first, last = sorted((dead[0][0], dead[-1][0]))
-    since = HEADER.unpack_from(max([value for _, value in dead]))[0]
-    return DeadRange(first, last + b"\0", since, len(dead))
+    first, last = sorted((items[0][0], items[len(dead) - 1][0]))
+    return DeadRange(first, last + b"\0", HEADER.unpack_from(max(dead))[0], len(dead))

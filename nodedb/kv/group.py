@@ -69,7 +69,7 @@ from nodedb.kv.keys import (
     VSHARD_HEADERS,
     prefix_range,
 )
-from nodedb.kv.new_versions import VersionSpaces, by_index, put_each, put_fresh, put_run
+from nodedb.kv.new_versions import RUN_ROWS_MAX, VersionSpaces, by_index, put_each, put_run
 from nodedb.kv.old_versions import clear_some, collect_replaced, replaced_version
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
@@ -93,7 +93,6 @@ APPLY_SLICE_ROWS: Final = 2048
 """Writes applied in one turn of the loop: a few milliseconds."""
 APPLY_SLICE_BYTES: Final = 1 << 20
 """And about so many bytes, replaced versions included: what the engine commits has to fit."""
-APPLY_STEP_ROWS: Final = 256
 NEWER_BATCH_ROWS: Final = 4096
 NEWER_BATCH_BYTES: Final = 4 << 20
 EMPTIED_MAX: Final = 10_000
@@ -392,8 +391,8 @@ class DataGroup:
             part.sort(key=_write_key)
             byte_count = 0
             for run in by_index(part):
-                for start in range(0, len(run), APPLY_STEP_ROWS):
-                    byte_count += self._apply_run(timestamp, run[start : start + APPLY_STEP_ROWS])
+                for start in range(0, len(run), RUN_ROWS_MAX):
+                    byte_count += self._apply_run(timestamp, run[start : start + RUN_ROWS_MAX])
                     if byte_count >= APPLY_SLICE_BYTES:
                         yield byte_count
                         byte_count = 0
@@ -402,12 +401,8 @@ class DataGroup:
         self.last_timestamp = max(self.last_timestamp, timestamp)
 
     def _apply_run(self, timestamp: int, writes: list[Write]) -> int:
-        """Apply writes to one index in key order; returns their bytes, with what they replace.
-
-        Where nothing stands between the first and the last key there is nothing to replace.
-        """
+        """Apply writes to one index in key order; returns their bytes, with what they replace."""
         first, last = writes[0][1], writes[-1][1]
-        is_fresh = not self.has_keys(first, last)
         if self.kept.ranges:
             self.kept.forget_written(map(_write_key, writes))
         if self.kept.postings.indexes:
@@ -421,7 +416,7 @@ class DataGroup:
         has_rows = any(map(_write_payload, writes))
         if has_rows:
             self.dead.cut(first, last)
-        byte_count = (put_fresh if is_fresh else put_run)(self._spaces, timestamp, writes)
+        byte_count = put_run(self._spaces, timestamp, writes)
         if not has_rows and len(writes) >= TOMBSTONES_MIN:
             self.dead.note_deleted(first)
         return byte_count

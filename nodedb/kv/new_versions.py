@@ -9,19 +9,21 @@ from __future__ import annotations
 
 import struct
 from bisect import bisect_left
-from functools import lru_cache
-from operator import itemgetter
+from operator import itemgetter, lt
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.kv.keys import HEADER_BYTES, PREFIX, VSHARD_HEADERS, prefix_range
+from nodedb.storage.engine import KeyValue, Space  # noqa: TC001  compiled, a NamedTuple needs it
 from nodedb.storage.key_parts import INVERTED
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator, Sequence
 
     from nodedb.kv.effects import Write
-    from nodedb.storage.engine import Space
 
+RUN_ROWS_MIN: Final = 32
+"""Fewer writes are as quick one by one."""
+RUN_ROWS_MAX: Final = 256
 _TIMESTAMP: Final = struct.Struct(">Q")
 _GATHERED_BYTES_MAX: Final = 2048
 """A longer version goes to ``history`` at once: a run of them would take much memory."""
@@ -38,6 +40,16 @@ class VersionSpaces(NamedTuple):
     vshard_bytes: list[int]
 
 
+class _GatheredRun:
+    """What writes in ascending order do to the spaces. ``olds``: their keys' values, if at hand."""
+
+    def __init__(self, olds: Sequence[bytes | None] | None) -> None:
+        self.olds = olds
+        self.newest: list[KeyValue] = []
+        self.replaced: list[KeyValue] = []
+        self.shrunk: list[bytes] = []
+
+
 def by_index(writes: list[Write]) -> Iterator[list[Write]]:
     """Cut sorted writes where another index begins."""
     start = 0
@@ -50,75 +62,103 @@ def by_index(writes: list[Write]) -> Iterator[list[Write]]:
 
 def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     """Apply writes in any order; returns their bytes, with those of what they replace."""
-    return _put(spaces, timestamp, writes, spaces.rows.put, spaces.history.put)
-
-
-def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
-    """Do the same for different keys in ascending order, by one call for each space."""
-    newest: dict[bytes, bytes] = {}
-    replaced: dict[bytes, bytes] = {}
-    total = _put(spaces, timestamp, writes, newest.__setitem__, replaced.__setitem__)
-    spaces.history.put_many(replaced.items())
-    spaces.rows.put_many(newest.items())
+    if len(writes) < RUN_ROWS_MIN or not _are_ascending(writes):
+        return _put(spaces, timestamp, writes, None)
+    total = 0
+    for start in range(0, len(writes), RUN_ROWS_MAX):
+        total += put_run(spaces, timestamp, writes[start : start + RUN_ROWS_MAX])
     return total
 
 
-def put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
-    """Do the same where ``rows`` has none of the keys."""
-    rows, _, keys, sizes = spaces
-    headers = _headers(timestamp)
-    items = []
+def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
+    """Do the same for different keys in ascending order, by a few calls for each space."""
+    rows, start, end = spaces.rows, writes[0][1], writes[-1][1] + b"\0"
+    if rows.seek_first(start, end) is None:
+        return _put_fresh(spaces, timestamp, writes)
+    keys, present = [write[1] for write in writes], rows.scan_keys(start, end, len(writes) + 1)
+    run = _GatheredRun(_scan_olds(rows, keys, present))
+    total = _put(spaces, timestamp, writes, run)
+    if present == run.shrunk:
+        rows.delete_range(start, None, len(present))
+    else:
+        for key in run.shrunk:
+            rows.delete(key)
+    spaces.history.put_many(run.replaced)
+    rows.put_many(run.newest)
+    return total
+
+
+def _scan_olds(
+    rows: Space, keys: list[bytes], present: list[bytes]
+) -> Sequence[bytes | None] | None:
+    """Return the keys' values by a scan of their range, unless it has more keys, or long values."""
+    if len(present) > len(keys):
+        return None
+    values, _ = rows.scan_values(keys[0], None, len(present), _GATHERED_BYTES_MAX * RUN_ROWS_MAX)
+    if len(values) < len(present):
+        return None
+    if present == keys:
+        return values
+    return list(map(dict(zip(present, values, strict=True)).get, keys))
+
+
+def _are_ascending(writes: list[Write]) -> bool:
+    keys = [write[1] for write in writes]
+    return all(map(lt, keys, keys[1:]))
+
+
+def _put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
+    keys, sizes, stamp = spaces.vshard_keys, spaces.vshard_bytes, _TIMESTAMP.pack(timestamp)
+    items: list[KeyValue] = []
     total = 0
     for vshard, key, payload in writes:
         if payload:
-            items.append((key, headers[vshard] + payload))
+            items.append((key, stamp + VSHARD_HEADERS[vshard] + payload))
             size = len(key) + len(payload)
             keys[vshard] += 1
             sizes[vshard] += size
             total += size
-    rows.put_many(items)
+    spaces.rows.put_many(items)
     return total
 
 
-@lru_cache(maxsize=1)
-def _headers(timestamp: int) -> list[bytes]:
-    """Return what stands before the payloads of a long commit, by vshard."""
-    return list(map(_TIMESTAMP.pack(timestamp).__add__, VSHARD_HEADERS))
-
-
 def _put(
-    spaces: VersionSpaces,
-    timestamp: int,
-    writes: list[Write],
-    put_newest: Callable[[bytes, bytes], None],
-    put_replaced: Callable[[bytes, bytes], None],
+    spaces: VersionSpaces, timestamp: int, writes: list[Write], run: _GatheredRun | None
 ) -> int:
     rows, history, keys, sizes = spaces
-    get, stamp = rows.get, _TIMESTAMP.pack(timestamp)
+    stamp, olds = _TIMESTAMP.pack(timestamp), None if run is None else run.olds
     total = 0
-    for vshard, key, payload in writes:
+    for number, (vshard, key, payload) in enumerate(writes):
         size = len(key) + len(payload)
         total += size
-        old = get(key)
+        old = rows.get(key) if olds is None else olds[number]
         if old is not None:
             if old >= stamp:
                 continue
             old_bytes = len(old)
             total += old_bytes
             stored_key = key + old[:8].translate(INVERTED)  # ``history_key``
-            if old_bytes > _GATHERED_BYTES_MAX:
+            if run is None or old_bytes > _GATHERED_BYTES_MAX:
                 history.put(stored_key, old)
             else:
-                put_replaced(stored_key, old)
+                run.replaced.append((stored_key, old))
             if old_bytes > HEADER_BYTES:
                 keys[vshard] -= 1
                 sizes[vshard] -= len(key) + old_bytes - HEADER_BYTES
+            # Only deleting has the engine join pages that get sparse.
             if not payload and old_bytes > _SHRUNK_BYTES_MAX:
-                rows.delete(key)  # Only this has the engine join pages that get sparse.
+                if run is None:
+                    rows.delete(key)
+                else:
+                    run.shrunk.append(key)
         elif not payload:
             continue
         if payload:
             keys[vshard] += 1
             sizes[vshard] += size
-        put_newest(key, stamp + VSHARD_HEADERS[vshard] + payload)
+        value = stamp + VSHARD_HEADERS[vshard] + payload
+        if run is None:
+            rows.put(key, value)
+        else:
+            run.newest.append((key, value))
     return total

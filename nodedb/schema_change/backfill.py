@@ -31,6 +31,7 @@ from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
     from nodedb.kv.group import Item
+    from nodedb.schema_change.index_order import OrderedRows
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.store import StatementStore
     from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
@@ -106,6 +107,27 @@ async def fill_rows(
     items = [(key, payload) for key in keys if (payload := group.newest(key)) is not None]
     store = manager.statement_store(transaction)
     return await _fill_items(store, transaction, access, index_id, items)
+
+
+def fill_as_read(
+    manager: TransactionManager,
+    transaction: Transaction,
+    access: TableAccess,
+    index_id: int,
+    rows: OrderedRows,
+) -> bool:
+    """Buffer the entries of rows that are as they were read; False: it takes ``fill_rows``.
+
+    The rows are locked all the same: a commit that is not applied yet has its own.
+    """
+    codec, mark = codec_of(access.table), len(transaction.held)
+    if not manager.locks.claim_all(transaction, rows.keys, ROW_SHARE_LOCK):
+        return False
+    writer = BatchWriter(manager, transaction, codec, {})
+    if writer.put_entries(codec.index_by_id[index_id], rows.entries):
+        return True
+    manager.locks.release_since(transaction, mark)
+    return False
 
 
 async def _fill_items(

@@ -17,6 +17,7 @@ the other, wherever its rows are.
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
@@ -26,8 +27,14 @@ from nodedb.catalog.claims import object_resource
 from nodedb.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.kv.locks import SHARE_UPDATE_EXCLUSIVE
 from nodedb.schema_change import progress as phases
-from nodedb.schema_change.backfill import BackfillBatch, fill_batch, fill_rows, is_duplicated
-from nodedb.schema_change.index_order import OrderedStretch
+from nodedb.schema_change.backfill import (
+    BackfillBatch,
+    fill_as_read,
+    fill_batch,
+    fill_rows,
+    is_duplicated,
+)
+from nodedb.schema_change.index_order import OrderedRows, OrderedStretch
 from nodedb.schema_change.lockers import pause_for, wait_for_lockers
 from nodedb.schema_change.progress import BuildCounters
 from nodedb.schema_change.records import (
@@ -347,7 +354,8 @@ class IndexBuild:
         holding: Transaction | None = None
         while not record.is_filled and self._state() == "write_only":
             if holding is None and (stretch := self._stretch(record)) is not None:
-                record = await self._fill_stretch(stretch, record)
+                with closing(stretch):
+                    record = await self._fill_stretch(stretch, record)
                 continue
             transaction = holding or self._begin()
             try:
@@ -383,7 +391,8 @@ class IndexBuild:
             return None  # A row's entries lie all over the index.
         if index.columns is None:
             return None  # An expression would be computed twice, and of rows that are gone.
-        return OrderedStretch(codec, index, record.position, self._manager.memory)
+        manager = self._manager
+        return OrderedStretch(manager.group, codec, index, record.position, manager.memory)
 
     async def _fill_stretch(self, stretch: OrderedStretch, record: BuildRecord) -> BuildRecord:
         """Make the entries of a stretch, then record that; returns the record."""
@@ -398,14 +407,31 @@ class IndexBuild:
                 raise
             await self._manager.commit(transaction)
             await self._give_way()
-        for keys in stretch.batches(2 * BATCH_ROWS):
-            await (self._fill_keys(keys) if keys else self._give_way())
+        for rows in stretch.batches(2 * BATCH_ROWS):
+            if rows is None:
+                await self._give_way()
+            elif not (stretch.are_entries_right() and await self._fill_as_read(rows)):
+                await self._fill_keys(rows.keys)
         record = _following(record, BackfillBatch(stretch.row_count, stretch.position))
         transaction = self._begin()
         write_record(transaction, build_key(self.index_oid), record)
         await self._manager.commit(transaction)
         self.progress.row_count = record.row_count
         return record
+
+    async def _fill_as_read(self, rows: OrderedRows) -> bool:
+        """Lock rows in this very step, and write the entries that were read; False: none is."""
+        manager, transaction = self._manager, self._begin()
+        try:
+            is_filled = fill_as_read(manager, transaction, *self._target(), rows)
+            await manager.commit(transaction)
+        except BaseException:
+            manager.rollback(transaction)
+            raise
+        if is_filled:
+            self.progress.row_count += len(rows.keys)
+        self.interrupts.check()
+        return is_filled
 
     async def _fill_keys(self, keys: list[bytes]) -> None:
         """Make the entries of some rows: in one batch, and one more after each wait."""

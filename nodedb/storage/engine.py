@@ -64,6 +64,9 @@ class Space(Protocol):
     ) -> list[KeyValue]:
         """Return the first ``limit`` pairs of [start, end), or the last, then descending."""
 
+    def scan_keys(self, start: bytes, end: bytes, limit: int) -> list[bytes]:
+        """Return the first ``limit`` keys of [start, end); their values take no memory together."""
+
     def scan_values(
         self, start: bytes, end: bytes | None, limit: int, bytes_max: int
     ) -> tuple[list[bytes], bytes | None]:

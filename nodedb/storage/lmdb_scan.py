@@ -54,6 +54,23 @@ def _scan_forward(cursor: Any, start: bytes, end: bytes | None, limit: int) -> l
         result += part
 
 
+def scan_cursor_keys(
+    cursor: Any,
+    start: bytes,
+    end: bytes,
+    limit: int,
+    *,
+    has_long_keys: bool,
+    pieces: PieceReader | None,
+) -> list[bytes]:
+    """Scan keys with a fresh cursor; see ``Space.scan_keys``."""
+    if has_long_keys:
+        pairs = iterate(cursor, start, end, reverse=False, pieces=pieces)
+        return list(map(_key_of, islice(pairs, limit)))
+    keys = list(islice(cursor.iternext(values=False), limit)) if cursor.set_range(start) else []
+    return keys[: bisect_left(keys, end)]
+
+
 def scan_cursor_values(
     cursor: Any,
     start: bytes,

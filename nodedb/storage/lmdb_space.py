@@ -11,7 +11,7 @@ import lmdb
 
 from nodedb.errors import StorageError
 from nodedb.storage.engine import KeyValue
-from nodedb.storage.lmdb_scan import scan_cursor, scan_cursor_values
+from nodedb.storage.lmdb_scan import scan_cursor, scan_cursor_keys, scan_cursor_values
 from nodedb.storage.long_keys import KEY_BYTES_MAX, split_value, stored_key, stored_value
 from nodedb.storage.value_pieces import Pieces
 
@@ -202,6 +202,19 @@ class LmdbSpace:
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
+    def scan_keys(self, start: bytes, end: bytes, limit: int) -> list[bytes]:
+        """Return the first ``limit`` keys of [start, end)."""
+        try:
+            cursor = self._txn.cursor(self._db)
+            try:
+                return scan_cursor_keys(
+                    cursor, start, end, limit, has_long_keys=self.has_long_keys, pieces=self.pieces
+                )
+            finally:
+                cursor.close()
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+
     def scan_values(
         self, start: bytes, end: bytes | None, limit: int, bytes_max: int
     ) -> tuple[list[bytes], bytes | None]:
@@ -254,14 +267,13 @@ class LmdbSpace:
         try:
             cursor = self._txn.cursor(self._db)
             try:
-                is_found = cursor.set_range(start)
-                # Deleting moves the cursor to the next key.
-                while is_found and done < limit and (end is None or cursor.key() < end):
+                cursor.set_range(start)
+                # Deleting moves the cursor to the next key; behind the last one its key is empty.
+                while done < limit and (key := cursor.key()) and (end is None or key < end):
                     if self.pieces is not None:
                         self.pieces.remove(cursor.value())
                     cursor.delete()
                     done += 1
-                    is_found = bool(cursor.key())
             finally:
                 cursor.close()
         except lmdb.Error as error:

@@ -91,6 +91,10 @@ class MemorySpace:
             chosen = keys[low : min(high, low + limit)]
         return [(key, values[key]) for key in chosen]
 
+    def scan_keys(self, start: bytes, end: bytes, limit: int) -> list[bytes]:
+        """Return the first ``limit`` keys of [start, end)."""
+        return [key for key, _ in self.scan(start, end, limit)]
+
     def scan_values(
         self, start: bytes, end: bytes | None, limit: int, bytes_max: int
     ) -> tuple[list[bytes], bytes | None]:

@@ -118,6 +118,10 @@ class ReadOnlySpace:
         everything = self._snapshot.scan(self.name, start, end, self.count())
         return everything[::-1][:limit]
 
+    def scan_keys(self, start: bytes, end: bytes, limit: int) -> list[bytes]:
+        """Return the first ``limit`` keys of [start, end)."""
+        return [key for key, _ in self.scan(start, end, limit)]
+
     def scan_values(
         self, start: bytes, end: bytes | None, limit: int, bytes_max: int
     ) -> tuple[list[bytes], bytes | None]:

@@ -23,6 +23,7 @@ from sql.errors import SqlError
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
+    from nodedb.txn.large_buffer import KeyBatch
     from nodedb.txn.routed_keys import RoutedKeys
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
@@ -106,6 +107,11 @@ class BatchWriter:
         vshards = self._codec.vshards_of(self._codec.keys_of(rows), rows)
         entries = self._all_entries((index,), rows, vshards)
         return entries is not None and self._write(entries, is_alone=is_alone)
+
+    def put_entries(self, index: IndexCodec, entries: KeyBatch) -> bool:
+        """Do the same with entries that are made already; of a unique index none has a null."""
+        keys, payloads, vshards = entries
+        return self._write([_Writes(list(keys), list(payloads), list(vshards), index.is_unique)])
 
     def put_tokens(self, index: IndexCodec, rows: Sequence[Row]) -> None:
         """Write an inverted index's entries of rows that nobody changes; raises as it comes."""

@@ -89,6 +89,11 @@ class EnginesAreEqual(RuleBasedStateMachine):
                 following = after
             assert found == expected
 
+    @rule(name=NAMES, start=KEYS, end=KEYS, limit=st.integers(1, 30))
+    def scan_keys(self, name, start, end, limit):
+        expected = [key for key, _ in self.model.space(name).scan(start, end, limit)]
+        assert self.real.space(name).scan_keys(start, end, limit) == expected
+
     @rule(name=NAMES, start=KEYS, end=ENDS)
     def seek_first(self, name, start, end):
         expected = self.model.space(name).seek_first(start, end)
