@@ -39,6 +39,7 @@ from nodedb.kv.effects import (
 )
 from nodedb.kv.journal_requests import ReadChunks, ReadJournal
 from nodedb.kv.locks import ROW_SHARE_LOCK
+from nodedb.kv.row_edits import completed
 from nodedb.kv.served_commits import ServedCommits
 from nodedb.kv.served_group import WAIT_SECONDS_MAX, Refusal, wake
 from nodedb.waiter import Runner, Waiter
@@ -145,6 +146,8 @@ class Leaseholder(ServedCommits):
         term = self._serve()
         if not self._would_know(request):
             return r.Ended(r.FORGOTTEN)  # An earlier leader may have committed it.
+        if request.edits:
+            request = completed(request, self.group)
         pending = self._validate(request)
         if request.life:
             numbered: Waiter[Any] = Waiter()

@@ -31,6 +31,8 @@ from nodedb.kv.request_locks import Unlock as Unlock  # noqa: PLC0414
 from nodedb.kv.sequence_requests import DrawnValues, DrawValues
 
 Presumed = list[tuple[bytes, bytes | None]]
+Edits = tuple[tuple[int, int], ...]
+"""As ``sql.planner.physical.PointEdit.changes``."""
 
 
 class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
@@ -148,6 +150,8 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     presumed: Presumed | None = None
     """It has no locks, and waits for nobody: ``CONFLICT`` unless these keys hold these payloads,
     and nobody has locked what it writes."""
+    edits: Edits = ()
+    """Its one row is made by the leader (``nodedb.kv.row_edits``)."""
 
     @property
     def open_until(self) -> int:

@@ -28,6 +28,7 @@ from nodedb.kv.effects import (
 from nodedb.kv.locks import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.pending import Pending
 from nodedb.kv.recent_writes import Range, ReadSet
+from nodedb.kv.row_edits import completed
 from nodedb.kv.served_group import Refusal, ignore_silence
 from nodedb.kv.served_locking import ServedLocks
 from nodedb.waiter import Runner, Waiter
@@ -215,6 +216,8 @@ class ServedCommits(ServedLocks):
             return False
         if not (request.lock_lease or self._would_know(request)):
             return False
+        if request.edits:
+            request = completed(request, self.group)
         pending = self._validate_at_once(request)
         if pending is None:
             return False

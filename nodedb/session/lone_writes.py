@@ -1,9 +1,10 @@
 """The fast path's writes of one row outside a block, where several processes coordinate: no locks.
 
-The row is read, if it is no new one, and the commit says what it has presumed
-(``nodedb.txn.presumed_keys``). If that holds the statement has run in one moment, which is right at
-every isolation level. Otherwise nothing has happened, and it runs again with locks, in line with
-all others; so do its next executions, the more of them the more often that happens.
+The row is read, unless it is a new one or its leader can edit it (``nodedb.kv.row_edits``), and the
+commit says what it has presumed (``nodedb.txn.presumed_keys``). If that holds the statement has run
+in one moment, which is right at every isolation level. Otherwise nothing has happened, and it runs
+again with locks, in line with all others; so do its next executions, the more of them the more
+often that happens.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.errors import SurelyNotCommitted
 from nodedb.kv import request as r
 from nodedb.kv.locks import ROW_EXCLUSIVE
+from nodedb.kv.row_edits import NEVER_HELD
 from nodedb.session.fast_path_base import FastStatement
 from nodedb.session.fast_path_rows import FastWrite
 from nodedb.txn.leader_requests import FRESH_SECONDS
@@ -28,7 +30,7 @@ if TYPE_CHECKING:
     from nodedb.context.prepared import PreparedStatement
     from nodedb.gateway.plan_cache import PreparedPlan
     from nodedb.txn.transaction import Transaction
-    from sql.planner.physical import PointPlan
+    from sql.planner.physical import PointEdit, PointPlan
     from sql.types.base import Datum, Row
 
 LOCKING_RUNS_MAX: Final = 256
@@ -37,10 +39,11 @@ ROW_BYTES_MAX: Final = 1 << 14
 
 
 class LoneWrite(FastWrite):
-    """INSERT is nothing but a commit, UPDATE and DELETE a read and a commit; subclasses lock."""
+    """INSERT and edits are nothing but a commit, others a read and a commit; subclasses lock."""
 
     __slots__ = (
         "_committing",
+        "_edit",
         "_given",
         "_locking_runs",
         "_may_presume",
@@ -61,6 +64,7 @@ class LoneWrite(FastWrite):
             and not point.changes_key
             and all(index.is_public and not index.is_deferrable for index in self._codec.indexes)
         )
+        self._edit = point.make_edit() if point.make_edit and self._may_presume else None
         self._locking_runs = self._penalty = 0
         """So many executions are still to lock, and so many after the next failure."""
         self._given: tuple[Datum, ...] = ()
@@ -103,6 +107,8 @@ class LoneWrite(FastWrite):
             encoded = self._row_key = self._encode_key(key)
         except SqlError:
             return None
+        if self._edit is not None:
+            return self._presume(NEVER_HELD, context)
         router, vshard = self._router, self._codec.vshard(encoded, key)
         reading = self._reading = Waiter()
         request = r.Get(encoded, vshard)
@@ -174,6 +180,8 @@ class LoneWrite(FastWrite):
             return None
         if point.kind != "delete":
             self._node.ensure_room()
+        if self._edit is not None:
+            return self._write_edit(transaction, keys, self._edit, context)
         store = StatementStore(manager, transaction, 0, transaction.command)
         store.presume(keys)
         row: Row
@@ -194,3 +202,14 @@ class LoneWrite(FastWrite):
         if self.columns is not None:
             self.rows = (point.project(row, context),)
         return row
+
+    def _write_edit(
+        self, transaction: Transaction, keys: PresumedKeys, edit: PointEdit, context: Any
+    ) -> Row | None:
+        operands = edit.make_operands(context)
+        if operands is not None:
+            assert self._key is not None
+            codec, key = self._codec, self._row_key
+            keys.payloads[key], keys.edits, transaction.presumed = NEVER_HELD, edit.changes, keys
+            transaction.put(key, codec.encode(operands), codec.vshard(key, self._key))
+        return operands

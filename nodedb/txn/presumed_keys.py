@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from nodedb.kv.recent_writes import ReadSet
+    from nodedb.kv.request import Edits
     from nodedb.tracing import TraceSpan
 
 
@@ -18,6 +19,7 @@ class PresumedKeys:
     """One transaction's. Implements ``nodedb.txn.short_commit.CommittingPart``."""
 
     __slots__ = (
+        "edits",
         "id",
         "life",
         "lock_leases",
@@ -34,6 +36,8 @@ class PresumedKeys:
         self.open_until = 0
         self.payloads: dict[bytes, bytes | None] = {}
         """Of keys that it writes."""
+        self.edits: Edits = ()
+        """Its one write is no row, but the operands of these."""
         self.lock_leases: dict[int, int] = {}
         self.reads: dict[int, ReadSet] = {}
         self.trace: TraceSpan | None = None

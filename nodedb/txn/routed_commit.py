@@ -136,7 +136,7 @@ def _begin_presuming(router: Router, transaction: Transaction, keys: PresumedKey
         writes[group_id].append((vshard, key, payload))
         if key in keys.payloads:
             presumed[group_id].append((key, keys.payloads[key]))
-    return ShortCommit(router.coordinator, keys, writes, presumed)
+    return ShortCommit(router.coordinator, keys, writes, presumed, keys.edits)
 
 
 def _propose(

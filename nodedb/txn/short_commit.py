@@ -53,6 +53,7 @@ class ShortCommit(Waiter[int]):
     """
 
     __slots__ = (
+        "_edits",
         "_issued",
         "_leaders",
         "_left",
@@ -69,11 +70,13 @@ class ShortCommit(Waiter[int]):
         part: CommittingPart,
         writes: dict[int, list[Write]],
         presumed: dict[int, r.Presumed] | None = None,
+        edits: r.Edits = (),
     ) -> None:
         """Begin it, with what it writes and presumes in each group; it may have failed at once."""
         Waiter.__init__(self)
         self._leaders = leaders
         self._part = part
+        self._edits = edits
         self._issued = issued = leaders.newest.value
         # The primary's locks are free first, and rows that many want tend to be locked last.
         for primary in reversed(part.lock_leases):
@@ -142,6 +145,7 @@ class ShortCommit(Waiter[int]):
             renewed=self._leaders.newest.value,  # The timestamp has to be above the others' bounds.
             groups=self._others,
             presumed=self._presumed,
+            edits=self._edits,
         )
         send = self._leaders.send if part.trace is None else self._send_traced
         send(primary, request, partial(self._on_commit, request))

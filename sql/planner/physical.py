@@ -9,7 +9,7 @@ operators.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Literal, Protocol
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from sql.executor.cte import WithNode
 from sql.executor.explain import ExplainOptions, tree_lines
@@ -32,6 +32,18 @@ if TYPE_CHECKING:
 PointKind = Literal["get", "insert", "update", "delete"]
 
 
+class PointEdit(NamedTuple):
+    """An UPDATE that needs no look at its row (``sql.planner.point_edit``).
+
+    ``changes``: each column's position, and 0 if it is set, else the bits of the integer that is
+    added to. ``make_operands(context)`` has what is set or added at those positions; it is None
+    where a NULL is out of the ordinary.
+    """
+
+    changes: tuple[tuple[int, int], ...]
+    make_operands: Callable[[ExecutionContext], Row | None]
+
+
 class PointPlan:
     """A statement on one row, found by its clustering key.
 
@@ -45,7 +57,7 @@ class PointPlan:
     the verified new row (NOT NULL 23502 and CHECK 23514 raised inside). ``changes_key``: the
     clustering key itself may change. ``key_columns`` are the assigned columns of unique keys, and
     ``make_keys(old, context)`` their new values where these can be told before the row is locked.
-    ``changed_positions``: columns that an update assigns.
+    ``changed_positions``: columns that an update assigns. ``make_edit()`` compiles it as an edit.
     ``needs_foreign_keys``: the statement touches foreign keys; the general plan does them.
     """
 
@@ -56,6 +68,7 @@ class PointPlan:
         "condition",
         "key_columns",
         "kind",
+        "make_edit",
         "make_key",
         "make_keys",
         "make_row",
@@ -80,6 +93,7 @@ class PointPlan:
         key_columns: tuple[int, ...] = (),
         make_keys: Callable[[Row, ExecutionContext], Row] | None = None,
         changed_positions: frozenset[int] = frozenset(),
+        make_edit: Callable[[], PointEdit | None] | None = None,
     ) -> None:
         self.kind = kind
         self.access = access
@@ -94,6 +108,7 @@ class PointPlan:
         self.key_columns = key_columns
         self.make_keys = make_keys
         self.changed_positions = changed_positions
+        self.make_edit = make_edit
 
 
 class PointRoute:

@@ -9,7 +9,7 @@ Of triggers it may fire BEFORE ROW ones only, and gives up where these do more t
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from itertools import count
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
@@ -25,6 +25,7 @@ from sql.planner.codegen import Writer, condition_function, positions, row_funct
 from sql.planner.members import member_plan
 from sql.planner.modify import assigned_keys, new_row, verify_function
 from sql.planner.physical import PointPlan, PointRoute
+from sql.planner.point_edit import point_edit
 from sql.planner.point_route import partition_finder
 from sql.planner.routing import Routers
 from sql.planner.spans import INT_BOUNDS
@@ -257,6 +258,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
             return None
         project = _project(plan.returning, new_ids)
     keys, made = assigned_keys(table, changed, assignments, positions(layout, "row"))
+    make_edit = partial(point_edit, plan.target, scan.columns, assignments)
     referenced = bool(table.referenced_by)
     refers = any(changed.intersection(key.columns) for key in table.foreign_keys)
     return PointPlan(
@@ -269,6 +271,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
         key_columns=keys,
         make_keys=None if made is None else made.call,
         changed_positions=changed,
+        make_edit=None if rest or plan.columns else cache(make_edit),
         **common,
     )
 

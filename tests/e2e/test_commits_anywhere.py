@@ -3,6 +3,7 @@
 import contextlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from itertools import product
 from threading import Event
 from typing import Any
 
@@ -110,6 +111,73 @@ def test_writes_outside_blocks_lose_nothing_and_keep_keys_unique(clients: list[C
     assert [row for n in range(-1, 120) for row in clients[1].execute(by_code, (n,))] == sorted(
         rows
     )
+
+
+def test_updates_that_the_leader_edits_lose_nothing(clients: list[Client]) -> None:
+    clients[0].execute("CREATE TABLE counter (k int PRIMARY KEY, up int, down int8)")
+    clients[0].execute("INSERT INTO counter SELECT generate_series(0, 4), 0, 0")
+
+    def write(client: Client) -> None:
+        for n in range(100):
+            text = "UPDATE counter SET up = 1 + up, down = down - %s WHERE k = %s"
+            assert client.execute(text, (2, n % 5)).rowcount == 1
+
+    side_by_side(clients, write)
+    assert clients[0].execute("SELECT DISTINCT up, down FROM counter").fetchall() == [(60, -120)]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "",
+        "ALTER TABLE t ADD later int DEFAULT 7; ALTER TABLE t DROP gone",
+        "ALTER TABLE t ADD CHECK (n < 3) NOT VALID",
+        "ALTER TABLE t ADD twice int8 GENERATED ALWAYS AS (n * 2::int8) STORED",
+        "CREATE UNIQUE INDEX ON t ((k * 0)) WHERE note = 'a'",
+        "CREATE UNIQUE INDEX ON t (amount)",
+        "CREATE TRIGGER same BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION keep_note()",
+        "UPDATE t SET note = repeat('long', 100000) WHERE k = 1",
+    ],
+)
+def test_an_update_outside_a_block_does_what_it_does_in_one(
+    clients: list[Client], change: str
+) -> None:
+    client, seen = clients[1], []
+    client.execute(
+        "CREATE OR REPLACE FUNCTION keep_note() RETURNS trigger LANGUAGE plpgsql"
+        " AS 'BEGIN NEW.note := OLD.note; RETURN NEW; END'"
+    )
+    values = {
+        "n = n + %s::int": ("1", "2", "2147483647", None, "1"),
+        "n = n - %s::int": ("1", "-2147483648", "5"),
+        "n = %s::int, amount = 1.005": ("0", None, "2"),
+        "note = %s::text": ("a", None, "é" * 9),
+        "short = %s::text, tags = '{a,NULL}', span = '1 day'": ("ab ", "abc"),
+    }
+    for is_in_block in (False, True):
+        for text in (
+            "DROP TABLE IF EXISTS t",
+            "CREATE TABLE t (k int PRIMARY KEY, gone bool, n int, amount numeric(4, 2),"
+            " note text NOT NULL, short varchar(2), tags text[], span interval)",
+            "INSERT INTO t SELECT k, true, nullif(k, 3) - 1, k, '' FROM generate_series(1, 3) k",
+            change,
+        ):
+            client.execute(text, prepare=False)
+        outcomes: list[Any] = []
+        for assignments, given in values.items():
+            for value, key in product(given, "1234"):
+                # A statement of its own each: one that was refused would lock for a while.
+                text = f"UPDATE t AS t{len(outcomes)} SET {assignments} WHERE k = %s::int"
+                client.execute(text, (value, None))  # From now on it takes the fast path.
+                try:
+                    with client.transaction() if is_in_block else contextlib.nullcontext():
+                        outcomes.append(client.execute(text, (value, key)).rowcount)
+                except psycopg.Error as error:
+                    outcomes.append(error.sqlstate)
+            outcomes.append(one(client, "SELECT md5(string_agg(t::text, '' ORDER BY k)) FROM t"))
+        seen.append(outcomes)
+    assert seen[0] == seen[1]
+    assert {0, 1, "22003", "22001"} <= set(seen[0])
 
 
 def test_a_write_outside_a_block_waits_for_a_lock(clients: list[Client]) -> None:
