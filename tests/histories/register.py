@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 REGISTERS: Final = 12
 READ_SHARE: Final = 0.5
 BLOCK_SHARE: Final = 0.2
+RESULT_SHARE: Final = 0.5
 INITIAL: Final = 0
 
 
@@ -55,10 +56,11 @@ class Register(Workload):
         self, client: Client, register: int, *, is_write: bool, in_block: bool = False
     ) -> Attempt[list[asyncpg.Record]]:
         table = self.tables[register % TABLES]
-        arguments = [register]
+        arguments, has_result = [register], not is_write or client.chance.random() < RESULT_SHARE
         if is_write:
             arguments.append(next(self._values))
-            statement = f"UPDATE {table} SET v = $2 WHERE k = $1 RETURNING v"
+            # Without a result the row's leader edits it.
+            statement = f"UPDATE {table} SET v = $2 WHERE k = $1" + " RETURNING v" * has_result
         else:
             statement = f"SELECT v FROM {table} WHERE k = $1"
         if in_block:
@@ -71,7 +73,8 @@ class Register(Workload):
         else:
             attempt = await client.alone(statement, *arguments, writes=is_write)
         if is_write or attempt.outcome == "ok":
-            assert attempt.outcome != "ok" or attempt.answer, f"register {register} is gone"
+            is_shown = has_result and attempt.outcome == "ok"
+            assert attempt.answer or not is_shown, f"register {register} is gone"
             value = arguments[1] if is_write else attempt.answer[0][0]  # type: ignore[index]
             self.operations.append(
                 Operation(
