@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from sql.types.base import Datum, Row
 
 LOCKING_RUNS_MAX: Final = 256
+EDIT_TEXT_MAX: Final = 4096
+"""Of a statement that is compiled as an edit, which nobody may interrupt."""
 ROW_BYTES_MAX: Final = 1 << 14
 """Of what is presumed, which travels twice, and of what is written."""
 
@@ -64,7 +66,8 @@ class LoneWrite(FastWrite):
             and not point.changes_key
             and all(index.is_public and not index.is_deferrable for index in self._codec.indexes)
         )
-        self._edit = point.make_edit() if point.make_edit and self._may_presume else None
+        may_edit = self._may_presume and len(prepared.text) <= EDIT_TEXT_MAX
+        self._edit = point.make_edit() if point.make_edit and may_edit else None
         self._locking_runs = self._penalty = 0
         """So many executions are still to lock, and so many after the next failure."""
         self._given: tuple[Datum, ...] = ()
