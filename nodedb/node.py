@@ -78,6 +78,7 @@ from nodedb.pgwire.executor import FAULT_FORWARD, ExecutorHost, forward_to_itsel
 from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.reload import Reloads, file_stamps
 from nodedb.session.manager import SessionManager
+from nodedb.storage.disk_jobs import DiskThread
 from nodedb.storage.engine_room import DirectoryBeside
 from nodedb.storage.lmdb_engine import MAP_RESERVE_BYTES_DEFAULT, LmdbEngine
 from nodedb.storage.local_socket import remove_local_socket
@@ -208,7 +209,7 @@ class NodeServer:
         with self._answering_http():
             self._phases.enter("wal_recovery")
             pass_place = fault_points(os.environ) if config.fault_injection else None
-            self._open_storage(pass_place)
+            self._open_storage(schedule, pass_place)
             self._standalone = standalone_identity(config, self.store, self.engine, self.wal)
             if self._standalone is not None:
                 self.node_id = self._standalone.node_id
@@ -478,8 +479,10 @@ class NodeServer:
         self._exit_reason = sentence
         self._drain.stop_now()
 
-    def _open_storage(self, pass_place: PassPlace | None) -> None:
+    def _open_storage(self, schedule: LoopSchedule, pass_place: PassPlace | None) -> None:
         config = self._config
+        threads = DiskThread("log", schedule.post), DiskThread("engine", schedule.post)
+        self._closers += [thread.close for thread in threads]
         self.store = StoreDirectory(str(config.store))
         self._closers.append(self.store.close)
         engine_applied: list[LmdbEngine] = []
@@ -507,6 +510,7 @@ class NodeServer:
         )
         engine_applied.append(self.engine)
         self._closers.append(self.engine.close)
+        self.wal.jobs.errands, self.engine.jobs.errands = threads
 
     def _found(self) -> None:
         """Give a store its first catalog, or member, durably, before anybody connects."""

@@ -26,6 +26,10 @@ class LoopSchedule:
         """Call at the end of this turn."""
         self._loop.call_soon(self._call, callback)
 
+    def post(self, callback: Callable[[], None]) -> None:
+        """Do as ``soon``, from any thread."""
+        self._loop.call_soon_threadsafe(self._call, callback)
+
     def first(self, callback: Callable[[], None]) -> None:
         """Call at the end of this turn, but before the next of those that ``soon`` was given."""
         self._first.append(callback)

@@ -5,6 +5,9 @@ log below the commit before that one is compacted and recycled (rules 57, 61), a
 replica is likely to need it. What was applied in part is never committed: the engine is abandoned,
 and the next start applies it again from the log. Long entries are another matter
 (``_begin_slices``): the engine commits amid them, their index with the last one.
+
+Commit and recycling wait for the disk in jobs (``nodedb.storage.disk_jobs``). When the next commit
+is due before they are over, the applier *is behind*: slices and flushes wait, and readers do not.
 """
 
 from __future__ import annotations
@@ -37,7 +40,7 @@ if TYPE_CHECKING:
     from nodedb.waiter import Waiter
 
 COMMIT_INTERVAL_SECONDS: Final = 2.0
-"""Rarer commits cost less, for hot pages are written once each, but stop the loop for longer."""
+"""Rarer commits cost less, for hot pages are written once each, but take longer."""
 BUSY_INTERVAL_SECONDS: Final = 0.5
 """With peers, who wait for heartbeats meanwhile, once ``LogRoom.busy_bytes`` are applied."""
 DISK_RETRY_SECONDS: Final = 0.2
@@ -47,6 +50,8 @@ BULK_BYTES: Final = 16 * 1024
 """An entry of so many is part of large work."""
 BULK_SHARE: Final = 4
 """Amid that the engine commits so many times as often: each page is written once all the same."""
+BEHIND_FACTOR: Final = 4
+"""With so many times the bytes of a commit the loop waits for the disk: collection goes on."""
 
 
 class _Sliced:
@@ -99,6 +104,8 @@ class Applier:
         """Whether a long entry holds up its own group only."""
         self._uncommitted_bytes = 0
         self._commit_is_scheduled = False
+        self.is_behind = False
+        self._are_slices_held = False
         self._stopped = False
         self._is_saved = True
         self.commit_count = 0
@@ -272,6 +279,9 @@ class Applier:
         """Apply one more slice; after the last one all that waited behind it."""
         if not self._sliced or self._stopped:
             return
+        if self.is_behind:
+            self._are_slices_held = True
+            return
         sliced = next(iter(self._sliced.values()))
         if not self._log_room.can_apply():
             self._schedule.later(DISK_RETRY_SECONDS, self._go_on)
@@ -309,7 +319,9 @@ class Applier:
         if is_bulk:
             count *= BULK_SHARE
         if count >= room.commit_bytes and room.is_commit_due(count):
-            self.commit()
+            if count >= BEHIND_FACTOR * room.commit_bytes:
+                self._finish_jobs()
+            self._commit_when_idle()
         elif not self._commit_is_scheduled:
             self._commit_is_scheduled = True
             self._wait_for_commit(COMMIT_INTERVAL_SECONDS)
@@ -335,33 +347,75 @@ class Applier:
         self._commit_is_scheduled = False
         if self._uncommitted_bytes and not self._stopped:
             self.commits.timed_count += 1
-            self.commit()
+            self._commit_when_idle()
             self._fill_log(FILL_STEPS)
 
     def _fill_log(self, step_count: int) -> None:
         """Get a new segment ready for short flushes, in turns of their own."""
         if not step_count or self._stopped or self._sliced:
             return
+        if self._is_disk_busy():
+            self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count))
+            return
         try:
-            if self._wal.fill_spare():
-                self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count - 1))
+            self._wal.jobs.begin(partial(self._fill_some, step_count))
         except StorageError as error:
             self._fail(error, ())
 
+    def _fill_some(self, step_count: int) -> None:
+        if self._wal.fill_spare():
+            self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count - 1))
+
+    def _is_disk_busy(self) -> bool:
+        return self._engine.jobs.is_waiting or self._wal.jobs.is_waiting
+
+    def _finish_jobs(self) -> None:
+        self._wal.jobs.finish()
+        self._engine.jobs.finish()
+
+    def _commit_when_idle(self) -> None:
+        if self._is_disk_busy():
+            self.is_behind = True
+        else:
+            self._commit(in_jobs=True)
+
+    def on_job_end(self) -> None:
+        """Go on with what has waited for the disk."""
+        if not self._engine.jobs.is_waiting:
+            self.commits.end()
+        if self.is_behind:
+            self._commit_when_idle()
+        if self._are_slices_held and not self.is_behind:
+            self._are_slices_held = False
+            self._schedule.soon(self._go_on)
+
     def commit(self) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""
+        self._finish_jobs()
+        self._commit(in_jobs=False)
+
+    def _commit(self, *, in_jobs: bool) -> None:
         if self._stopped:
             return
+        self.is_behind = False
         try:
             self._pass(Place.COMMIT_BEGIN)
-            with self.commits.counting(self._uncommitted_bytes, self._replicas.values()):
+            self.commits.begin(self._uncommitted_bytes, self._replicas.values())
+            if in_jobs:
+                self._engine.begin_commit()
+            else:
                 self._engine.commit()
             self._uncommitted_bytes = 0
             self.commit_count += 1
             self._pass(Place.COMMIT_END)
             self._log_room.compact(self._replicas.values())
             self._pass(Place.RECYCLE_BEGIN)
-            self._log_room.recycle()
+            if self._engine.jobs.is_waiting:  # Never where room is short: the log may borrow then.
+                self._wal.jobs.begin(self._log_room.recycle)
+            else:
+                self.commits.end()
+                self._log_room.recycle()
+            self._log_room.limit_flushes()
         except StorageError as error:
             self._fail(error, ())
         except Exception as error:

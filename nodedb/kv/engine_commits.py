@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from nodedb.clock import SystemClock
 from nodedb.kv.group import DataGroup
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable
 
     from nodedb.kv.replica import Replica
 
@@ -26,15 +25,20 @@ class EngineCommits:
         self.last_us = 0
         self.timestamp = 0
         """Of the newest transaction that the last one has made durable."""
+        self._begun: tuple[float, int] | None = None
+        """When the one that is on its way to the disk began, and its newest timestamp."""
 
-    @contextmanager
-    def counting(self, byte_count: int, replicas: Iterable[Replica]) -> Iterator[None]:
-        """Count the commit within a block, of so many bytes of changes."""
-        started = self._clock.monotonic()
-        yield
-        self.seconds += self._clock.monotonic() - started
-        self.last_us = self._clock.wall_us()
+    def begin(self, byte_count: int, replicas: Iterable[Replica]) -> None:
+        """Count a commit of so many bytes of changes; the one before is over."""
+        self.end()
         self.byte_count += byte_count
-        for replica in replicas:
-            if isinstance(replica.machine, DataGroup):
-                self.timestamp = max(self.timestamp, replica.machine.last_timestamp)
+        machines = [replica.machine for replica in replicas]
+        timestamps = [each.last_timestamp for each in machines if isinstance(each, DataGroup)]
+        self._begun = self._clock.monotonic(), max([self.timestamp, *timestamps])
+
+    def end(self) -> None:
+        """Note that the last one is on the disk."""
+        if self._begun is not None:
+            (started, self.timestamp), self._begun = self._begun, None
+            self.seconds += self._clock.monotonic() - started
+            self.last_us = self._clock.wall_us()

@@ -120,7 +120,6 @@ class LogRoom:
         """
         with contextlib.suppress(StorageFull):
             self._wal.recycle()
-        self.limit_flushes()
 
     def limit_flushes(self) -> None:
         """Take nothing into the log that the engine may have no room to apply.

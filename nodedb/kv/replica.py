@@ -9,17 +9,20 @@ from __future__ import annotations
 import math
 import sys
 from collections import deque
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 
 from cluster.raft.message import Configuration, Entry, HardState
+from nodedb.kv.fates import leave_unknown
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from cluster.raft.core import RaftCore
     from nodedb.kv.proposal import Proposed
+    from nodedb.schedule import Schedule
     from nodedb.storage.engine import Engine, Space
     from nodedb.storage.wal import Wal
     from nodedb.waiter import Waiter
@@ -27,6 +30,8 @@ if TYPE_CHECKING:
 CONFIGURATION_KEY: Final = b"raft-configuration"
 CONF_CHANGE: Final = 0xFF
 """First byte of an entry that changes the group's configuration."""
+UNKNOWN_AFTER_SECONDS: Final = 5.0
+"""How long after losing leadership an entry may wait for its fate before that is unknown."""
 _configuration_decoder: Final = msgspec.msgpack.Decoder(Configuration)
 
 
@@ -106,6 +111,22 @@ class Replica:
                 for peer, p in sorted(core.progress.items())
             },
         }
+
+    def note_role(self, schedule: Schedule) -> None:
+        """Serve confirmed reads, and limit the wait of what was proposed by a leader that was."""
+        if self.reads:
+            ready = [waiter for index, waiter in self.reads if index <= self.applied_index]
+            self.reads = [read for read in self.reads if read[0] > self.applied_index]
+            for waiter in ready:
+                waiter.set_result(True)
+        is_leader = self.core.is_leader
+        if self.was_leader and not is_leader and self.proposed:
+            schedule.later(UNKNOWN_AFTER_SECONDS, partial(self._give_up, self.proposed[-1].term))
+        self.was_leader = is_leader
+
+    def _give_up(self, last_term: int) -> None:
+        lost = self.take_proposed(last_term)
+        leave_unknown(lost, "this node has lost the lead of its group meanwhile")
 
     def set_aside(self, first: int, last: int = sys.maxsize) -> None:
         """Move what is proposed at [first, last] out of the way."""

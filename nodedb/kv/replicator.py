@@ -4,7 +4,8 @@ All groups of a node share one log and one flush per turn of the loop. ``propose
 at the end of the turn what was proposed, and what the peers' messages appended, is flushed
 together, and only then do the groups' cores (``cluster.multiraft``) say what may be sent, what is
 committed and applied, and who may be told (PROTOCOL rules 21, 62). On a node that is a group's only
-voter durable means committed, so all of it happens in the turn.
+voter durable means committed, so all of it happens in the turn. Amid large work a flush is a
+job (``nodedb.storage.disk_jobs``): readers go on, and its turn ends when the disk has answered.
 
 A waiter belongs to (term, index): it gives the index once that very entry is applied here. It fails
 with 40001 when another entry was applied in its place, with 40003 when nobody can tell (rule 23),
@@ -63,10 +64,10 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
 LOG_TURNS: Final = 4
 """Entries that are shared wait for so many turns: more than frames, so peers work meanwhile."""
-UNKNOWN_AFTER_SECONDS: Final = 5.0
-"""How long after losing leadership an entry may wait for its fate before that is unknown."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
+JOB_BYTES: Final = 256 * 1024
+"""A shorter flush takes less than handing it to a thread, unless the disk is busy."""
 
 
 def _no_time() -> float:
@@ -120,6 +121,10 @@ class Replicator:
         self._closers: list[Callable[[], None]] = []
         self._is_turn_due = False
         self._is_retry_due = False
+        self._is_turn_open = False
+        """Its flush has become a job."""
+        self._was_flush_long = False
+        self.job_bytes = JOB_BYTES
         self._stopped = False
         self._reads: dict[int, Waiter[bool]] = {}
         self._read_number = 0
@@ -139,6 +144,7 @@ class Replicator:
         self.entry_count = 0
         self.flushed_bytes = 0
         engine.before_commit(self.save)
+        wal.jobs.on_end = engine.jobs.on_end = self._on_job_end
 
     # Groups
 
@@ -461,8 +467,13 @@ class Replicator:
         proposals = self._pending
         if self._stopped or not (proposals or self.raft.has_work or self._wal.needs_flush):
             return
+        if self._is_turn_open or self._wal.jobs.is_waiting or self._applier.is_behind:
+            return  # Until ``_on_job_end``.
         if proposals:
             self._pending = []
+        self._write(proposals, may_wait=True)
+
+    def _write(self, proposals: list[Proposal], *, may_wait: bool) -> None:
         wal = self._wal
         full: StorageFull | None = None
         refused: list[Waiter[int]] = []
@@ -471,7 +482,10 @@ class Replicator:
             try:
                 refused = self._append(proposals)
                 byte_count = wal.pending_bytes
-                wal.flush()
+                if may_wait and wal.needs_flush and self._is_flush_slow(byte_count):
+                    wal.begin_flush()
+                else:
+                    wal.flush()
             except StorageFull as error:
                 wal.discard(mark)
                 full = error
@@ -491,9 +505,29 @@ class Replicator:
             self.flushed_bytes += byte_count
             self.flush_count += 1
             self.entry_count += len(proposals)
-        self._finish_turn()
+        self._is_turn_open = wal.jobs.is_waiting
+        if not self._is_turn_open:
+            self._finish_turn()
         if refused:
             surely_not_applied(refused)
+
+    def _is_flush_slow(self, byte_count: int) -> bool:
+        """Tell whether the disk has much to write; what follows a long flush usually decides it."""
+        was_long, self._was_flush_long = self._was_flush_long, byte_count >= self.job_bytes
+        return was_long or self._was_flush_long or self._engine.jobs.is_waiting
+
+    def _on_job_end(self, error: Exception | None) -> None:
+        if self._stopped:
+            return
+        if error is not None:
+            self._stop_for(error, "the disk could not be written")
+            return
+        if self._is_turn_open and not self._wal.jobs.is_waiting:
+            self._is_turn_open = False
+            # What peers have appended since must be durable too, and must not put it off again.
+            self._write([], may_wait=False)
+        self._applier.on_job_end()
+        self._take_turn()
 
     def _append(self, proposals: list[Proposal]) -> list[Waiter[int]]:
         """Put proposals into the log; returns who proposed to a group that takes none here."""
@@ -582,24 +616,8 @@ class Replicator:
             self._outside.on_turn()
 
     def _note_roles(self) -> None:
-        """Serve confirmed reads, and limit the wait of what was proposed by a leader that was."""
         for replica in self.replicas.values():
-            if replica.reads:
-                ready = [w for index, w in replica.reads if index <= replica.applied_index]
-                replica.reads = [r for r in replica.reads if r[0] > replica.applied_index]
-                for waiter in ready:
-                    waiter.set_result(True)
-            is_leader = replica.core.is_leader
-            if replica.was_leader and not is_leader and replica.proposed:
-                self._limit_wait(replica, replica.proposed[-1].term)
-            replica.was_leader = is_leader
-
-    def _limit_wait(self, replica: Replica, last_term: int) -> None:
-        def give_up() -> None:
-            lost = replica.take_proposed(last_term)
-            leave_unknown(lost, "this node has lost the lead of its group meanwhile")
-
-        self._schedule.later(UNKNOWN_AFTER_SECONDS, give_up)
+            replica.note_role(self._schedule)
 
     # The engine's commits
 
@@ -664,6 +682,9 @@ class Replicator:
         what it has applied.
         """
         if not self._stopped:
+            self._wal.jobs.stop_waiting()
+            self._engine.jobs.stop_waiting()
+            self._on_job_end(None)
             self._flush_gathered()
             self._applier.finish_slices()
             self.commit()

@@ -2,12 +2,19 @@
 
 LMDB reads the file through its map and writes it with ``pwrite``; what lies behind its last page is
 nobody's. Blocks that are allocated there are room that no other program can take.
+
+LMDB's commits do not wait for the disk, so a power loss may keep a meta page without the pages that
+it leads to. Each commit is therefore *confirmed* before the next begins: the file is synced, the
+commit's number written into the unused half of the first page, and synced too. A start takes back a
+commit without confirmation; the one before is whole, for LMDB keeps two. Files of store formats 1
+to 3 have no such number, and their commits were synced before their meta pages were written.
 """
 
 import errno
 import os
 import struct
-from typing import Final
+from functools import cache
+from typing import Final, NamedTuple
 
 from nodedb.storage.log_file import LogFile, RealLogFile
 
@@ -19,27 +26,78 @@ _LOCK_HEADER_BYTES: Final = 128
 _READER_BYTES: Final = 64
 _READERS_MIN: Final = 62
 """So many fit into a page."""
-# Of LMDB's first page: a header of 16 bytes, magic, version, address, map size, size of a page.
-_META: Final = struct.Struct("<16xIIQQI")
+_PAGE_HEADER_BYTES: Final = 16
+_META: Final = struct.Struct("<16xI20xI100xQ")
+"""Of one of LMDB's meta pages: magic, size of a page, number of the commit."""
+_CONFIRMATION: Final = struct.Struct("<8sQ16s")
+"""Tag, number of the commit, the system's boot."""
+_CONFIRMATION_AT: Final = 2048
+_CONFIRMATION_TAG: Final = b"nodedb\0\1"
 _MAGIC: Final = 0xBEEFC0DE
 
 
-def settle_meta(file: LogFile) -> None:
-    """Write both meta pages once more, durably, before anything that they lead to is believed.
+class _Head(NamedTuple):
+    """Both meta pages, and the commit that each stands for."""
 
-    The newest commit's meta page becomes durable with the commit that follows it. If that one's
-    fsync fails, the kernel may forget that the page was never written, and goes on showing it: an
-    fsync of the next process would succeed, and the disk would still have the state before. The
-    bytes are the same, so that a crash amid of this changes nothing.
+    pages: bytes
+    commits: tuple[int, int]
+
+    def unconfirmed(self) -> bytes | None:
+        """Return the system's boot in which the last commit was made, if it has no confirmation."""
+        tag, commit, boot = _CONFIRMATION.unpack_from(self.pages, _CONFIRMATION_AT)
+        return boot if tag == _CONFIRMATION_TAG and commit < max(self.commits) else None
+
+
+def _read_head(file: LogFile) -> _Head | None:
+    """None: it is empty, and LMDB makes it anew; or LMDB says what is wrong with it."""
+    first = file.read(0, _META.size)
+    if len(first) < _META.size:
+        return None
+    magic, page_bytes, commit = _META.unpack(first)
+    pages = file.read(0, 2 * page_bytes) if magic == _MAGIC else b""
+    if len(pages) < 2 * max(page_bytes, _CONFIRMATION_AT):
+        return None
+    return _Head(pages, (commit, _META.unpack_from(pages, page_bytes)[2]))
+
+
+@cache
+def _boot() -> bytes:
+    """Return what tells this start of the system from others."""
+    try:
+        with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
+            return bytes.fromhex(file.read().replace("-", ""))
+    except (OSError, ValueError):
+        return os.urandom(16)
+
+
+def settle_meta(file: LogFile) -> None:
+    """Take back a commit without confirmation, and write both meta pages once more, durably.
+
+    After a failed fsync the kernel may forget that a page was never written, and go on showing it:
+    an fsync of the next process would succeed, and the disk would still have the state before.
+    What changes lies in one sector, so a crash amid of this leaves it done or undone.
     """
-    head = file.read(0, _META.size)
-    if len(head) < _META.size:
-        return  # Killed before its first pages were written: LMDB makes them anew.
-    magic, _, _, _, page_bytes = _META.unpack(head)
-    if magic != _MAGIC:
-        return  # LMDB says what is wrong with it.
-    file.pwrite(file.read(0, 2 * page_bytes), 0)
+    head = _read_head(file)
+    if head is None:
+        return
+    pages = bytearray(head.pages)
+    if head.unconfirmed() is not None:
+        starts = (_PAGE_HEADER_BYTES, _META.unpack_from(pages)[1] + _PAGE_HEADER_BYTES)
+        older, newer = starts if head.commits[0] < head.commits[1] else starts[::-1]
+        length = _META.size - _PAGE_HEADER_BYTES
+        pages[newer : newer + length] = pages[older : older + length]
+    file.pwrite(bytes(pages), 0)
     file.fdatasync()
+
+
+def is_torn(directory: str) -> bool:
+    """Tell whether the system has gone down amid the last commit, whose pages may be missing."""
+    fd = os.open(os.path.join(directory, FILE_NAME), os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        head = _read_head(RealLogFile(FILE_NAME, fd))
+    finally:
+        os.close(fd)
+    return head is not None and head.unconfirmed() not in (None, _boot())
 
 
 def settle_file(directory: str) -> int:
@@ -81,6 +139,13 @@ class DataFile:
 
     def __init__(self, directory: str) -> None:
         self._fd = os.open(os.path.join(directory, FILE_NAME), os.O_RDWR | os.O_CLOEXEC)
+
+    def confirm(self, commit: int) -> None:
+        """Make the newest commit durable, which has this number. Any thread may call it."""
+        os.fdatasync(self._fd)
+        confirmation = _CONFIRMATION.pack(_CONFIRMATION_TAG, commit, _boot())
+        os.pwrite(self._fd, confirmation, _CONFIRMATION_AT)
+        os.fdatasync(self._fd)
 
     def size(self) -> int:
         """Return where the file ends."""

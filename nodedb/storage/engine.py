@@ -3,9 +3,9 @@
 An engine keeps named ordered maps of bytes, the *spaces*, and for every Raft group the index and
 term up to which the log is applied to them. Reads see the newest writes at once. ``commit`` closes
 what was written since the last one, spaces and applied indexes together: a crash falls back to a
-commit, to the last one or the one before it (the newest commit's own record may be lost with the
-power), never to anything in between. Log entries behind ``recyclable_applied`` are therefore still
-needed (PROTOCOL rule 57).
+commit, to the last one or the one before it (the newest may not have reached the disk), never to
+anything in between. Log entries behind ``recyclable_applied`` are therefore still needed (PROTOCOL
+rule 57).
 
 A snapshot of a group is loaded into *staged* spaces, which nobody sees: fresh generations beside
 the live ones, filled over many commits and put in their place by one (PROTOCOL rule 63). ``Space``
@@ -22,6 +22,8 @@ to get there.
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Protocol
+
+from nodedb.storage.disk_jobs import DiskJobs
 
 KeyValue = tuple[bytes, bytes]
 
@@ -120,6 +122,8 @@ class Snapshot(Protocol):
 class Engine(Protocol):
     """The spaces of one node, with the applied index of each group."""
 
+    jobs: DiskJobs
+
     def space(self, name: str) -> Space:
         """Open a space, creating it when needed. The same name gives the same object."""
 
@@ -146,6 +150,9 @@ class Engine(Protocol):
 
     def commit(self) -> None:
         """Close what was written. Asserts that no applied index is beyond the fsynced log (61)."""
+
+    def begin_commit(self) -> None:
+        """Do the same, but wait for the disk in one of ``jobs``; only the next commit waits."""
 
     def sync(self) -> None:
         """Commit, and make that very commit durable."""

@@ -1,10 +1,9 @@
 """The engine on LMDB: one write transaction stays open on the loop thread.
 
 All reads of the loop go through the open write transaction, and so see the newest state.
-``commit`` closes it with ``metasync=False``: data pages are fsynced, the new meta page is written,
-and becomes durable with the fsync of the next commit. So a power loss falls back to the last commit
-or to the one before it, and the log is recycled only below the latter (PROTOCOL rule 57). Never
-``sync=False`` (corrupts on power loss) nor ``writemap`` (SIGBUS on a full disk).
+``commit`` closes it, which writes its pages, and has them made durable (``data_file``): at once, or
+in a job. So a crash falls back to the last commit or to the one before it, and the log is recycled
+only below the latter (PROTOCOL rule 57). Never ``writemap`` (SIGBUS on a full disk).
 
 A full map makes LMDB's transaction unusable (every call then fails, commit included), as a full
 disk does, and applying must not fail. Therefore the real map, which is address space only, is much
@@ -26,11 +25,13 @@ large ones key by key first, because freeing all pages of one in a single call s
 import contextlib
 import struct
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Final, cast
 
 import lmdb
 
 from nodedb.errors import StorageError
+from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS
 from nodedb.storage.engine_room import EngineRoom, Room
 from nodedb.storage.lmdb_databases import META, PIECES, LmdbDatabases
@@ -71,6 +72,7 @@ class LmdbEngine:
         Raises StorageError, StoreCorrupted.
         """
         self.path = path
+        self.jobs = DiskJobs()
         self._fsynced_index = fsynced_index
         self._failure: StorageError | None = None
         self._spaces: dict[str, LmdbSpace] = {}
@@ -193,9 +195,7 @@ class LmdbEngine:
 
     def switch_staged(self, names: Iterable[str], group_id: int, *, index: int, term: int) -> None:
         """Put staged generations in place of the live ones, with the applied entry, durably."""
-        if self._failure is not None:
-            raise self._failure
-        self._call_before_commit()
+        self._prepare_commit()
         existing = set(self._databases.names())
         for name in names:
             staged = self._staged.pop(name)
@@ -209,7 +209,8 @@ class LmdbEngine:
                 live.take_place_of(staged)
         self.set_applied(group_id, index, term)
         self._commit(beyond_log=group_id)
-        self._sync()
+        self._confirm(in_job=False)
+        self._durable_applied = self._committed_applied
 
     def trim_dropped(self, limit: int = TRIM_ROWS) -> bool:
         """Remove about ``limit`` keys of what was replaced; True while there is more to remove."""
@@ -259,17 +260,28 @@ class LmdbEngine:
 
     def commit(self) -> None:
         """Close what was written; an empty commit changes nothing."""
+        self._prepare_commit()
+        if self._commit():
+            self._confirm(in_job=False)
+
+    def begin_commit(self) -> None:
+        """Do the same, but wait for the disk in a job, unless room is short."""
+        self._prepare_commit()
+        if self._commit():
+            self.jobs.begin(partial(self._confirm, in_job=not self._room.is_scarce))
+
+    def _prepare_commit(self) -> None:
+        self.jobs.finish()
         if self._failure is not None:
             raise self._failure
-        self._call_before_commit()
-        self._commit()
-
-    def _call_before_commit(self) -> None:
         for callback in self._before_commit:
             callback()
 
-    def _commit(self, *, beyond_log: int | None = None) -> None:
-        """Commit; the group ``beyond_log`` may be applied beyond its log."""
+    def _commit(self, *, beyond_log: int | None = None) -> bool:
+        """Commit, and tell whether anything was written.
+
+        The group ``beyond_log`` may be applied beyond its log.
+        """
         try:
             if self._generations.dropped and not self._is_read:
                 self._trim(TRIM_ROWS)
@@ -282,9 +294,8 @@ class LmdbEngine:
             raise self.fail(error) from error
         transaction_id = info["last_txnid"]
         self._rebind()
-        # LMDB writes nothing for an empty transaction, and then the commit before did not become
-        # durable by this one either.
-        if transaction_id != self._transaction_id:
+        has_written = transaction_id != self._transaction_id
+        if has_written:
             self._transaction_id = transaction_id
             self._durable_applied = self._committed_applied
             self._committed_applied = dict(self._applied)
@@ -292,17 +303,21 @@ class LmdbEngine:
             self._room.on_commit(info["last_pgno"], transaction_id)
         except (lmdb.Error, OSError) as error:
             raise self.fail(error) from error
+        return has_written
+
+    def _confirm(self, *, in_job: bool) -> None:
+        confirm = partial(self._env.file.confirm, self._transaction_id)
+        try:
+            if in_job:
+                blocking(confirm)
+            else:
+                confirm()
+        except OSError as error:
+            raise self.fail(error) from error
 
     def sync(self) -> None:
-        """Commit, and make that very commit durable."""
+        """Commit, and let the log go up to that very commit."""
         self.commit()
-        self._sync()
-
-    def _sync(self) -> None:
-        try:
-            self._env.lmdb.sync(True)  # noqa: FBT003  LMDB's own
-        except lmdb.Error as error:
-            raise self.fail(error) from error
         self._durable_applied = self._committed_applied
 
     # Room
@@ -430,7 +445,7 @@ class LmdbEngine:
             return False
         if not is_near or self._env.read_count:
             return True
-        self._call_before_commit()
+        self._prepare_commit()
         self._store_applied(None)
         try:
             target = rewrite.finish(self._txn, names)
@@ -471,6 +486,7 @@ class LmdbEngine:
     def close(self) -> None:
         """Commit and close; after a failure only close."""
         try:
+            self.jobs.finish()
             if self._failure is None:
                 self.sync()
                 self._txn.abort()

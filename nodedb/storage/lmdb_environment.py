@@ -34,7 +34,7 @@ class LmdbEnvironment:
                 map_size=max(map_bytes, file_bytes) + map_reserve_bytes,
                 max_dbs=SPACES_MAX,
                 max_readers=allocate_lock_file(path, READS_MAX),
-                metasync=False,
+                sync=False,  # ``confirm`` does it.
                 lib_version=0,
                 mode=0o600,
             )
@@ -43,9 +43,9 @@ class LmdbEnvironment:
             except StoreCorrupted:
                 self.lmdb.close()
                 raise
-            self.lmdb.sync(True)  # noqa: FBT003  LMDB's own
-            sync_directory(path)
             self.file = DataFile(path)
+            self.confirm()
+            sync_directory(path)
         except (lmdb.Error, OSError) as error:
             message = f'cannot open the engine in "{path}": {error}'
             raise translated(error, message) from error
@@ -53,6 +53,10 @@ class LmdbEnvironment:
         self._reads: dict[lmdb.Transaction, int] = {}
         """Open read transactions, and how many snapshots share each."""
         self._newest: tuple[tuple[int, int], lmdb.Transaction] | None = None
+
+    def confirm(self) -> None:
+        """Make the newest commit durable; no other may be made before. Raises OSError."""
+        self.file.confirm(self.lmdb.info()["last_txnid"])
 
     @property
     def read_count(self) -> int:

@@ -170,10 +170,9 @@ class Rewrite:
         return self.changes.count() <= CARRIED_KEYS
 
     def finish(self, source: lmdb.Transaction, names: dict[lmdb._Database, str]) -> LmdbEnvironment:
-        """Carry over what is left, and return the copy, durable. Raises lmdb.Error."""
+        """Carry over what is left, and return the copy, durable. Raises as LMDB does."""
         assert self._target is not None
         self._carry(self._target, source, names, self.changes.count())
-        self._target.lmdb.sync(True)  # noqa: FBT003  LMDB's own
         return self._target
 
     def take_place(self) -> None:
@@ -212,6 +211,7 @@ class Rewrite:
                         txn.delete(key, b"", into)
                     else:
                         txn.put(key, value, db=into)
+        target.confirm()
 
 
 def discard(path: str) -> None:

@@ -15,6 +15,7 @@ import os
 from typing import Final, Protocol
 
 from nodedb.descriptors import open_kept
+from nodedb.storage.disk_jobs import blocking
 from nodedb.storage.wal_format import BLOCK_BYTES
 
 _READ_CHUNK_BYTES: Final = 1 << 30
@@ -88,13 +89,13 @@ class RealLogFile:
 
     def pwrite(self, data: bytes, offset: int) -> None:
         """Write all of ``data``; a short write goes on where it stopped."""
-        written = os.pwrite(self._fd, data, offset)
+        written = blocking(os.pwrite, self._fd, data, offset)
         if written == len(data):
             return
         rest = memoryview(data)[written:]
         while rest:
             offset += written
-            written = os.pwrite(self._fd, rest, offset)
+            written = blocking(os.pwrite, self._fd, rest, offset)
             rest = rest[written:]
 
     def read(self, offset: int, length: int) -> bytes:
@@ -112,11 +113,11 @@ class RealLogFile:
 
     def fdatasync(self) -> None:
         """Make what was written durable."""
-        os.fdatasync(self._fd)
+        blocking(os.fdatasync, self._fd)
 
     def fallocate(self, offset: int, length: int) -> None:
         """Reserve blocks. Raises OSError ENOSPC before the file has changed its meaning."""
-        os.posix_fallocate(self._fd, offset, length)
+        blocking(os.posix_fallocate, self._fd, offset, length)
 
     def truncate(self, length: int) -> None:
         """Cut the file."""
@@ -154,7 +155,7 @@ class DirectLogFile(RealLogFile):
             blocks[:] = data
             try:
                 self._switch(is_direct=True)
-                if os.pwrite(self._fd, blocks, offset) == size:
+                if blocking(os.pwrite, self._fd, blocks, offset) == size:
                     return
             except OSError as error:
                 if error.errno != errno.EINVAL:
@@ -203,7 +204,7 @@ class RealLogDirectory:
 
     def remove(self, name: str) -> None:
         """Remove a file."""
-        os.unlink(os.path.join(self.path, name))
+        blocking(os.unlink, os.path.join(self.path, name))
 
     def sync(self) -> None:
         """Make names durable."""
@@ -222,7 +223,7 @@ def sync_directory(path: str) -> None:
     """Fsync a directory, so that the names created, renamed or removed in it are durable."""
     fd = open_kept(lambda: os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC))
     try:
-        os.fsync(fd)
+        blocking(os.fsync, fd)
     finally:
         os.close(fd)
 

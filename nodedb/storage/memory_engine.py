@@ -8,6 +8,7 @@ from bisect import bisect_left, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from nodedb.errors import MapFull, StorageError
+from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, chunked, cut_values
 
 _CHUNK_ROWS = 256
@@ -188,6 +189,7 @@ class MemoryEngine:
         self, *, size_max: int = 1 << 62, fsynced_index: Callable[[int], int] | None = None
     ) -> None:
         self._size_max = size_max
+        self.jobs = DiskJobs()
         self._fsynced_index = fsynced_index
         self._spaces: dict[str, MemorySpace] = {}
         self._staged: dict[str, MemorySpace] = {}
@@ -282,6 +284,11 @@ class MemoryEngine:
             raise StorageError("the engine was abandoned")
         self._call_before_commit()
         self._commit()
+
+    def begin_commit(self) -> None:
+        """Do the same, and have a job wait as if for a disk."""
+        self.commit()
+        self.jobs.begin(lambda: blocking(lambda: None))
 
     def _call_before_commit(self) -> None:
         for callback in self._before_commit:

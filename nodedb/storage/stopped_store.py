@@ -5,6 +5,7 @@ commit, the log everything that can be read; after a crash the log may be ahead 
 start would apply. LMDB's own lock file is not touched, for the store's lock keeps writers out.
 """
 
+import contextlib
 import errno
 import fcntl
 import os
@@ -14,6 +15,8 @@ from typing import NoReturn
 import lmdb
 
 from nodedb.errors import StorageError, StoreCorrupted, StoreLocked, StoreMismatch
+from nodedb.storage.data_file import is_torn
+from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, cut_values
 from nodedb.storage.lmdb_databases import META, PIECES
 from nodedb.storage.lmdb_engine import (
@@ -153,7 +156,12 @@ class ReadOnlyEngine:
     def __init__(self, path: str) -> None:
         """Open the directory ``path``. Raises StorageError, StoreCorrupted."""
         self._path = path
+        self.jobs = DiskJobs()
         self._applied: dict[int, tuple[int, int]] = {}
+        with contextlib.suppress(OSError):  # LMDB says what is wrong with it.
+            if is_torn(path):
+                message = f'the machine went down amid a commit in "{path}": start the node once'
+                raise StorageError(message)
         try:
             self._env = lmdb.open(
                 path, readonly=True, lock=False, create=False, max_dbs=SPACES_MAX, lib_version=0
@@ -240,6 +248,10 @@ class ReadOnlyEngine:
         _refuse()
 
     def commit(self) -> None:
+        """Refuse."""
+        _refuse()
+
+    def begin_commit(self) -> None:
         """Refuse."""
         _refuse()
 

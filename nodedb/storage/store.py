@@ -28,7 +28,7 @@ import msgspec
 from nodedb.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.log_file import RealLogDirectory, sync_directory
 
-STORE_FORMAT_VERSION: Final = 3
+STORE_FORMAT_VERSION: Final = 4
 RESERVE_NAME: Final = "reserve"
 RESERVE_BYTES: Final = 128 * 1024
 ENGINE_NAME: Final = "lmdb-0.9"

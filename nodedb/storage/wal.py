@@ -15,6 +15,9 @@ engine has durably applied; ``recycle`` frees the oldest segments after whatever
 them was written again further on. ``compact_limit(group_id)`` is the engine's word for "durably
 applied" (the commit before the last one).
 
+``flush``, ``recycle`` and ``fill_spare`` may run as ``jobs``. Meanwhile the log can be read; a call
+that changes it waits for the job's end.
+
 Left to others: what the payloads mean, and when to flush. Layout: ``wal_format``; files and the
 scan at start: ``wal_segments``.
 """
@@ -24,6 +27,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple, Protocol
 
 from nodedb.errors import LogCorrupted, StorageError, StorageFull
+from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (
     BATCH_HEADER_BYTES,
@@ -57,7 +61,7 @@ SEGMENT_BYTES_DEFAULT: Final = 64 * 1024 * 1024
 CACHE_BYTES_MAX_DEFAULT: Final = 16 * 1024 * 1024
 # A segment is rewritten when at most this part of it is still needed.
 _REWRITE_DIVISOR: Final = 4
-# Zeros written ahead in one step, for which the loop stands still.
+# Zeros written ahead in one step, for which flushes wait.
 _FILL_BYTES: Final = 1024 * 1024
 # At least the bytes of a group's hard state and base, which a rewritten segment may hold.
 _GROUP_RECORDS_BYTES: Final = 64
@@ -83,14 +87,14 @@ class SegmentInfo(NamedTuple):
 
 
 class Flusher(Protocol):
-    """Brings bytes to the disk. A helper process could stand behind it on slow disks."""
+    """Brings bytes to the disk."""
 
     def write_and_sync(self, file: LogFile, data: bytes, offset: int) -> None:
         """Return when ``data`` is durable; OSError when it may not be."""
 
 
 class InlineFlusher:
-    """Writes and syncs on the calling thread: about 0.1 ms, where a thread costs a GIL convoy."""
+    """Writes and syncs, and nothing else."""
 
     def write_and_sync(self, file: LogFile, data: bytes, offset: int) -> None:
         """Write, then fdatasync."""
@@ -134,6 +138,7 @@ class Wal:
         ``is_read_only`` is for looking at the log of a stopped node: nothing is written, not even a
         torn tail cut, and every method that would append raises StorageError.
         """
+        self.jobs = DiskJobs()
         self._compact_limit = compact_limit
         self._flusher: Flusher = flusher or InlineFlusher()
         self._cache_bytes_max = cache_bytes_max
@@ -161,8 +166,7 @@ class Wal:
 
         An index at or below the last one replaces it and all above; a gap is a programmer's error.
         """
-        if self._failure is not None:
-            raise self._failure
+        self._prepare_change()
         group = self._groups.get(group_id)
         if group is None:
             group = self._groups[group_id] = GroupLog()
@@ -241,6 +245,7 @@ class Wal:
 
     def mark(self) -> WalMark:
         """Return how far the next flush's batch is filled, for ``discard``."""
+        self._prepare_change()
         return WalMark(
             self._batch,
             len(self._parts),
@@ -283,14 +288,20 @@ class Wal:
         """Bytes collected for the next flush."""
         return self._pending_bytes
 
+    def begin_flush(self) -> None:
+        """Do as ``flush`` in a job, which cannot meet a full disk: that is raised here."""
+        self._prepare_change()
+        if self._is_urgent and self._pending_bytes <= self.flush_bytes_max:
+            self._find_room(self._pending_bytes)
+        self.jobs.begin(self.flush)
+
     def flush(self) -> None:
         """Make everything appended durable, with one write and one fdatasync.
 
         Raises StorageFull with nothing written and everything still pending, or StorageError, after
         which the log is unusable. Does nothing when only compactions are pending.
         """
-        if self._failure is not None:
-            raise self._failure
+        self._prepare_change()
         if self._is_urgent:
             if self._pending_bytes > self.flush_bytes_max:
                 raise StorageFull("there is no room to apply more")
@@ -384,8 +395,7 @@ class Wal:
         (rule 58). Raises as ``flush`` does: StorageFull before anything was collected for that
         batch, so that flushes that fit go on. Call it after each commit of the engine.
         """
-        if self._failure is not None:
-            raise self._failure
+        self._prepare_change()
         freed = 0
         live = self._segments.live
         while len(live) > 1 and self._is_worth_recycling(live[0]):
@@ -410,8 +420,7 @@ class Wal:
 
     def fill_spare(self) -> bool:
         """Write zeros into a part of a new spare segment; False if none lacks any."""
-        if self._failure is not None:
-            raise self._failure
+        self._prepare_change()
         try:
             return self._segments.fill_spare(_FILL_BYTES)
         except StorageError as error:
@@ -442,6 +451,7 @@ class Wal:
 
     def close(self) -> None:
         """Close the files. What was not flushed is lost."""
+        self.jobs.finish()
         self._segments.close()
         self._failure = self._failure or StorageError("the log is closed")
 
@@ -454,9 +464,14 @@ class Wal:
         self._record_count = 0
         self._is_urgent = False
 
-    def _group_for_write(self, group_id: int) -> GroupLog:
+    def _prepare_change(self) -> None:
+        if self.jobs.is_waiting:
+            self.jobs.finish()
         if self._failure is not None:
             raise self._failure
+
+    def _group_for_write(self, group_id: int) -> GroupLog:
+        self._prepare_change()
         group = self._groups.get(group_id)
         if group is None:
             group = self._groups[group_id] = GroupLog()

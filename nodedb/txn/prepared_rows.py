@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 LONG_BYTES: Final = 4 << 20
-"""The loop stands still while an entry is written to the log."""
+"""An entry is copied and checksummed for the log in one turn, and other commits wait for it."""
 PIECE_BYTES: Final = 1 << 20
 RETRY_SECONDS: Final = 0.2
 _ID_BITS: Final = 40

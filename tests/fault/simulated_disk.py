@@ -9,6 +9,8 @@ comes from one seeded generator. ``quota`` bounds the allocated bytes; ``fail_ne
 import errno
 import random
 
+from nodedb.storage.disk_jobs import blocking
+
 BLOCK = 4096
 
 
@@ -47,6 +49,9 @@ class SimulatedFile:
         return bytes(self._image.volatile[offset : offset + length])
 
     def fdatasync(self) -> None:
+        blocking(self._sync)
+
+    def _sync(self) -> None:
         self._check("fdatasync")
         image = self._image
         image.durable.extend(bytes(len(image.volatile) - len(image.durable)))

@@ -17,6 +17,7 @@ import msgspec
 from cluster.multiraft.message import decode_beat, encode_beat
 from cluster.raft.message import decode_messages, encode_messages
 from nodedb.kv.replicator import Replicator
+from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.wal import Wal
 from tests.fault.simulated_disk import SimulatedDisk
@@ -35,6 +36,12 @@ if TYPE_CHECKING:
 SEGMENT_BYTES = 1 << 16
 """Small, so that the log is recycled, and a full disk is met, many times in a run."""
 KEPT_ENTRIES = 40
+SLOW_DISKS_FROM = 5000
+"""From this seed on, jobs wait for the disk; tests name the schedules of lower ones."""
+DISK_SECONDS = 0.005
+"""What the disk takes in a job, on average."""
+JOB_BYTES = 300
+"""Some flushes are so long."""
 
 
 class Machine:
@@ -72,7 +79,7 @@ class Machine:
 
 
 class SimulatedMember:
-    """A node of the world; implements the replicator's ``Outside`` and ``Schedule``."""
+    """A node of the world; implements ``Outside``, ``Schedule`` and ``Errands``."""
 
     def __init__(self, world: World, node_id: int) -> None:
         self.world = world
@@ -101,8 +108,11 @@ class SimulatedMember:
         self.fatal = None
         self.calls = Calls(self)
         self.wal = self.world.make_wal(self)
+        self.engine.jobs = DiskJobs()
         self.engine._fsynced_index = self.wal.durable_index
         self.replicator = self.world.make_replicator(self)
+        if self.world.seed >= SLOW_DISKS_FROM:
+            self.engine.jobs.errands = self.wal.jobs.errands = self
         self.machines = {}
         for group_id in self.world.groups:
             machine = self.machines[group_id] = self.make_machine(group_id)
@@ -169,6 +179,20 @@ class SimulatedMember:
     def later(self, seconds: float, callback: Callable[[], None]) -> Call:
         return self.world.time.later(seconds, self.run(callback))
 
+    # Errands
+
+    def submit(self, call: Callable[[], None], on_done: Callable[[], None]) -> Callable[[], None]:
+        calls = [call]
+
+        def make() -> None:
+            if calls:
+                calls.pop()()
+
+        seconds = self.random.expovariate(1 / DISK_SECONDS)
+        self.later(seconds / 2, make)
+        self.later(seconds, on_done)
+        return make
+
     # Outside
 
     def send(self, node_id: int, messages: list[Message]) -> None:
@@ -226,6 +250,7 @@ def make_replicator(node: SimulatedMember, kind: type[Replicator] = Replicator) 
         seed=node.random.randrange(1 << 30),
         outside=node,
     )
+    replicator.job_bytes = JOB_BYTES
     replicator.log_room.kept_entries = KEPT_ENTRIES
     replicator.log_room.busy_bytes = 0  # As under load: runs are short.
     return replicator

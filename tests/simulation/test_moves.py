@@ -41,7 +41,7 @@ SEEDS = {
 TRIES = 60
 
 
-@pytest.mark.parametrize("seed", [*range(1, 9), 20, 1139, 2078])
+@pytest.mark.parametrize("seed", [*range(1, 9), 20, 1139, 2078, 5000])
 def test_no_checker_fires(seed: int) -> None:
     world = MovingWorld(seed)
     world.run()

@@ -16,7 +16,7 @@ def check(seed: int) -> World:
     return world
 
 
-@pytest.mark.parametrize("seed", range(1, 16))
+@pytest.mark.parametrize("seed", [*range(1, 16), 5000, 5001, 5002])
 def test_no_checker_fires(seed: int) -> None:
     check(seed)
 

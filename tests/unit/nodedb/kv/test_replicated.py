@@ -18,8 +18,8 @@ from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.log_room import BUSY_BYTES
-from nodedb.kv.replica import stored_configuration
-from nodedb.kv.replicator import REPLICATED_ENTRY_BYTES_MAX, UNKNOWN_AFTER_SECONDS
+from nodedb.kv.replica import UNKNOWN_AFTER_SECONDS, stored_configuration
+from nodedb.kv.replicator import REPLICATED_ENTRY_BYTES_MAX
 from sql.errors import ConfigurationLimitExceeded
 from tests.lib.small_cluster import Killed, SmallCluster, row_key
 

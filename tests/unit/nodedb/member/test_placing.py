@@ -15,7 +15,7 @@ from cluster.metadata.command import (
     encode_command,
 )
 from cluster.raft.message import Configuration
-from nodedb.kv.replicator import UNKNOWN_AFTER_SECONDS
+from nodedb.kv.replica import UNKNOWN_AFTER_SECONDS
 from nodedb.member.placing import PERIOD_SECONDS, REPEAT_SECONDS, Placing
 from tests.lib.small_cluster import SmallCluster
 

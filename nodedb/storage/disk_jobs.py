@@ -1,0 +1,135 @@
+"""Work on files that may take long, while the loop goes on: a thread makes its system calls.
+
+A *job* is ordinary code, and runs on the loop's thread like all other. At each ``blocking`` call it
+is suspended, on a greenlet, until the call is over. So others see its owner's state at these points
+only, and may read it there; whoever would change it calls ``finish`` first. Outside a job
+``blocking`` is a plain call.
+"""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from greenlet import getcurrent, greenlet
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+_Result = TypeVar("_Result")
+
+
+class Errands(Protocol):
+    """Makes calls beside the loop; a simulation makes them when it likes."""
+
+    def submit(self, call: Callable[[], None], on_done: Callable[[], None]) -> Callable[[], object]:
+        """Begin a call, and return what waits for it. ``on_done`` follows in a turn of its own."""
+
+
+class DiskThread:
+    """``Errands`` of a thread, which starts with the first. ``post`` is safe to call from it."""
+
+    def __init__(self, name: str, post: Callable[[Callable[[], None]], object]) -> None:
+        self._pool = ThreadPoolExecutor(1, name)
+        self._post = post
+
+    def submit(self, call: Callable[[], None], on_done: Callable[[], None]) -> Callable[[], object]:
+        """Begin a call, and return what waits for it."""
+        future = self._pool.submit(call)
+        future.add_done_callback(lambda _: self._post(on_done))
+        return future.result
+
+    def close(self) -> None:
+        """End the thread."""
+        self._pool.shutdown()
+
+
+class _DiskJob(greenlet):
+    def __init__(self, work: Callable[[], object]) -> None:
+        super().__init__()
+        self._work = work
+        self.failure: Exception | None = None
+        self.is_hurried = False
+
+    def run(self) -> None:
+        try:
+            self._work()
+        except Exception as error:  # noqa: BLE001  for who began it
+            self.failure = error
+
+
+def blocking(call: Callable[..., _Result], *arguments: Any) -> _Result:
+    """Make a call that waits for the disk. It must touch nothing that the loop uses."""
+    job = getcurrent()
+    if type(job) is not _DiskJob or job.is_hurried:
+        return call(*arguments)
+    results: list[_Result] = []
+    errors: list[Exception] = []
+
+    def errand() -> None:
+        try:
+            results.append(call(*arguments))
+        except Exception as error:  # noqa: BLE001  raised below
+            errors.append(error)
+
+    assert job.parent is not None
+    job.parent.switch(errand)
+    if errors:
+        raise errors.pop()
+    return results[0]
+
+
+def _ignore(*_: object) -> None:
+    """Nobody listens."""
+
+
+class DiskJobs:
+    """The jobs of one owner, one at a time. Without ``errands`` each is done when it is begun."""
+
+    def __init__(self) -> None:
+        self.errands: Errands | None = None
+        self.on_end: Callable[[Exception | None], None] = _ignore
+        """Called in a turn of its own, with what it has raised, for each job that has waited."""
+        self.is_waiting = False
+        self._job: _DiskJob | None = None
+        self._wait: Callable[[], object] = _ignore
+
+    def begin(self, work: Callable[[], object]) -> None:
+        """Run a job up to its first ``blocking`` call; raises what it raises before that."""
+        self.finish()
+        if self.errands is None:
+            work()
+            return
+        job = _DiskJob(work)
+        self._step(job)
+        if job.failure is not None:
+            raise job.failure
+
+    def finish(self) -> None:
+        """Stand still until the job that waits, if there is one, is over."""
+        if self.is_waiting:
+            assert self._job is not None
+            self._wait()
+            self._job.is_hurried = True
+            self._step(self._job)
+
+    def stop_waiting(self) -> None:
+        """Do the same, and do later jobs at once: the loop is about to end."""
+        self.finish()
+        self.errands = None
+
+    def _step(self, job: _DiskJob) -> None:
+        self.is_waiting, self._job = False, None
+        job.parent = getcurrent()
+        errand = job.switch()
+        if not job.dead:
+            assert self.errands is not None
+            self.is_waiting, self._job = True, job
+            self._wait = self.errands.submit(errand, partial(self._go_on, job))
+
+    def _go_on(self, job: _DiskJob) -> None:
+        if not job.dead:
+            self._step(job)
+        if job.dead:
+            self.on_end(job.failure)
