@@ -171,6 +171,10 @@ class Collection:
     def _step(self, position: bytes) -> None:
         if self._is_stopped:
             return
+        if self._transactions.group.amid_timestamp and not self._is_hurried:
+            # It would run after what a long commit replaces, none of which may go yet.
+            self._schedule.later(PAUSE_SECONDS, partial(self._step, position))
+            return
         try:
             following, _ = self._transactions.collect(position, BATCH)
         except StorageError:
