@@ -126,3 +126,18 @@ def test_a_round_ends_with_the_engine() -> None:
 
     leader.manager.collect = fail
     cluster.pass_time(3 * TTL_SECONDS)
+
+
+def test_a_round_waits_for_a_long_commit_unless_room_is_short() -> None:
+    cluster = SmallCluster()
+    leader = cluster.elect(1)
+    collection = Collection(leader.manager, leader.clock, leader, TTL_SECONDS)
+    collection.schedule_rounds()
+    for number in range(3):
+        put(cluster, leader, b"%d" % number)
+    cluster.pass_time(TTL_SECONDS)
+    leader.group.amid_timestamp = leader.group.last_timestamp + 1
+    cluster.pass_time(TTL_SECONDS)
+    assert versions(leader) == 2
+    collection.hurry(True)
+    cluster.wait_for(lambda: versions(leader) == 0)
