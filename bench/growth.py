@@ -48,6 +48,8 @@ GROUPS_TTL_SECONDS = 10
 """With several groups replaced versions are kept for so long, whatever is set."""
 SETTLE_SECONDS = 0.2
 """What a server leaves for later, freeing and writing back, counts for the step."""
+SETTLED_SHARE = 0.8
+"""Collecting garbage goes on for long, but pauses."""
 READ = "SELECT n FROM small WHERE id = 1"
 WRITE = "UPDATE small SET n = n + 1 WHERE id = 2"
 QUICK_STEPS = ("count after delete", "min after delete")
@@ -140,8 +142,18 @@ class Bench:
             highest(lambda: self._wait(self._writer, WRITE), WRITE_SECONDS) as put,
         ):
             work()
+            self._settle()
+        # Threads that it has started meanwhile count too.
+        used = busy_seconds([*{*self._threads, *threads(ids)}]) - began
+        return Cost(used, int(memory[0]), read[0], put[0])
+
+    def _settle(self) -> None:
+        """Wait until the server is mostly idle."""
+        used = SETTLE_SECONDS
+        while used > SETTLE_SECONDS * SETTLED_SHARE:
+            began = busy_seconds(self._threads)
             time.sleep(SETTLE_SECONDS)
-        return Cost(busy_seconds(self._threads) - began, int(memory[0]), read[0], put[0])
+            used = busy_seconds(self._threads) - began
 
     def _wait(self, connection: psycopg.Connection, statement: str) -> float:
         began, asked_at = busy_seconds(self._threads), time.monotonic()
