@@ -37,7 +37,7 @@ from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES, Share
 from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.config import PgWireSettings
-from nodedb.pgwire.direct import READ_TAG, SYNC_TAG, DirectAnswers
+from nodedb.pgwire.direct import READ_TAG, SYNC_TAG, DirectAnswers, complete
 from nodedb.pgwire.errors import (
     ConnectionLost,
     FatalError,
@@ -63,7 +63,6 @@ from nodedb.pgwire.templates import (
     DESCRIBE_EXECUTE_SYNC,
     EXECUTE_SYNC,
     SYNC,
-    complete,
     head_of,
 )
 from nodedb.variables.encoding import converted_encoding

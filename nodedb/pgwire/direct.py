@@ -16,22 +16,21 @@ from nodedb.pgwire.buffers import SMALL_BYTES
 from nodedb.pgwire.results import ResultWriter
 from nodedb.pgwire.shapes import spread_formats
 from nodedb.pgwire.templates import (
-    BIND_TAG,
     DESCRIBE_EXECUTE_SYNC,
-    NAME_OFFSET,
     Template,
     head_of,
     query_text,
+    recognise,
 )
+from nodedb.waiter import Waiter
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from nodedb.context.api import FastPath, FrontEndSession
+    from nodedb.context.api import FastPath, FastPathOutcome, FrontEndSession
     from nodedb.pgwire import message as m
     from nodedb.pgwire.errors import FatalError
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.io import ConnectionIo
-    from nodedb.waiter import Waiter
 
 SYNC_TAG: Final = ord("S")
 READ_TAG: Final = "SELECT"
@@ -92,13 +91,10 @@ class DirectAnswers(ResultWriter):
         if self._gate is not None:
             self._repeatable = data if session.transaction_status == b"I" else None
         try:
-            if data[0] == BIND_TAG:
-                template = self._templates.get(data[NAME_OFFSET : data.find(0, NAME_OFFSET)])
-                values = None if template is None else template.values_of(data)
-                if template is None or values is None:
-                    return False
-                fast_path = template.fast_path
-                outcome = fast_path.run(values, template.formats)
+            template: Template | None
+            if (known := recognise(self._templates, data)) is not None:
+                template, fast_path, values, formats = known
+                outcome = fast_path.run(values, formats)
             else:
                 template = None
                 text = query_text(data)
@@ -225,3 +221,15 @@ class DirectAnswers(ResultWriter):
             return
         self.decoder.last_tag = SYNC_TAG
         waiter.set_error(error)
+
+
+async def complete(fast_path: FastPath, outcome: FastPathOutcome) -> bool:
+    """Wait for what a fast path's run has begun; False when it declined."""
+    while isinstance(outcome, Waiter):
+        failure: BaseException | None = None
+        try:
+            await outcome
+        except Exception as error:  # noqa: BLE001  raised again by finish, which tidies up first
+            failure = error
+        outcome = fast_path.finish(failure)
+    return outcome is not None

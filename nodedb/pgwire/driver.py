@@ -18,6 +18,7 @@ import ipaddress
 import secrets
 import socket
 import ssl
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from cluster.transport.accepting import Acceptor
@@ -286,6 +287,10 @@ def _shutdown() -> FatalError:
     return FatalError(AdminShutdown("terminating connection due to administrator command"))
 
 
+def _drop(_data: bytes) -> None:
+    """Write to a socket that is lost or closing."""
+
+
 class _ClientProtocol(asyncio.Protocol):
     """The socket of one connection: its ConnectionIo and its timers."""
 
@@ -298,6 +303,7 @@ class _ClientProtocol(asyncio.Protocol):
         self._socket: asyncio.Transport | None = None
         # The transport, until it is lost or closing.
         self._open: asyncio.Transport | None = None
+        self.write: Callable[[bytes], None] = _drop
         self._closing: Closing | None = None
         self._was_admitted = False
         self._is_startup_seen = False
@@ -315,7 +321,8 @@ class _ClientProtocol(asyncio.Protocol):
     # asyncio.Protocol
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = self._socket = self._open = cast("asyncio.Transport", transport)
+        self._transport = self._socket = cast("asyncio.Transport", transport)
+        self._write_to(self._transport)
         self.client_socket = ClientSocket(self._transport)
         server = self._server
         peer = transport.get_extra_info("peername") or ("", 0)
@@ -345,8 +352,7 @@ class _ClientProtocol(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self.connection.receive(data)
-        if self._outbox.waiting:
-            self._outbox.send_overdue()
+        self._outbox.send_overdue()
         if len(data) >= _TURN_BYTES and self._was_admitted:
             self._give_way()
 
@@ -359,7 +365,8 @@ class _ClientProtocol(asyncio.Protocol):
     def connection_lost(self, error: Exception | None) -> None:
         if self._is_lost:
             return
-        self._is_lost, self._open = True, None
+        self._is_lost = True
+        self._write_to(None)
         if self._closing is not None:
             self._closing.stop()
         # Over TLS the end of what the client sends is the end of all.
@@ -377,9 +384,10 @@ class _ClientProtocol(asyncio.Protocol):
 
     # ConnectionIo
 
-    def write(self, data: bytes) -> None:
-        if self._open is not None:
-            self._outbox.write(self._open, data)
+    def _write_to(self, transport: asyncio.Transport | None) -> None:
+        """Have ``write`` lead there, or nowhere, without a call of its own."""
+        self._open = transport
+        self.write = _drop if transport is None else partial(self._outbox.write, transport)
 
     def pause_input(self) -> None:
         self._is_input_paused = True
@@ -398,7 +406,7 @@ class _ClientProtocol(asyncio.Protocol):
         if self._upgrade is not None and not self._upgrade.done():
             self._socket.abort()  # Amid the TLS handshake nothing can be said.
             return
-        self._open = None
+        self._write_to(None)
         self._closing = Closing(self._transport, self._socket, self._loop.call_later)
         self._closing.start()
         if self._transport is self._socket and not self._socket.get_write_buffer_size():
@@ -489,7 +497,8 @@ class _ClientProtocol(asyncio.Protocol):
             self.abort()
             self.connection_lost(None)
             return
-        self._transport = self._open = transport
+        self._transport = transport
+        self._write_to(transport)
         self._set_up_socket()
         client = transport.get_extra_info("ssl_object").getpeercert(binary_form=True)
         waiter.set_result(TlsChannel(offer.binding, client or b""))

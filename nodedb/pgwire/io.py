@@ -6,7 +6,7 @@ from typing import Protocol
 class ConnectionIo(Protocol):
     """What a connection asks of its driver."""
 
-    def write(self, data: bytes) -> None:
+    def write(self, data: bytes, /) -> None:
         """Send bytes; may call ``write_paused`` before it returns."""
 
     def pause_input(self) -> None:

@@ -40,15 +40,15 @@ class ClientOutbox:
     ) -> None:
         self._first = first
         self._monotonic = monotonic
-        self._last = 0
-        """The identity of the socket that was written to last."""
+        self._last: Addressee | None = None
+        """The socket that was written to last."""
         self._until = 0.0
         self.waiting: list[tuple[Addressee, bytes]] = []
 
     def write(self, socket: Addressee, data: bytes) -> None:
         """Send bytes now or soon, behind all that were given before."""
-        last, self._last = self._last, id(socket)
-        if last == self._last or len(data) > SHORT_BYTES_MAX:
+        last, self._last = self._last, socket
+        if last is socket or len(data) > SHORT_BYTES_MAX:
             if self.waiting:
                 self.send()
             socket.write(data)
@@ -60,7 +60,7 @@ class ClientOutbox:
 
     def send_overdue(self) -> None:
         """Send what waits if it has done so for long enough."""
-        if self._monotonic() > self._until:
+        if self.waiting and self._monotonic() > self._until:
             self.send()
 
     def send(self) -> None:

@@ -17,12 +17,11 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire import backend
 from nodedb.pgwire.parameters import AT_ONCE_BYTES_MAX
-from nodedb.waiter import Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.context.api import FastPath, FastPathOutcome
+    from nodedb.context.api import FastPath
     from nodedb.pgwire import message as m
     from nodedb.pgwire.rows import RowEncoder
 
@@ -50,7 +49,7 @@ def _short_values(
 ) -> Callable[[bytes, int, int], re.Match[bytes] | None]:
     """Return what takes short parameters apart in one call: a length, then as many bytes."""
     byte = rb"[\x01-\x7f]" if has_text else b"."
-    lengths = b"|".join(rb"(?<=\x%02x)%s{%d}" % (n, byte, n) for n in range(1, _SHORT_BYTES + 1))
+    lengths = b"|".join([rb"(?<=\x%02x)%s{%d}" % (n, byte, n) for n in range(1, _SHORT_BYTES + 1)])
     pattern = rb"\0\0\0.(%s)" % lengths * count if count <= _SHORT_VALUES_MAX else b"(?!)"
     return re.compile(pattern, re.DOTALL).fullmatch
 
@@ -149,6 +148,18 @@ class Template:
         return values if offset == end else None
 
 
+def recognise(
+    templates: dict[bytes, Template], data: bytes
+) -> tuple[Template, FastPath, Sequence[bytes | None], Sequence[int]] | None:
+    """Return what a packet executes, with parameters and their formats; None: nothing known."""
+    if data[0] != BIND_TAG:
+        return None
+    template = templates.get(data[NAME_OFFSET : data.find(0, NAME_OFFSET)])
+    if template is None or (values := template.values_of(data)) is None:
+        return None
+    return template, template.fast_path, values, template.formats
+
+
 def head_of(row_description: bytes | None, *, is_described: bool) -> bytes:
     """Return what precedes the rows: BindComplete, and the answer to Describe if that was asked."""
     if not is_described:
@@ -167,15 +178,3 @@ def query_text(data: bytes) -> str | None:
         return data[_BODY_OFFSET:last].decode()
     except UnicodeDecodeError:
         return None
-
-
-async def complete(fast_path: FastPath, outcome: FastPathOutcome) -> bool:
-    """Wait for what a fast path's run has begun; False when it declined."""
-    while isinstance(outcome, Waiter):
-        failure: BaseException | None = None
-        try:
-            await outcome
-        except Exception as error:  # noqa: BLE001  raised again by finish, which tidies up first
-            failure = error
-        outcome = fast_path.finish(failure)
-    return outcome is not None

@@ -12,8 +12,8 @@ import pytest
 from tests.lib.compiled_files import COMPILED
 
 ROOT = Path(__file__).parents[2]
-FOLDERS = ("cluster/", "nodedb/kv/", "nodedb/storage/", "nodedb/version.py")
-"""Below sessions and statements: the timer suspends nothing that these have called."""
+FOLDERS = ("cluster/", "nodedb/kv/", "nodedb/storage/", "nodedb/pgwire/", "nodedb/version.py")
+"""Apart from sessions and statements: the timer suspends nothing that these have called."""
 NEED_FRAMES = ("inspect", "greenlet", "nodedb.fibers", "nodedb.preemption")
 OF_FRAMES = {"_getframe", "__code__"}
 
