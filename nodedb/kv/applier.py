@@ -50,6 +50,7 @@ BULK_BYTES: Final = 16 * 1024
 """An entry of so many is part of large work."""
 BULK_SHARE: Final = 4
 """Amid that the engine commits so many times as often: each page is written once all the same."""
+HELD_SECONDS_MAX: Final = 0.3
 BEHIND_FACTOR: Final = 4
 """With so many times the bytes of a commit the loop waits for the disk: collection goes on."""
 
@@ -106,6 +107,7 @@ class Applier:
         self._commit_is_scheduled = False
         self.is_behind = False
         self._are_slices_held = False
+        self._held_since: float | None = None
         self._stopped = False
         self._is_saved = True
         self.commit_count = 0
@@ -379,8 +381,18 @@ class Applier:
         else:
             self._commit(in_jobs=True)
 
+    def watch_jobs(self, now: float) -> None:
+        """Stand still for a disk that holds up the log for long, so that peers take over."""
+        if not (self._wal.jobs.is_waiting or self.is_behind):
+            return
+        if self._held_since is None:
+            self._held_since = now
+        elif now - self._held_since > HELD_SECONDS_MAX:
+            self._finish_jobs()
+
     def on_job_end(self) -> None:
         """Go on with what has waited for the disk."""
+        self._held_since = None
         if not self._engine.jobs.is_waiting:
             self.commits.end()
         if self.is_behind:

@@ -324,6 +324,7 @@ class Replicator:
         """Let time pass for the groups' cores."""
         if self._stopped:
             return
+        self._applier.watch_jobs(self.now())
         raft = self.raft
         try:
             beats = raft.tick(self.now())

@@ -5,6 +5,7 @@ import errno
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv.applier import HELD_SECONDS_MAX
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.replicator import JOB_BYTES
@@ -71,6 +72,16 @@ def test_a_checkpoint_and_a_stop_wait_for_the_job(node, end):
     answer_all(node)
     assert [(waiter.done, waiter.error) for waiter in waiters] == [(True, None)] * 2
     assert node.restarted().group.newest(KEY) == b"short"
+
+
+def test_a_member_stands_still_for_a_disk_that_hangs(node):
+    node.replicator.now = node.schedule.monotonic
+    propose(node, LONG)
+    for seconds, wait_count in ((5, 0), (HELD_SECONDS_MAX / 2, 0), (HELD_SECONDS_MAX, 1)):
+        node.schedule.run()
+        node.schedule.seconds += seconds
+        node.replicator.tick()
+        assert node.errands.wait_count == wait_count
 
 
 def test_slices_wait_for_an_engine_that_is_behind(node):
