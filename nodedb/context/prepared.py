@@ -24,6 +24,7 @@ Decoder = Callable[[bytes], Datum]
 _INTEGER_LIMITS: Final = {INT2: 1 << 15, INT4: 1 << 31, INT8: 1 << 63}
 _DIGITS_MAX: Final = 20
 _SAFE_DIGITS: Final = {INT2: 4, INT4: 9, INT8: 18}
+_IS_INTEGER: Final = '(v.isdigit() or v.removeprefix(b"-").isdigit())'
 _UNROLLED_MAX: Final = 16
 
 
@@ -187,7 +188,7 @@ def _unrolled(digits: tuple[int, ...]) -> Callable[..., Callable[..., tuple[Datu
     """Compile what joins decoders into one; so many digits of each value are simply an integer."""
     items = [
         f"None if (v := values[{n}]) is None else "
-        + (f"int(v) if len(v) <= {count} and v.isdigit() else " if count else "")
+        + (f"int(v) if len(v) <= {count} and {_IS_INTEGER} else " if count else "")
         + f"decode{n}(v),"
         for n, count in enumerate(digits)
     ]

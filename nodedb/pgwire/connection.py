@@ -144,6 +144,7 @@ class Connection(DirectAnswers):
         """Take bytes from the socket and work as far as they reach."""
         if self.may_answer_directly and self._answer_directly(data):
             return
+        self.may_answer_directly = False  # Until the coroutine has taken all of it.
         self._feed(data)
         waiter = self._input
         if waiter is not None:
@@ -491,7 +492,8 @@ class Connection(DirectAnswers):
                 await gate.admit()
             message = next_message()
             if message is None:
-                self.may_answer_directly = self.encoding is None and (gate is None or gate.is_home)
+                is_plain = self.encoding is None and (gate is None or gate.is_home)
+                self.may_answer_directly = is_plain and self.decoder.is_empty()
                 try:
                     await self.wait_input()
                 finally:

@@ -78,14 +78,16 @@ class DirectAnswers(ResultWriter):
         """Write notices, notifications and changed settings."""
 
     def _answer_directly(self, data: bytes) -> bool:
-        """Answer a packet that is one known statement; False when nothing has been done."""
+        """Answer a packet that is one known statement; False when nothing has been done.
+
+        No other input may wait.
+        """
         session = self.session
         if (
             self._input is None
             or session is None
             or self.is_write_paused
             or self._farewell is not None
-            or not self.decoder.is_empty()
         ):
             return False
         if self._gate is not None:
@@ -173,22 +175,22 @@ class DirectAnswers(ResultWriter):
         self.steps += 1
         out = self.out
         status = session.quiet_status()
-        if template is not None and (encode := template.encode) is not None:
+        if (columns := fast_path.columns) is None:
+            head = b"" if template is None else template.head
+            if status and not out:
+                self.io.write(_ended(head, fast_path.tag, status))
+                return
+            out += head
+        elif template is not None and (encode := template.encode) is not None:
             out += template.head
             encode(fast_path.rows, out)
-        elif (columns := fast_path.columns) is not None:
+        else:
             formats = () if template is None else template.result_formats
             shape = self._shapes.find(
                 session.format, columns, spread_formats(formats, len(columns))
             )
             out += shape.row_description if template is None else template.head
             shape.encode(fast_path.rows, out)
-        else:
-            head = b"" if template is None else template.head
-            if status and not out:
-                self.io.write(_ended(head, fast_path.tag, status))
-                return
-            out += head
         if status:
             out += _ended(b"", fast_path.tag, status)
         else:

@@ -268,12 +268,13 @@ class FastWrite(FastPoint):
             return None
         if row:
             self._written[self._point.kind] += 1
-            is_alone = block.state == "implicit"
-            for tally in self._tallies:
-                if is_alone:
+            if block.state == "implicit":
+                for tally in self._tallies:
                     tally.count += 1
-                else:
-                    transaction.count(tally.key, 1)
+            else:
+                counts = transaction.counts
+                for tally in self._tallies:
+                    counts[tally.key] = counts.get(tally.key, 0) + 1
             return 1
         self.rows = NO_ROWS
         if row is None:
