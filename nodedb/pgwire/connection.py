@@ -28,16 +28,15 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from nodedb.context.api import (
-    AnswerAtOnce,
     FrontEndSession,
     Result,
 )
 from nodedb.pgwire import asides, backend
 from nodedb.pgwire import message as m
-from nodedb.pgwire.buffers import SMALL_BYTES, Share
+from nodedb.pgwire.buffers import Share
 from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.config import PgWireSettings
-from nodedb.pgwire.direct import READ_TAG, SYNC_TAG, DirectAnswers, complete
+from nodedb.pgwire.direct import SYNC_TAG, DirectAnswers
 from nodedb.pgwire.errors import (
     ConnectionLost,
     FatalError,
@@ -52,18 +51,14 @@ from nodedb.pgwire.function_calls import answer_call
 from nodedb.pgwire.gate import Gate
 from nodedb.pgwire.io import ConnectionIo
 from nodedb.pgwire.long_input import LongInput
-from nodedb.pgwire.parameters import check_text_parameters, in_utf8, is_long
+from nodedb.pgwire.parameters import check_text_parameters, in_utf8
 from nodedb.pgwire.phases import phase_after
-from nodedb.pgwire.rows import FORMAT_CODES
 from nodedb.pgwire.runner import FlushingRunner
-from nodedb.pgwire.shapes import Shapes, spread_formats
+from nodedb.pgwire.shapes import Shapes
 from nodedb.pgwire.single_calls import HANDLERS, statements_of
 from nodedb.pgwire.startup import StartupDecoder
 from nodedb.pgwire.templates import (
-    DESCRIBE_EXECUTE_SYNC,
-    EXECUTE_SYNC,
     SYNC,
-    head_of,
 )
 from nodedb.variables.encoding import converted_encoding
 from nodedb.waiter import Waiter
@@ -73,7 +68,6 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from nodedb.session.session import Session
-    from sql.types.encoding import Encoding
 
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
 _TICKS_MAX: Final = 1
@@ -89,7 +83,7 @@ class Connection(DirectAnswers):
 
     __slots__ = (
         "_batch_start", "_feed", "_handshake", "_held_output", "_is_amid_batch", "_is_flush_wanted",
-        "_is_input_paused", "_long_input", "_on_end", "_room", "_runner", "encoding", "is_lost",
+        "_is_input_paused", "_long_input", "_on_end", "_room", "_runner", "is_lost",
         "may_answer_directly", "run_command", "startup_decoder",
     )  # fmt: skip
 
@@ -103,8 +97,7 @@ class Connection(DirectAnswers):
         super().__init__(settings)
         self.io = io
         self.startup_decoder = StartupDecoder()
-        self.encoding: Encoding | None = None
-        """The client's, None for UTF-8."""
+        self.encoding = None
         self.run_command: Callable[[str], Awaitable[Result | None]] | None = None
         """Of a replication connection; it returns None for a text that is SQL."""
         self.session = None
@@ -510,6 +503,9 @@ class Connection(DirectAnswers):
                 if message.parameters:
                     check_text_parameters(message)
                 if not message.portal and await self._answer_at_once(session, message):
+                    if session.is_recorded:
+                        await self._end_recorded(session, is_simple=False)
+                    self._ready(session)
                     continue
                 await session.bind(
                     message.portal,
@@ -547,53 +543,6 @@ class Connection(DirectAnswers):
                 await self._on_flush(session)
             else:
                 await HANDLERS[type(message)](session, message, out)
-
-    async def _answer_at_once(self, session: FrontEndSession, bind: m.Bind) -> bool:
-        """Answer Bind and what usually follows at once if the session can; else do nothing."""
-        decoder = self.decoder
-        if decoder.follows(DESCRIBE_EXECUTE_SYNC):
-            messages = DESCRIBE_EXECUTE_SYNC
-        elif decoder.follows(EXECUTE_SYNC):
-            messages = EXECUTE_SYNC
-        else:
-            return False
-        formats = bind.result_formats
-        if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES) or is_long(bind):
-            return False
-        answer: AnswerAtOnce | None = None
-        fast_path = None if self._has_declined else session.fast_path(bind.statement)
-        self._has_declined = False
-        if fast_path is not None and await complete(
-            fast_path, fast_path.run(bind.parameters, bind.parameter_formats)
-        ):
-            answer = fast_path
-            if self.encoding is None:
-                self._keep_template(session, bind, messages, fast_path)
-        else:
-            answer = await session.execute_without_portal(
-                bind.statement, bind.parameters, bind.parameter_formats
-            )
-        if answer is None:
-            return False
-        decoder.skip(messages)
-        columns = answer.columns
-        shape = None
-        if columns is not None:
-            shape = self._shapes.find(
-                session.format, columns, spread_formats(formats, len(columns))
-            )
-        description = None if shape is None else shape.row_description
-        self.out += head_of(description, is_described=messages is DESCRIBE_EXECUTE_SYNC)
-        if shape is not None:
-            start = len(self.out)
-            shape.encode(answer.rows, self.out)
-            if len(self.out) > SMALL_BYTES and answer.tag.startswith(READ_TAG):
-                self._check_size(start)
-        self.out += backend.command_complete(answer.tag)
-        if session.is_recorded:
-            await self._end_recorded(session, is_simple=False)
-        self._ready(session)
-        return True
 
     async def _recover(self, session: FrontEndSession, error: Exception) -> None:
         """Report the error, and skip what belongs to the failed message."""
@@ -646,25 +595,12 @@ class Connection(DirectAnswers):
     # The less frequent messages.
 
     async def _on_query(self, session: FrontEndSession, message: m.Query) -> None:
-        found = None if self._has_declined else session.query_fast_path(message.text)
-        self._has_declined = False
-        if found is not None:
-            fast_path, parameters = found
-            if await complete(fast_path, fast_path.run_with(parameters)):
-                if fast_path.columns is not None:
-                    as_text = spread_formats((), len(fast_path.columns))
-                    shape = self._shapes.find(session.format, fast_path.columns, as_text)
-                    self.out += shape.row_description
-                    start = len(self.out)
-                    shape.encode(fast_path.rows, self.out)
-                    if len(self.out) > SMALL_BYTES and fast_path.tag.startswith(READ_TAG):
-                        self._check_size(start)
-                self.out += backend.command_complete(fast_path.tag)
-                if session.is_recorded:
-                    await self._sync_simple(session)
-                else:
-                    self._ready(session)
-                return
+        if await self._answer_query_at_once(session, message.text):
+            if session.is_recorded:
+                await self._sync_simple(session)
+            else:
+                self._ready(session)
+            return
         if self.run_command is not None and (done := await self.run_command(message.text)):
             await self._answer_simple(session, done)
             await self._sync_simple(session)

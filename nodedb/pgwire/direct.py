@@ -1,7 +1,8 @@
-"""Answers without the coroutine: a packet that is one known statement is answered where it is read.
+"""Answers by the fast path: the part of a connection for what a client in a steady state sends.
 
-The part of a connection for what a client in a steady state sends. The coroutine goes on waiting
-for input meanwhile; whatever is not as expected is left to it.
+A packet that is one known statement is answered where it is read, while the coroutine goes on
+waiting for input. Whatever is not as expected is left to the coroutine, which tries the fast path
+once more on the decoded messages.
 """
 
 from __future__ import annotations
@@ -13,10 +14,13 @@ from typing import TYPE_CHECKING, Final
 from nodedb.errors import SurelyNotCommitted
 from nodedb.pgwire import backend
 from nodedb.pgwire.buffers import SMALL_BYTES
+from nodedb.pgwire.parameters import is_long
 from nodedb.pgwire.results import ResultWriter
+from nodedb.pgwire.rows import FORMAT_CODES
 from nodedb.pgwire.shapes import spread_formats
 from nodedb.pgwire.templates import (
     DESCRIBE_EXECUTE_SYNC,
+    EXECUTE_SYNC,
     Template,
     head_of,
     query_text,
@@ -26,11 +30,12 @@ from nodedb.waiter import Waiter
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from nodedb.context.api import FastPath, FastPathOutcome, FrontEndSession
+    from nodedb.context.api import AnswerAtOnce, FastPath, FastPathOutcome, FrontEndSession
     from nodedb.pgwire import message as m
     from nodedb.pgwire.errors import FatalError
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.io import ConnectionIo
+    from sql.types.encoding import Encoding
 
 SYNC_TAG: Final = ord("S")
 READ_TAG: Final = "SELECT"
@@ -48,9 +53,11 @@ class DirectAnswers(ResultWriter):
 
     __slots__ = (
         "_farewell", "_gate", "_has_declined", "_input", "_repeatable", "_templates", "_unfinished",
-        "io", "is_eof", "is_write_paused", "session", "steps",
+        "encoding", "io", "is_eof", "is_write_paused", "session", "steps",
     )  # fmt: skip
 
+    encoding: Encoding | None
+    """The client's, None for UTF-8."""
     io: ConnectionIo
     session: FrontEndSession | None
     steps: int
@@ -117,6 +124,70 @@ class DirectAnswers(ResultWriter):
             self._unfinished = fast_path, template, self._input, data
             self._input = None
             outcome.on_done(self._go_on)
+        return True
+
+    async def _answer_at_once(self, session: FrontEndSession, bind: m.Bind) -> bool:
+        """Answer Bind and what usually follows, up to the Sync; False when nothing is done."""
+        decoder = self.decoder
+        if decoder.follows(DESCRIBE_EXECUTE_SYNC):
+            messages = DESCRIBE_EXECUTE_SYNC
+        elif decoder.follows(EXECUTE_SYNC):
+            messages = EXECUTE_SYNC
+        else:
+            return False
+        formats = bind.result_formats
+        if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES) or is_long(bind):
+            return False
+        answer: AnswerAtOnce | None = None
+        fast_path = None if self._has_declined else session.fast_path(bind.statement)
+        self._has_declined = False
+        if fast_path is not None and await complete(
+            fast_path, fast_path.run(bind.parameters, bind.parameter_formats)
+        ):
+            answer = fast_path
+            if self.encoding is None:
+                self._keep_template(session, bind, messages, fast_path)
+        else:
+            answer = await session.execute_without_portal(
+                bind.statement, bind.parameters, bind.parameter_formats
+            )
+        if answer is None:
+            return False
+        decoder.skip(messages)
+        columns = answer.columns
+        shape = None
+        if columns is not None:
+            shape = self._shapes.find(
+                session.format, columns, spread_formats(formats, len(columns))
+            )
+        description = None if shape is None else shape.row_description
+        self.out += head_of(description, is_described=messages is DESCRIBE_EXECUTE_SYNC)
+        if shape is not None:
+            start = len(self.out)
+            shape.encode(answer.rows, self.out)
+            if len(self.out) > SMALL_BYTES and answer.tag.startswith(READ_TAG):
+                self._check_size(start)
+        self.out += backend.command_complete(answer.tag)
+        return True
+
+    async def _answer_query_at_once(self, session: FrontEndSession, text: str) -> bool:
+        """Answer a simple query by the fast path; False when nothing is done."""
+        found = None if self._has_declined else session.query_fast_path(text)
+        self._has_declined = False
+        if found is None:
+            return False
+        fast_path, parameters = found
+        if not await complete(fast_path, fast_path.run_with(parameters)):
+            return False
+        if fast_path.columns is not None:
+            as_text = spread_formats((), len(fast_path.columns))
+            shape = self._shapes.find(session.format, fast_path.columns, as_text)
+            self.out += shape.row_description
+            start = len(self.out)
+            shape.encode(fast_path.rows, self.out)
+            if len(self.out) > SMALL_BYTES and fast_path.tag.startswith(READ_TAG):
+                self._check_size(start)
+        self.out += backend.command_complete(fast_path.tag)
         return True
 
     def _keep_template(

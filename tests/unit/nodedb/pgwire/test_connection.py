@@ -641,6 +641,19 @@ def test_a_packet_whose_parameter_lies_about_its_length(length: int) -> None:
     assert expected[0].startswith("ErrorResponse")
 
 
+def test_the_rest_of_a_message_is_not_taken_for_the_packet_that_it_looks_like() -> None:
+    inner = execution("p")
+    outer = execution("p", parameters=[inner])
+    before, _, after = outer.partition(inner)
+    harness = Harness().login()
+    harness.session.at_once["p"] = SEVEN
+    expected = harness.send(outer)
+    harness.send(inner)
+    assert harness.send(before) == []
+    assert harness.send(inner) == []
+    assert harness.send(after) == expected
+
+
 def test_a_fast_path_that_declines_goes_the_ordinary_way() -> None:
     harness = Harness().login()
     harness.session.at_once["p"] = SEVEN
