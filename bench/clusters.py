@@ -23,11 +23,11 @@ from bench.servers import (
     Server,
     Unavailable,
     end,
-    free_port,
     postgres,
     postgresql,
     run_unprivileged,
 )
+from nodedb.cli.free_ports import free_port
 from tests.e2e.cluster_process import running_cluster
 
 STANDBYS = ("s1", "s2")

@@ -9,7 +9,6 @@ import os
 import pwd
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import time
@@ -19,6 +18,8 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
+
+from nodedb.cli.free_ports import free_port
 
 START_SECONDS = 60
 USERS = ("postgres", "nobody")
@@ -90,12 +91,6 @@ def with_workers(process_id: int) -> list[int]:
     tasks = Path(f"/proc/{process_id}/task").iterdir()
     workers = [int(each) for task in tasks for each in (task / "children").read_text().split()]
     return [process_id, *workers]
-
-
-def free_port() -> int:
-    """Return a port that was free a moment ago."""
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        return int(taken.getsockname()[1])
 
 
 @contextlib.contextmanager

@@ -6,13 +6,11 @@ with this command, by SIGTERM; with ``--dir`` the data stays and the next demo g
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
 import select
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -21,6 +19,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.cli.failure import CommandFailed
+from nodedb.cli.free_ports import free_ports
 from nodedb.cli.private_file import append_private, make_private_directory
 
 if TYPE_CHECKING:
@@ -119,16 +118,10 @@ def ports_for(directory: Path, count: int) -> list[Ports]:
     else:
         found = []
     if len(found) < count:
-        free = iter(_free_ports(3 * (count - len(found))))
+        free = iter(free_ports(3 * (count - len(found))))
         found += [Ports(next(free), next(free), next(free)) for _ in range(count - len(found))]
         path.write_text("".join(f"{p.sql} {p.http} {p.rpc}\n" for p in found), encoding="ascii")
     return found[:count]
-
-
-def _free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        sockets = [stack.enter_context(socket.create_server((_HOST, 0))) for _ in range(count)]
-        return [int(listener.getsockname()[1]) for listener in sockets]
 
 
 def node_command(store: Path, ports: Ports, join: list[int]) -> list[str]:

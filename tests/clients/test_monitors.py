@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.e2e.cluster_process import free_ports, wait_for
+from nodedb.cli.free_ports import free_ports
+from tests.e2e.cluster_process import wait_for
 from tests.e2e.node_process import NodeProcess, running
 
 if TYPE_CHECKING:

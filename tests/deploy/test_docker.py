@@ -5,11 +5,9 @@ The base images are made once by ``deploy/make-base-image``; BASE_IMAGE and BUIL
 
 import os
 import shutil
-import socket
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import closing
 from functools import cached_property
 from pathlib import Path
 
@@ -17,6 +15,7 @@ import pytest
 import yaml
 from testcontainers.compose import DockerCompose
 
+from nodedb.cli.free_ports import free_port
 from tests.deploy.commands import commands_for
 
 ROOT = Path(__file__).parents[2]
@@ -64,11 +63,6 @@ class Compose(DockerCompose):
         names = self.compose_file_name or []
         files = [part for name in names for part in ("-f", str(name))]
         return [*compose_command(), *files, "-p", self.project]
-
-
-def free_port() -> int:
-    with closing(socket.create_server(("127.0.0.1", 0))) as listener:
-        return int(listener.getsockname()[1])
 
 
 def inside(project: str, node: str, *command: str, seconds: float = 60.0) -> str:

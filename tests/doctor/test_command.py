@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from nodedb.cli.free_ports import free_ports
 from nodedb.doctor.checks.upkeep import CHECKED_ALERTS
 from nodedb.doctor.diagnosis import described_checks
 from tests.doctor.practice import Doctor, causes, run_doctor
-from tests.e2e.cluster_process import free_ports
 
 HERE = Path(__file__).parent
 

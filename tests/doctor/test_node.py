@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
+from nodedb.cli.free_ports import free_ports
 from tests.doctor.practice import (
     Doctor,
     causes,
@@ -24,7 +25,7 @@ from tests.doctor.practice import (
     shell,
     url,
 )
-from tests.e2e.cluster_process import free_ports, http, query
+from tests.e2e.cluster_process import http, query
 from tests.e2e.node_process import NODEDB, NodeProcess, running
 
 if TYPE_CHECKING:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nodedb.certificates import create_node
+from nodedb.cli.free_ports import free_ports
 from tests.doctor.practice import (
     Doctor,
     causes,
@@ -24,7 +25,7 @@ from tests.doctor.practice import (
     shell,
     url,
 )
-from tests.e2e.cluster_process import free_ports, query
+from tests.e2e.cluster_process import query
 from tests.e2e.node_process import NODEDB, NodeFailed, NodeProcess, running
 from tests.lib.accounts import ACCOUNT, as_account
 

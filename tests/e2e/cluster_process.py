@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import random
-import socket
 import threading
 import time
 import urllib.error
@@ -14,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 
+from nodedb.cli.free_ports import free_ports
 from tests.e2e.node_process import NodeFailed, NodeProcess
 
 if TYPE_CHECKING:
@@ -22,31 +21,6 @@ if TYPE_CHECKING:
 
 READY_SECONDS = 60.0
 RECOVERY_SECONDS = 20.0
-
-
-_given_ports: set[int] = set()
-
-
-def free_ports(count: int) -> list[int]:
-    """Return ports that were free a moment ago, below the range the kernel gives out itself.
-
-    None is given out twice: who asked for it may not listen yet.
-    """
-    chosen: list[int] = []
-    source = random.Random()
-    while len(chosen) < count:
-        port = source.randrange(12_000, 30_000)
-        if port in _given_ports:
-            continue
-        with socket.socket() as probe, socket.socket(type=socket.SOCK_DGRAM) as datagrams:
-            try:
-                probe.bind(("127.0.0.1", port))
-                datagrams.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        chosen.append(port)
-        _given_ports.add(port)
-    return chosen
 
 
 class ClusterProcess:
@@ -215,7 +189,6 @@ def running_cluster(
 __all__ = [
     "ClusterProcess",
     "NodeFailed",
-    "free_ports",
     "has_closed_all",
     "http",
     "query",

@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 
+from nodedb.cli.free_ports import free_ports
 from nodedb.gateway.process_ids import node_of
-from tests.e2e.cluster_process import READY_SECONDS, free_ports, http, query, wait_for
+from tests.e2e.cluster_process import READY_SECONDS, http, query, wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -6,7 +6,6 @@ import re
 import select
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import time
@@ -15,6 +14,7 @@ from pathlib import Path
 
 import psycopg
 
+from nodedb.cli.free_ports import free_port
 from tests.e2e.forking import ForkedProcess, NodeParents
 
 READY_SECONDS = 60.0
@@ -29,11 +29,6 @@ FORWARDS = bool(os.environ.get("FORWARD"))
 
 class NodeFailed(Exception):
     """The process ended, or did not become ready in time; the message holds its log."""
-
-
-def _free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        return int(taken.getsockname()[1])
 
 
 class NodeProcess:
@@ -59,7 +54,7 @@ class NodeProcess:
         if FORWARDS and "--fault-injection" not in flags:
             self.flags.append("--fault-injection")
         if groups and insecure and "--join" not in flags:
-            rpc = f"127.0.0.1:{_free_port()}"
+            rpc = f"127.0.0.1:{free_port()}"
             self.flags += ["--rpc-addr", rpc, "--join", rpc, "--num-groups", groups]
         self.log_path = store.with_name(store.name + ".log")
         self.host, self.port, self.http_url = "", 0, ""

@@ -11,10 +11,11 @@ import psycopg
 import pytest
 
 from cluster.membership.catalog import Identity, RoutingSnapshot, Topology
+from nodedb.cli.free_ports import free_ports
 from nodedb.kv.fault_points import VARIABLE
 from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.store import StoreDirectory
-from tests.e2e.cluster_process import ClusterProcess, free_ports, query, wait_for
+from tests.e2e.cluster_process import ClusterProcess, query, wait_for
 from tests.e2e.node_process import NodeFailed, NodeProcess
 
 if TYPE_CHECKING:

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
+from nodedb.cli.free_ports import free_ports
 from nodedb.cli.main import main
-from tests.e2e.cluster_process import free_ports, http, query, running_cluster, wait_for
+from tests.e2e.cluster_process import http, query, running_cluster, wait_for
 from tests.e2e.node_process import NODEDB, NodeProcess, running
 
 if TYPE_CHECKING:

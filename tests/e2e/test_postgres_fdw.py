@@ -11,7 +11,8 @@ import psycopg
 import pytest
 
 from bench import servers
-from tests.e2e.cluster_process import free_ports, running_cluster, wait_for
+from nodedb.cli.free_ports import free_ports
+from tests.e2e.cluster_process import running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess, running
 
 if TYPE_CHECKING:

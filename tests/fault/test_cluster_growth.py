@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, free_ports, query, wait_for
+from nodedb.cli.free_ports import free_ports
+from tests.e2e.cluster_process import ClusterProcess, query, wait_for
 from tests.e2e.node_process import NODEDB, run_to_end
 
 if TYPE_CHECKING:

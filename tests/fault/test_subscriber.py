@@ -17,8 +17,9 @@ from typing import TYPE_CHECKING, Final
 import psycopg
 import pytest
 
+from nodedb.cli.free_ports import free_ports
 from nodedb.gateway.process_ids import node_of
-from tests.e2e.cluster_process import ClusterProcess, free_ports, query, wait_for
+from tests.e2e.cluster_process import ClusterProcess, query, wait_for
 from tests.e2e.subscribers import running_postgresql
 
 if TYPE_CHECKING:

@@ -25,7 +25,8 @@ from typing import TYPE_CHECKING, Final, cast, get_args
 
 import psycopg
 
-from tests.e2e.cluster_process import ClusterProcess, free_ports, query, wait_for
+from nodedb.cli.free_ports import free_ports
+from tests.e2e.cluster_process import ClusterProcess, query, wait_for
 from tests.e2e.machine_process import rpc_addresses
 from tests.histories.bank import Bank
 from tests.histories.clients import Client, Record

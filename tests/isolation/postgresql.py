@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
 import time
@@ -13,16 +12,12 @@ from typing import Final
 
 import psycopg
 
+from nodedb.cli.free_ports import free_port
+
 BINARIES: Final = Path("/usr/lib/postgresql/15/bin")
 START_SECONDS_MAX: Final = 30.0
 # Vacuum takes locks of its own; scripts that mean a deadlock set when it is looked for.
 _SETTINGS: Final = ("fsync=off", "autovacuum=off", "timezone=UTC", "max_prepared_transactions=0")
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 @contextmanager
@@ -39,7 +34,7 @@ def running_postgresql() -> Iterator[str]:
         [*prefix, BINARIES / "initdb", *initdb, "--no-sync"],
         check=True, stdout=subprocess.DEVNULL, env=environment, cwd=folder,
     )  # fmt: skip
-    port = _free_port()
+    port = free_port()
     settings = [part for setting in _SETTINGS for part in ("-c", setting)]
     process = subprocess.Popen(
         [*prefix, BINARIES / "postgres", "-D", data, "-h", "127.0.0.1", "-p", str(port),

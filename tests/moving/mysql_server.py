@@ -12,7 +12,7 @@ from pathlib import Path
 import pymysql
 import pytest
 
-from bench.servers import free_port
+from nodedb.cli.free_ports import free_port
 
 START_SECONDS = 120
 MYSQL_FOLDER = "NODEDB_TEST_MYSQL_BIN"

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -20,19 +19,14 @@ from typing import TYPE_CHECKING, Final
 from runner import Answer, Server, run_file
 from statements import RECORDED, Statement, corpus_files, read_statements
 
+from nodedb.cli.free_ports import free_port
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 from contextlib import contextmanager
 
 BINARIES: Final = Path("/usr/lib/postgresql/15/bin")
 START_SECONDS_MAX: Final = 120
-
-
-def free_port() -> int:
-    """Return a TCP port nobody listens on."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 @contextmanager

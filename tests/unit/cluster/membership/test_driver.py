@@ -39,21 +39,12 @@ from cluster.transport.api import Peer, RemoteError
 from cluster.transport.config import LocalIdentity, TransportSettings
 from cluster.transport.driver import TcpTransport
 from cluster.transport.methods import GREET, JOIN, PING
+from nodedb.cli.free_ports import free_ports
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
 QUICK = StartSettings(back_off_seconds_max=4.0, budget_seconds=20.0)
-
-
-def free_ports(count: int) -> list[int]:
-    sockets = [socket.socket() for _ in range(count)]
-    for each in sockets:
-        each.bind(("127.0.0.1", 0))
-    ports = sorted(each.getsockname()[1] for each in sockets)
-    for each in sockets:
-        each.close()
-    return ports
 
 
 class Node:
@@ -161,7 +152,7 @@ async def until(condition: Callable[[], bool], seconds: float = 10.0) -> None:
 def test_three_nodes_one_cluster_and_a_restart_without_the_network() -> None:
     async def scenario() -> None:
         async with some_nodes() as nodes:
-            ports = free_ports(3)
+            ports = sorted(free_ports(3))
             seeds = [f"127.0.0.1:{port}" for port in ports]
             first, second, third = (nodes.new(port, seeds) for port in ports)
             third_starts = asyncio.create_task(third.start())
@@ -204,7 +195,7 @@ def test_a_node_by_itself_founds_without_asking() -> None:
 def test_nobody_answers_within_the_budget() -> None:
     async def scenario() -> None:
         async with some_nodes() as nodes:
-            ports = free_ports(2)
+            ports = sorted(free_ports(2))
             node = nodes.new(ports[1], [f"127.0.0.1:{port}" for port in ports])
             with pytest.raises(StartFailed) as caught:
                 await node.start(StartSettings(budget_seconds=0.5))
@@ -220,7 +211,7 @@ def test_nobody_answers_within_the_budget() -> None:
 def test_a_member_that_does_not_serve_yet_says_so_and_garbage_is_refused() -> None:
     async def scenario() -> None:
         async with some_nodes() as nodes:
-            ports = free_ports(3)
+            ports = sorted(free_ports(3))
             waiting = nodes.new(ports[1], [f"127.0.0.1:{port}" for port in ports[:2]])
             starts = asyncio.create_task(waiting.start())
             await until(lambda: bool(waiting.phases))
@@ -251,7 +242,7 @@ def test_a_stale_store_is_told_by_the_transport_itself() -> None:
     """Two members of another cluster at the seeds: their transports refuse this node's."""
 
     async def scenario() -> None:
-        ports = free_ports(3)
+        ports = sorted(free_ports(3))
         seeds = [f"127.0.0.1:{port}" for port in ports]
         async with some_nodes() as old:
             stale = old.new(ports[0], seeds[:1])
@@ -364,7 +355,7 @@ def test_nodes_find_each_other_by_a_name_that_fills_up() -> None:
         server, resolver, transport = await name_server()
         try:
             async with some_nodes() as nodes:
-                ports = free_ports(2)
+                ports = sorted(free_ports(2))
                 first, second = (nodes.new(port, ["srv:_nodedb._tcp.example"]) for port in ports)
                 server.records["_nodedb._tcp.example"] = [SrvRecord("localhost.", ports[0])]
                 settings = StartSettings(
@@ -390,7 +381,7 @@ def test_nodes_find_each_other_by_a_name_that_fills_up() -> None:
 
 def test_pings_bring_a_peer_that_is_behind_up_to_date() -> None:
     async def scenario() -> None:
-        ports = free_ports(2)
+        ports = sorted(free_ports(2))
         nodes = tuple(
             MemberNode(number, f"127.0.0.1:{port}", 1, (0,), 1)
             for number, port in enumerate(ports, 1)

@@ -15,6 +15,7 @@ from cluster.swim.driver import SwimDriver, _source_text
 from cluster.swim.envelope import Sealer
 from cluster.swim.message import SwimPing, encode_message, update_of
 from cluster.transport.faults import FaultPolicy
+from nodedb.cli.free_ports import free_port
 from tests.lib.fault_text import parse_faults
 
 ALIVE, SUSPECT, DEAD, LEFT = MemberState
@@ -28,12 +29,6 @@ LOOPS: list[Callable[[], asyncio.AbstractEventLoop]] = [
     asyncio.new_event_loop,
     uvloop.new_event_loop,
 ]
-
-
-def free_port() -> int:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 async def until(condition: Callable[[], bool], seconds: float) -> float:

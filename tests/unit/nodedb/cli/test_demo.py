@@ -35,6 +35,11 @@ def test_ports_are_free_different_and_kept_with_the_data(tmp_path: Path) -> None
     assert ports_for(tmp_path, 1) == two[:1]
 
 
+def test_no_outgoing_connection_can_take_a_port_before_its_node_listens(tmp_path: Path) -> None:
+    given_out = Path("/proc/sys/net/ipv4/ip_local_port_range").read_text(encoding="ascii")
+    assert max(max(ports) for ports in ports_for(tmp_path, 9)) < int(given_out.split()[0])
+
+
 def test_one_node_is_by_itself_and_more_join_each_other(tmp_path: Path) -> None:
     alone = node_command(tmp_path, Ports(1, 2, 3), [])
     assert "--join" not in alone
