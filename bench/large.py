@@ -8,8 +8,9 @@ reads single rows and asks ``/health/live``. The columns:
 * ``wait ms``: the reader's longest wait. ``held ms``: the most CPU time that the node's loop spent
   during one read, which tells the same on a machine that is busy with other things.
 * ``live ms``: the longest wait for ``/health/live``.
-* ``cancel ms``, ``timeout ms``: from a cancel request or the end of ``statement_timeout``, half way
-  through the work, to its end. ``done``: it was not ended, but was over within the limit.
+* ``cancel ms``, ``timeout ms``: from a cancel request half way through the work, or the end of
+  ``statement_timeout`` after four fifths, to its end. ``done``: it was not ended, but was over
+  within the limit.
 
 A line is marked where the reader waits longer than ``WAIT_MS_MAX`` and three times as long as with
 PostgreSQL, where health or an end takes over ``END_MS_MAX``, or a refusal over ``REFUSAL_MS_MAX``.
@@ -164,7 +165,7 @@ class Trial:
         self._work: Work = entry.work(size)
 
     def run(self, *, with_ends: bool) -> Run:
-        """Measure it, then end it half way in both ways."""
+        """Measure it, then end it in both ways."""
         self._set_up()
         with self._connect() as connection:
             worker_id = self._server.process_id if self._http else connection.info.backend_pid
@@ -177,7 +178,7 @@ class Trial:
             return run
         return run._replace(
             cancel=self._end(seconds / 2, by_timeout=False),
-            timeout=self._end(seconds / 2, by_timeout=True),
+            timeout=self._end(seconds * 0.8, by_timeout=True),
         )
 
     def _connect(self) -> Connection:
@@ -297,7 +298,7 @@ def main() -> int:
                 http = _HTTP.findall((folder / "nodedb" / "server.log").read_text())[0]
                 ours = Trial(node, http, entry, size).run(with_ends=with_ends)
             shutil.rmtree(folder / "nodedb")
-            theirs = other and Trial(other, "", entry, size).run(with_ends=with_ends)
+            theirs = other and Trial(other, "", entry, size).run(with_ends=False)
             marks = marks_of(entry, ours, theirs)
             marked += bool(marks)
             line = line_of(f"{entry.name}, {size:,} {entry.unit}", ours, is_node=True)

@@ -216,6 +216,10 @@ ENTRIES: Final = (
     Entry("delete", 100_000, "rows", fixed("DELETE FROM t"), table),
     Entry("create-index", 100_000, "rows", fixed("CREATE INDEX ON t (v)"), table),
     Entry("copy", 1_000_000, "rows", copy, lambda _n: table(0)),
+    Entry("update-more", 1_000_000, "rows", fixed("UPDATE t SET n = n + 1"), table),
+    Entry("delete-more", 1_000_000, "rows", fixed("DELETE FROM t"), table),
+    Entry("create-index-more", 1_000_000, "rows", fixed("CREATE INDEX ON t (v)"), table),
+    Entry("copy-more", 3_000_000, "rows", copy, lambda _n: table(0)),
     Entry(
         "count-emptied",
         1_000_000,
@@ -233,5 +237,5 @@ ENTRIES: Final = (
 )
 WRITING: Final = frozenset(
     ("jsonb-insert", "jsonb-set", "text-append", "text-neighbour", "parameter-insert")
-) | {"update", "delete", "create-index", "copy"}
+) | {name + size for name in ("update", "delete", "create-index", "copy") for size in ("", "-more")}
 """Entries after which the tables have to be made anew."""
