@@ -171,7 +171,7 @@ class Collection:
     def _step(self, position: bytes) -> None:
         if self._is_stopped:
             return
-        if self._transactions.group.amid_timestamp and not self._is_hurried:
+        if self._transactions.group.unseen_timestamp and not self._is_hurried:
             # It would run after what a long commit replaces, none of which may go yet.
             self._schedule.later(PAUSE_SECONDS, partial(self._step, position))
             return

@@ -93,8 +93,7 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
         raise FeatureNotSupported("with_max_staleness can only be used with a single SELECT")
     if isinstance(as_of, AsOf) and not session.is_stale_read:
         await admission.wait_until_served(session)
-        await _settle(session, as_of.timestamp)
-        block.read_at(as_of.timestamp)
+        block.read_at(await _settle(session, as_of.timestamp))
     if is_query:
         block.ensure_transaction(session.query_start)
         forbid_writes(session)
@@ -106,19 +105,23 @@ def forbid_writes(session: SessionContext) -> None:
     session.block.follow_isolation()
 
 
-async def _settle(session: SessionContext, timestamp: int) -> None:
-    """Wait until nothing can be committed at or below a timestamp any more."""
+async def _settle(session: SessionContext, timestamp: int) -> int:
+    """Return where to read for a time, once nothing can be committed up to there any more."""
     manager = session.node.transactions
     if manager.timestamps.is_ahead:
         await manager.timestamps.ready(session.interrupts)
     await manager.catch_up(session.interrupts)
     newest = manager.recent_timestamp()
+    if manager.timestamps.gaps.owner:
+        newest = manager.timestamps.newest
     if timestamp > newest:
         asked, now = (_shown(session, each) for each in (timestamp, newest))
         raise InvalidParameterValue(
             f"AS OF SYSTEM TIME: cannot specify timestamp in the future ({asked} > {now})"
         )
+    timestamp = manager.timestamps.gaps.read_at(timestamp)
     await manager.settle_at(timestamp, session.interrupts)
+    return timestamp
 
 
 def _shown(session: SessionContext, timestamp: int) -> str:

@@ -108,7 +108,7 @@ class Applier:
         self.is_behind = False
         self._are_slices_held = False
         self._held_since: float | None = None
-        self._stopped = False
+        self.is_stopped = False
         self._is_saved = True
         self.commit_count = 0
         self.commits = EngineCommits()
@@ -128,12 +128,12 @@ class Applier:
 
     def finish_slices(self) -> None:
         """Apply the rest of long entries at once, as far as there is room."""
-        while self._sliced and not self._stopped and self._log_room.can_apply():
+        while self._sliced and not self.is_stopped and self._log_room.can_apply():
             self._go_on()
 
     def stop(self) -> list[Waiter[int]]:
         """Apply no more slices and commit no more; return who waits for an entry amid them."""
-        self._stopped = True
+        self.is_stopped = True
         return [each.waiter for each in self._sliced.values() if each.waiter is not None]
 
     # Applying
@@ -279,7 +279,7 @@ class Applier:
 
     def _go_on(self) -> None:
         """Apply one more slice; after the last one all that waited behind it."""
-        if not self._sliced or self._stopped:
+        if not self._sliced or self.is_stopped:
             return
         if self.is_behind:
             self._are_slices_held = True
@@ -314,6 +314,23 @@ class Applier:
         self.apply_committed([] if waiter is None else [(waiter, index)])
         self._on_slices_end()
 
+    @property
+    def has_room(self) -> bool:
+        """Tell whether the engine can take a slice now."""
+        return not self.is_behind and self._log_room.can_apply()
+
+    def change_locally(self, steps: Iterator[int]) -> bool:
+        """Take a step of work on rows that no entry asks for; False when there is none left."""
+        try:
+            byte_count = next(steps, None)
+        except Exception as error:
+            if self._fail_apply(error, []):
+                return False
+            raise
+        self.note_local_change(byte_count or 0)
+        self._pass(Place.APPLY_ENTRY)
+        return byte_count is not None
+
     # The engine's commits
 
     def _commit_soon(self, *, is_bulk: bool) -> None:
@@ -343,18 +360,18 @@ class Applier:
 
     def _on_commit_timer(self, seconds_left: float) -> None:
         is_busy = self._uncommitted_bytes >= self._log_room.busy_bytes
-        if seconds_left > 0 and not is_busy and not self._stopped:
+        if seconds_left > 0 and not is_busy and not self.is_stopped:
             self._wait_for_commit(seconds_left)
             return
         self._commit_is_scheduled = False
-        if self._uncommitted_bytes and not self._stopped:
+        if self._uncommitted_bytes and not self.is_stopped:
             self.commits.timed_count += 1
             self._commit_when_idle()
             self._fill_log(FILL_STEPS)
 
     def _fill_log(self, step_count: int) -> None:
         """Get a new segment ready for short flushes, in turns of their own."""
-        if not step_count or self._stopped or self._sliced:
+        if not step_count or self.is_stopped or self._sliced:
             return
         if self._is_disk_busy():
             self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count))
@@ -407,7 +424,7 @@ class Applier:
         self._commit(in_jobs=False)
 
     def _commit(self, *, in_jobs: bool) -> None:
-        if self._stopped:
+        if self.is_stopped:
             return
         self.is_behind = False
         try:

@@ -46,6 +46,6 @@ def is_settled(group: DataGroup, in_flight: Iterable[Any], timestamp: int) -> bo
 
     The oracle has handed the timestamp out, or a higher one, so nothing new comes below it.
     """
-    if group.amid_timestamp and group.amid_timestamp <= timestamp:
+    if 0 < group.amid_timestamp <= timestamp or 0 < group.staged.timestamp <= timestamp:
         return False
     return all(bound >= timestamp for bound in commit_bounds(group, in_flight))

@@ -13,6 +13,8 @@ timestamps grow from entry to entry; a read at ``timestamp`` sees exactly the en
 timestamp is at or below it. Left to others: locks, validation, routing, durability
 (``nodedb.kv.replicator``).
 
+A node by itself also puts versions in place ahead of their entry (``nodedb.kv.staged_rows``).
+
 Per vshard, keys and bytes of the newest versions are counted at apply, saved with each engine
 commit.
 
@@ -21,10 +23,9 @@ a large table must not stop the loop. Until then its keys are counted and take r
 descriptor leads to them.
 """
 
-import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -58,47 +59,36 @@ from nodedb.kv.effects import (
     decode_effects,
     encode_effects,
 )
+from nodedb.kv.group_reads import APPLY_SLICE_BYTES, GroupReads
 from nodedb.kv.journal import Journal
 from nodedb.kv.kept_rows import KeptRows
 from nodedb.kv.keys import (
-    FIRST_TABLE_STORAGE_ID,
     HEADER,
     HEADER_BYTES,
     PREFIX,
-    TIMESTAMP_MAX,
-    VSHARD_HEADERS,
     prefix_range,
 )
 from nodedb.kv.new_versions import RUN_ROWS_MAX, VersionSpaces, by_index, put_each, put_run
-from nodedb.kv.old_versions import clear_some, collect_replaced, replaced_version
+from nodedb.kv.old_versions import clear_some, collect_replaced, take_back
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.pieces import RowPieces
 from nodedb.kv.saved_group import SavedGroup
+from nodedb.kv.staged_rows import StagedRows
 from nodedb.storage.engine import Engine, Space
-from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
     from nodedb.kv.vshard_fences import CopyNotes
 
 _STATE_KEY: Final = b"group-state"
 _PREPARED: Final = b"prepared/"
-_TIMESTAMP: Final = struct.Struct(">Q")
-_VSHARD_BYTES: Final = slice(8, 10)
-"""Of a stored value's header."""
 _write_key: Final = itemgetter(1)
 _write_payload: Final = itemgetter(2)
 TIMESTAMP_MIN: Final = 1
 """Below every commit timestamp; a snapshot of it is an empty group, one of 0 is none yet."""
 APPLY_SLICE_ROWS: Final = 2048
 """Writes applied in one turn of the loop: a few milliseconds."""
-APPLY_SLICE_BYTES: Final = 1 << 20
-"""And about so many bytes, replaced versions included: what the engine commits has to fit."""
-NEWER_BATCH_ROWS: Final = 4096
-NEWER_BATCH_BYTES: Final = 4 << 20
 EMPTIED_MAX: Final = 10_000
 """So many dropped storages are remembered."""
-_STORAGE_BYTES: Final = 4
-Item = tuple[bytes, bytes]
 
 
 def _prepared_key(transaction_id: int) -> bytes:
@@ -113,17 +103,7 @@ def _cut(writes: list[Write]) -> Iterator[list[Write]]:
     )
 
 
-def _are_visible(values: list[bytes], timestamp: int) -> bool:
-    """Tell whether all values are those of ``timestamp``: none is newer, and none a tombstone."""
-    return _is_none_newer(values, timestamp) and min(map(len, values)) > HEADER_BYTES
-
-
-def _is_none_newer(values: list[bytes], timestamp: int) -> bool:
-    # Versions compare as their timestamps do: the header stands in front.
-    return max(values)[: _TIMESTAMP.size] <= _TIMESTAMP.pack(timestamp)
-
-
-class DataGroup:
+class DataGroup(GroupReads):
     """The state machine of one data group, and the reads on it."""
 
     slice_rows = APPLY_SLICE_ROWS
@@ -131,8 +111,8 @@ class DataGroup:
 
     def __init__(self, group_id: int, engine: Engine) -> None:
         self.group_id = group_id
-        self.rows: Space = engine.space(f"group{group_id}.rows")
-        self.history: Space = engine.space(f"group{group_id}.history")
+        self.rows = engine.space(f"group{group_id}.rows")
+        self.history = engine.space(f"group{group_id}.history")
         self._meta: Space = engine.space(f"group{group_id}.meta")
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
@@ -141,13 +121,14 @@ class DataGroup:
         """Raised when versions begin to be collected anew, if anybody counts."""
         self._dropped_in: dict[bytes, int] = {}
         """In which round a prefix was added to ``clearing``."""
-        self._emptied: dict[bytes, None] = {}
+        self._emptied = {}
         """Prefixes whose keys are being removed, or were lately: who reads there has to know."""
         self.amid_timestamp = 0
         """The commit timestamp of the entry that is being applied in slices, 0 for none."""
         self.prepared: set[int] = set()
         """Transactions whose rows wait for the decision on their catalog change."""
         self.pieces = RowPieces(self._meta)
+        self.staged = StagedRows(self._meta, self.pieces, self._apply_slice, self._take_back)
         self.completions = CompletionTable()
         self.records = TransactionRecords(
             self._meta, self._apply_timestamped, self.pieces, self._run_slices
@@ -175,6 +156,7 @@ class DataGroup:
         found = self._meta.scan(_PREPARED, _PREPARED + b"\xff" * 9, 1 << 20)
         self.prepared = {int.from_bytes(key[len(_PREPARED) :], "big") for key, _ in found}
         self.pieces.load()
+        self.staged.load()
         saved = self._meta.get(_STATE_KEY)
         if saved is None:
             return
@@ -264,7 +246,10 @@ class DataGroup:
                 self._meta.put(_prepared_key(value.transaction_id), encode_effects(value))
                 self.prepared.add(value.transaction_id)
             case FinishPrepared():
-                return self._finish_prepared(value)
+                if self.staged.timestamp and self.staged.transaction_id == value.transaction_id:
+                    self.amid_timestamp = value.commit_timestamp
+                    return self._finish_staged(value)
+                return self._finish_prepared(value, 0)
             case RowsPiece():
                 self.pieces.keep(value)
             case (
@@ -287,6 +272,7 @@ class DataGroup:
                 self._apply_hidden(value)
             case KeepChanges():
                 self.journal.keep(value, self.last_timestamp)
+                self.staged.spoil()  # The journal lacks them.
         return None
 
     def _apply_hidden(self, value: CopyBegun | CopiedRows | SweptRows) -> None:
@@ -317,8 +303,15 @@ class DataGroup:
     # Rows that wait for the decision on the catalog change they belong to. They lie beside the
     # group's small state, so a snapshot carries them, and a new leader finds them.
 
-    def _finish_prepared(self, outcome: FinishPrepared) -> Iterator[int] | None:
-        """Apply or drop a prepared transaction's effects."""
+    def _finish_staged(self, outcome: FinishPrepared) -> Iterator[int]:
+        """Finish a transaction whose rows are in place, or some of them."""
+        slice_count = self.staged.adopt(outcome.commit_timestamp)
+        if slice_count is None:
+            yield from self.staged.unstage()
+        yield from self._finish_prepared(outcome, slice_count or 0) or ()
+
+    def _finish_prepared(self, outcome: FinishPrepared, slice_count: int) -> Iterator[int] | None:
+        """Apply or drop a prepared transaction's effects; so many slices are in place."""
         transaction_id, timestamp = outcome.transaction_id, outcome.commit_timestamp
         stored = self._meta.get(_prepared_key(transaction_id))
         if stored is None:
@@ -333,7 +326,7 @@ class DataGroup:
             self.journal.note_finished(timestamp, transaction_id)
         slices: Iterator[list[Write]] | None = None
         if timestamp and transaction_id in self.pieces.counts:
-            slices = self.pieces.take(transaction_id)
+            slices = self.pieces.take(transaction_id, slice_count)
         completion: CompletionRecord | None = None
         for payload in prepared.effects if timestamp else ():
             effects = decode_effects(payload)
@@ -388,20 +381,36 @@ class DataGroup:
 
     def _run_slices(self, timestamp: int, slices: Iterator[list[Write]]) -> Iterator[int]:
         for part in slices:
-            part.sort(key=_write_key)
-            byte_count = 0
-            for run in by_index(part):
-                for start in range(0, len(run), RUN_ROWS_MAX):
-                    byte_count += self._apply_run(timestamp, run[start : start + RUN_ROWS_MAX])
-                    if byte_count >= APPLY_SLICE_BYTES:
-                        yield byte_count
-                        byte_count = 0
-            yield byte_count
+            yield from self._apply_slice(timestamp, part)
         self.amid_timestamp = 0
         self.last_timestamp = max(self.last_timestamp, timestamp)
 
+    def _apply_slice(self, timestamp: int, writes: list[Write]) -> Iterator[int]:
+        writes.sort(key=_write_key)
+        byte_count = 0
+        for run in by_index(writes):
+            for start in range(0, len(run), RUN_ROWS_MAX):
+                byte_count += self._apply_run(timestamp, run[start : start + RUN_ROWS_MAX])
+                if byte_count >= APPLY_SLICE_BYTES:
+                    yield byte_count
+                    byte_count = 0
+        yield byte_count
+
+    def _take_back(self, timestamp: int, writes: list[Write]) -> int:
+        """Remove the versions that some keys have at a timestamp; returns bytes, 0 if none has."""
+        keys, byte_count = take_back(self._spaces, timestamp, writes, self.watermark)
+        if keys:
+            self.kept.forget_written(keys)
+            self.kept.postings.forget_written(keys)
+            self.dead.cut(min(keys), max(keys))
+            for prefix in {key[: PREFIX.size] for key in keys}:
+                self.changes.end(prefix)
+        return byte_count
+
     def _apply_run(self, timestamp: int, writes: list[Write]) -> int:
         """Apply writes to one index in key order; returns their bytes, with what they replace."""
+        if self.staged.timestamp:
+            self.staged.make_way(timestamp, writes)
         first, last = writes[0][1], writes[-1][1]
         if self.kept.ranges:
             self.kept.forget_written(map(_write_key, writes))
@@ -422,6 +431,8 @@ class DataGroup:
         return byte_count
 
     def _apply_writes(self, timestamp: int, writes: list[Write], *, is_commit: bool = True) -> int:
+        if self.staged.timestamp:
+            self.staged.make_way(timestamp, writes)
         if self.journal.is_on and is_commit:
             self.journal.note(timestamp, writes)
         if self.kept.ranges:
@@ -437,214 +448,6 @@ class DataGroup:
                 if payload:
                     self.dead.cut(key, key)
         return put_each(self._spaces, timestamp, writes)
-
-    # Reading
-
-    def newest(self, key: bytes) -> bytes | None:
-        """Return the newest applied payload of a key, None when absent or deleted."""
-        value = self.rows.get(key)
-        if self.amid_timestamp and value is not None:
-            value = self._in_effect(key, value)
-        if value is None or len(value) == HEADER_BYTES:
-            return None
-        return value[HEADER_BYTES:]
-
-    def _in_effect(self, key: bytes, value: bytes) -> bytes | None:
-        """Return the newest version below the entry that is being applied in slices."""
-        if HEADER.unpack_from(value)[0] <= self.last_timestamp:
-            return value
-        # Never collected: what replaces it is above the watermark.
-        return replaced_version(self.history, key, self.last_timestamp)
-
-    def has_keys(self, first: bytes, last: bytes) -> bool:
-        """Tell whether any key of [first, last] is there, deleted ones included."""
-        return self.rows.seek_first(first, last + b"\0") is not None
-
-    def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
-        """Return (commit timestamp, payload); (0, None) for a key never written."""
-        value = self.rows.get(key)
-        if self.amid_timestamp and value is not None:
-            value = self._in_effect(key, value)
-        if value is None:
-            return 0, None
-        timestamp: int = HEADER.unpack_from(value)[0]
-        return timestamp, value[HEADER_BYTES:] or None
-
-    def has_newer(self, start: bytes, end: bytes, timestamp: int) -> bool:
-        """Tell whether a key of [start, end) was written, or deleted, after a timestamp."""
-        bound: bytes | None = start
-        limit = _TIMESTAMP.pack(timestamp + 1)
-        hidden = self._hidden_at(start, TIMESTAMP_MAX) if self._hidden.has_any else None
-        while bound is not None:
-            values, bound = self.rows.scan_values(bound, end, NEWER_BATCH_ROWS, NEWER_BATCH_BYTES)
-            if hidden:
-                values = [value for value in values if value[_VSHARD_BYTES] not in hidden]
-            if values and max(values) >= limit:
-                return True
-        return False
-
-    def read(self, key: bytes, timestamp: int) -> bytes | None:
-        """Return the payload visible at ``timestamp``.
-
-        Raises SnapshotTooOld (72000) below the watermark.
-        """
-        value = self.rows.get(key)
-        if value is None:
-            # Absent now; below the watermark it may have been there, and its tombstone be
-            # collected.
-            self.check_readable(timestamp)
-            self._check_present(key)
-            return None
-        if HEADER.unpack_from(value)[0] > timestamp:
-            value = self._old_version(key, timestamp)
-            if value is None:
-                return None
-        return value[HEADER_BYTES:] or None
-
-    def read_values(self, keys: Sequence[bytes], timestamp: int) -> list[bytes] | None:
-        """Return the values of many keys, headers included.
-
-        None unless the newest version of each is there and visible at ``timestamp``.
-        """
-        values = self.rows.get_many(keys)
-        if None in values:
-            return None
-        found = cast("list[bytes]", values)
-        return found if not found or _are_visible(found, timestamp) else None
-
-    def scan(
-        self, start: bytes, end: bytes, timestamp: int, limit: int, *, reverse: bool = False
-    ) -> tuple[list[Item], bytes | None]:
-        """Return up to ``limit`` visible (key, payload), and the bound to go on from.
-
-        The bound is the next call's ``start`` (its ``end`` when ``reverse``); None at the end. A
-        batch may be empty although the scan is not over: everything in it was invisible.
-        """
-        self.check_readable(timestamp)
-        self._check_present(start)
-        items = self.rows.scan(start, end, limit, reverse)
-        found: Iterable[Item] = items
-        values = [value for _, value in items]
-        if values and not _is_none_newer(values, timestamp):
-            found = self._visible(items, timestamp)
-        elif values and min(map(len, values)) == HEADER_BYTES:
-            found = [item for item in items if len(item[1]) > HEADER_BYTES]
-            if not found and len(items) == limit:
-                return [], self._pass_over(start, end, items[-1][0], timestamp, reverse=reverse)
-        if self._hidden.has_any and (hidden := self._hidden_at(start, timestamp)):
-            found = [item for item in found if item[1][_VSHARD_BYTES] not in hidden]
-        visible = [(key, value[HEADER_BYTES:]) for key, value in found]
-        if len(items) < limit:
-            return visible, None
-        last = items[-1][0]
-        return visible, last if reverse else last + b"\0"
-
-    def _pass_over(
-        self, start: bytes, end: bytes, last: bytes, timestamp: int, *, reverse: bool = False
-    ) -> bytes | None:
-        """Return the bound of a scan whose batch was nothing but tombstones, up to ``last``."""
-        bound = self.dead.pass_over(start, end, timestamp, reverse=reverse)
-        if bound is None:
-            return None
-        return min(bound, last) if reverse else max(bound, last + b"\0")
-
-    def _hidden_at(self, start: bytes, timestamp: int) -> set[bytes]:
-        """Return the vshards, as headers have them, whose rows in a range are another group's."""
-        if start < FIRST_TABLE_STORAGE_ID:
-            return set()
-        return {VSHARD_HEADERS[vshard] for vshard in self._hidden.at(timestamp)}
-
-    def scan_vshards(
-        self,
-        vshards: frozenset[bytes],
-        start: bytes,
-        end: bytes,
-        timestamp: int,
-        limit: int,
-    ) -> tuple[list[Write], bytes | None]:
-        """Return what ``scan`` would, of some vshards only: those of (2-byte) headers."""
-        self.check_readable(timestamp)
-        values, bound = self.rows.scan_values(start, end, limit, APPLY_SLICE_BYTES)
-        if vshards.isdisjoint([value[_VSHARD_BYTES] for value in values]):
-            return [], bound
-        items = self.rows.scan(start, end, len(values))
-        wanted = [item for item in items if item[1][_VSHARD_BYTES] in vshards]
-        found = [
-            (HEADER.unpack_from(value)[1], key, value[HEADER_BYTES:])
-            for key, value in self._visible(wanted, timestamp)
-        ]
-        return found, bound
-
-    def scan_values(
-        self, start: bytes, end: bytes, timestamp: int, limit: int, bytes_max: int
-    ) -> tuple[list[bytes], bytes | None]:
-        """Return visible values, headers included, and the bound to go on from as ``scan`` does.
-
-        The way of long scans: what most batches need is decided for all their values at once.
-        """
-        self.check_readable(timestamp)
-        self._check_present(start)
-        values, bound = self.rows.scan_values(start, end, limit, bytes_max)
-        if not values or _are_visible(values, timestamp):
-            return values, bound
-        if not _is_none_newer(values, timestamp):
-            # Old versions are found by their keys.
-            items = self.rows.scan(start, end, len(values))
-            return [value for _, value in self._visible(items, timestamp)], bound
-        values = [value for value in values if len(value) > HEADER_BYTES]
-        if values or bound is None:
-            return values, bound
-        return [], self._pass_over(start, end, bound[:-1], timestamp)
-
-    def check_range(self, start: bytes, timestamp: int) -> None:
-        """Refuse to read a range as its scan would, for who has its rows already."""
-        self.check_readable(timestamp)
-        self._check_present(start)
-
-    def newest_in(self, start: bytes, end: bytes, count: int, timestamp: int) -> int:
-        """Return the latest commit timestamp in a range that has so many keys.
-
-        0 unless a reader at ``timestamp`` sees the newest versions of just these.
-        """
-        values, following = self.rows.scan_values(start, end, count, 1 << 62)
-        if len(values) != count or not _are_visible(values, timestamp):
-            return 0
-        if following is not None and self.rows.seek_first(following, end) is not None:
-            return 0
-        newest: int = HEADER.unpack_from(max(values))[0]
-        return newest
-
-    def _visible(self, items: list[Item], timestamp: int) -> Iterator[Item]:
-        """Yield the versions at ``timestamp`` of what stands in ``rows``, without tombstones."""
-        unpack = HEADER.unpack_from
-        for key, value in items:
-            if unpack(value)[0] > timestamp:
-                old = self._old_version(key, timestamp)
-                if old is None:
-                    continue
-                value = old  # noqa: PLW2901  the version to show
-            if len(value) > HEADER_BYTES:
-                yield key, value
-
-    def check_readable(self, timestamp: int) -> None:
-        """Refuse timestamps whose versions may have been collected."""
-        if timestamp < self.watermark:
-            raise SnapshotTooOld("snapshot too old")
-
-    def _check_present(self, key: bytes) -> None:
-        """Refuse to read (72000) where rows are being removed, for their table was dropped.
-
-        Transactions of the leader are kept from that by the table's lock. Readers at other nodes,
-        and those in the past, have none.
-        """
-        emptied = self._emptied
-        if emptied and (key[:_STORAGE_BYTES] in emptied or key[: PREFIX.size] in emptied):
-            raise SnapshotTooOld("snapshot too old", detail="The table was dropped.")
-
-    def _old_version(self, key: bytes, timestamp: int) -> bytes | None:
-        """Find the version at ``timestamp`` among those that were replaced."""
-        self.check_readable(timestamp)
-        return replaced_version(self.history, key, timestamp)
 
     # Garbage collection: physical removal below the watermark is local to each replica.
 

@@ -5,7 +5,9 @@ from collections.abc import Callable, Iterable
 from itertools import compress, islice
 from typing import Final
 
+from nodedb.kv.effects import Write
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key, history_timestamp
+from nodedb.kv.new_versions import VersionSpaces
 from nodedb.storage.engine import KeyValue, Space
 
 _END: Final = b"\xff" * 16
@@ -26,6 +28,35 @@ def replaced_version(history: Space, key: bytes, timestamp: int) -> bytes | None
     if len(stored_key) != len(wanted) or not stored_key.startswith(key):
         return None
     return value
+
+
+def take_back(
+    spaces: VersionSpaces, timestamp: int, writes: list[Write], watermark: int
+) -> tuple[list[bytes], int]:
+    """Put back what the newest versions of a timestamp have replaced; returns keys and bytes."""
+    rows, history, key_counts, sizes = spaces
+    keys: list[bytes] = []
+    byte_count = 0
+    for _, key, _ in writes:
+        value = rows.get(key)
+        if value is None or HEADER.unpack_from(value)[0] != timestamp:
+            continue
+        vshard = HEADER.unpack_from(value)[1]
+        old = replaced_version(history, key, timestamp) or b""
+        if old:
+            history.delete(history_key(key, HEADER.unpack_from(old)[0]))
+            rows.put(key, old)
+            if len(old) == HEADER_BYTES:  # Collection finds a tombstone only by its history.
+                _drop_tombstone(rows, history, watermark, key)
+        else:
+            rows.delete(key)
+        for version, sign in (value, -1), (old, 1):
+            if len(version) > HEADER_BYTES:
+                key_counts[vshard] += sign
+                sizes[vshard] += sign * (len(key) + len(version) - HEADER_BYTES)
+        keys.append(key)
+        byte_count += len(key) + len(value) + len(old)
+    return keys, byte_count
 
 
 def collect_replaced(

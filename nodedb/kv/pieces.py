@@ -62,18 +62,24 @@ class RowPieces:
     def slices(self, transaction_id: int) -> Iterator[list[Write]]:
         """Read a transaction's rows, in the order in which they came."""
         for number in range(self.counts[transaction_id]):
-            rows = self._meta.get(_slice_key(transaction_id, number))
-            assert rows is not None, (transaction_id, number)
-            yield decode_slice(rows)
+            yield self.slice_at(transaction_id, number)
 
-    def take(self, transaction_id: int) -> Iterator[list[Write]]:
-        """Do the same to apply them.
+    def slice_at(self, transaction_id: int, number: int) -> list[Write]:
+        """Read one slice of them; behind the last there is an empty one."""
+        if number == self.counts[transaction_id]:
+            return []
+        rows = self._meta.get(_slice_key(transaction_id, number))
+        assert rows is not None, (transaction_id, number)
+        return decode_slice(rows)
+
+    def take(self, transaction_id: int, applied_count: int = 0) -> Iterator[list[Write]]:
+        """Read the slices to apply them; so many need not be, and come without rows.
 
         A slice is emptied once the next is asked for, or freeing them all would stop the loop. The
         engine commits that with the slice's versions, so after a crash just the rest is applied.
         """
-        for number, rows in enumerate(self.slices(transaction_id)):
-            yield rows
+        for number in range(self.counts[transaction_id]):
+            yield [] if number < applied_count else self.slice_at(transaction_id, number)
             self._meta.put(_slice_key(transaction_id, number), _NO_ROWS)
 
     def forget(self, transaction_id: int) -> None:

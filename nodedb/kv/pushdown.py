@@ -19,7 +19,7 @@ from sql.planner.portable import Arguments, CompiledPushdown, pack_groups
 from sql.types.catalog import BOOL, type_by_oid
 
 if TYPE_CHECKING:
-    from nodedb.kv.group import Item
+    from nodedb.kv.group_reads import Item
     from sql.types.base import Datum, Row, SqlType
 
 KEPT_MAX: Final = 200

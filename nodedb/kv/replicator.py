@@ -129,7 +129,7 @@ class Replicator:
         self._reads: dict[int, Waiter[bool]] = {}
         self._read_number = 0
         self.log_room = LogRoom(wal, engine)
-        self._applier = Applier(
+        self.applier = Applier(
             wal,
             engine,
             schedule,
@@ -166,7 +166,7 @@ class Replicator:
             stored = configuration or Configuration((self.node_id,), ())
             encoded = msgspec.msgpack.encode(stored)
             meta_space(self._engine, group_id).put(CONFIGURATION_KEY, encoded)
-            self._applier.note_unsaved()
+            self.applier.note_unsaved()
         applied_index, _ = self._engine.applied(group_id)
         if stored.voters == (self.node_id,):
             try:
@@ -176,7 +176,7 @@ class Replicator:
             except BaseException:
                 self._engine.abandon()
                 raise
-            self._applier.note_unsaved(byte_count)
+            self.applier.note_unsaved(byte_count)
         log = ReplicaLog(self._wal, group_id)
         core = self.core_type(
             config=self.config,
@@ -197,10 +197,10 @@ class Replicator:
             self._has_several_groups = True
             # Peers learn of the groups' commits in any order, so nothing relies on one. Timestamps
             # and leases must not wait for the rows of a long transaction.
-            self._applier.are_groups_apart = self._has_peers
+            self.applier.are_groups_apart = self._has_peers
             for replica in self.replicas.values():
                 replica.core.tells_commit_sparingly = replica.group_id != METADATA_GROUP
-        self._applier.note_unsaved()
+        self.applier.note_unsaved()
 
     def remove_group(self, group_id: int, floor: EntryId) -> bool:
         """Remove a replica that is no member as of a committed entry; False: not just now."""
@@ -211,7 +211,7 @@ class Replicator:
             return False
         del self.replicas[group_id]
         self.raft.remove(group_id)
-        self._applier.forget(replica)
+        self.applier.forget(replica)
         try:
             remove_replica(self._wal, self._engine, group_id, floor)
         except StorageError as error:
@@ -324,7 +324,7 @@ class Replicator:
         """Let time pass for the groups' cores."""
         if self._stopped:
             return
-        self._applier.watch_jobs(self.now())
+        self.applier.watch_jobs(self.now())
         raft = self.raft
         try:
             beats = raft.tick(self.now())
@@ -386,7 +386,7 @@ class Replicator:
 
     def is_amid_entry(self, group_id: int) -> bool:
         """Tell whether one of the group's entries is being applied in slices."""
-        return self._applier.is_amid_entry(group_id)
+        return self.applier.is_amid_entry(group_id)
 
     def begin_install(self, group_id: int) -> None:
         """Stop applying to a group whose state is about to be replaced by a snapshot.
@@ -397,7 +397,7 @@ class Replicator:
         replica = self.replicas[group_id]
         assert not replica.is_installing
         replica.is_installing = True
-        self._applier.forget(replica)
+        self.applier.forget(replica)
 
     def cancel_install(self, group_id: int) -> None:
         """Go on with the state there is: the snapshot could not be loaded."""
@@ -427,7 +427,7 @@ class Replicator:
             if self._wal.term_at(group_id, index) == term:
                 core.on_snapshot_matched(index, self.now())
                 replica.set_aside(0, index)
-                self._applier.settle_aside(replica, done, overwritten)
+                self.applier.settle_aside(replica, done, overwritten)
             else:
                 self._wal.reset(group_id, index, term)
                 lost = replica.take_proposed()
@@ -468,7 +468,7 @@ class Replicator:
         proposals = self._pending
         if self._stopped or not (proposals or self.raft.has_work or self._wal.needs_flush):
             return
-        if self._is_turn_open or self._wal.jobs.is_waiting or self._applier.is_behind:
+        if self._is_turn_open or self._wal.jobs.is_waiting or self.applier.is_behind:
             return  # Until ``_on_job_end``.
         if proposals:
             self._pending = []
@@ -527,7 +527,7 @@ class Replicator:
             self._is_turn_open = False
             # What peers have appended since must be durable too, and must not put it off again.
             self._write([], may_wait=False)
-        self._applier.on_job_end()
+        self.applier.on_job_end()
         self._take_turn()
 
     def _append(self, proposals: list[Proposal]) -> list[Waiter[int]]:
@@ -585,7 +585,7 @@ class Replicator:
 
     def _finish_turn(self) -> None:
         """Carry out what the cores make of a turn whose log is durable."""
-        replicas, applier = self.replicas, self._applier
+        replicas, applier = self.replicas, self.applier
         try:
             turn = self.raft.after_flush(self.now())
         except Exception as error:  # noqa: BLE001  the end of the node
@@ -625,12 +625,12 @@ class Replicator:
     @property
     def commit_count(self) -> int:
         """How often the engine was committed."""
-        return self._applier.commit_count
+        return self.applier.commit_count
 
     @property
     def engine_commits(self) -> EngineCommits:
         """What else is known of that."""
-        return self._applier.commits
+        return self.applier.commits
 
     @property
     def log_files(self) -> tuple[str, int]:
@@ -639,15 +639,15 @@ class Replicator:
 
     def note_local_change(self, byte_count: int) -> None:
         """Have a change of the engine without an entry (garbage collected) committed too."""
-        self._applier.note_local_change(byte_count)
+        self.applier.note_local_change(byte_count)
 
     def commit(self) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""
-        self._applier.commit()
+        self.applier.commit()
 
     def save(self) -> None:
         """Put the machines' small state beside their rows; the engine calls it before a commit."""
-        self._applier.save()
+        self.applier.save()
 
     # The end
 
@@ -663,7 +663,7 @@ class Replicator:
         if self._stopped:
             return
         self._stopped = True
-        amid_slices = self._applier.stop()
+        amid_slices = self.applier.stop()
         self._on_fatal(error)
         lost = [waiter for replica in self.replicas.values() for waiter in replica.take_proposed()]
         reads = list(self._reads.values())
@@ -687,7 +687,7 @@ class Replicator:
             self._engine.jobs.stop_waiting()
             self._on_job_end(None)
             self._flush_gathered()
-            self._applier.finish_slices()
+            self.applier.finish_slices()
             self.commit()
         self._stopped = True
-        self._applier.stop()
+        self.applier.stop()

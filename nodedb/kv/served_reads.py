@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.kv.effects import Write
-    from nodedb.kv.group import Item
+    from nodedb.kv.group_reads import Item
     from nodedb.kv.journal_requests import JournalPage, ReadChunks, ReadJournal
 
 PUSHDOWN_ROWS: Final = 1024

@@ -30,7 +30,7 @@ from nodedb.txn.violations import entry_violation
 from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
-    from nodedb.kv.group import Item
+    from nodedb.kv.group_reads import Item
     from nodedb.schema_change.index_order import OrderedRows
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.store import StatementStore

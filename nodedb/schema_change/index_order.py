@@ -68,7 +68,7 @@ class OrderedStretch:
         self._owns_log = codec.rows.prefix not in changes.logs
         _, self._place = changes.read(codec.rows.prefix, None)
         # A commit amid its slices has written rows that neither the log nor a reader is shown.
-        self._is_in_doubt = index.is_deferrable or bool(group.amid_timestamp)
+        self._is_in_doubt = index.is_deferrable or bool(group.unseen_timestamp)
 
     def are_entries_right(self) -> bool:
         """Tell whether the entries that were read are those of the rows as they are now."""

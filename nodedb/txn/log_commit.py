@@ -35,13 +35,13 @@ from nodedb.kv.effects import (
 )
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import PREFIX, widen_spans
+from nodedb.txn import staging
 from nodedb.txn.catalog_commit import commit_with_catalog
 from nodedb.txn.large_buffer import KeyBatch, used_up
 from nodedb.txn.prepared_rows import (
     LONG_BYTES,
     PIECE_BYTES,
     commit_in_pieces,
-    drop,
     is_long,
     send_pieces,
 )
@@ -86,7 +86,7 @@ async def commit(
         if is_long(transaction):
             await commit_in_pieces(running, transaction)
             return 0
-    elif is_long(transaction) and _has_room_for_pieces(running, transaction):
+    elif transaction.encoded and _comes_in_pieces(running, transaction):
         return await _commit_pieces(running, transaction, catalog_change)
     change = None if catalog_change is None else catalog_change()
     if not has_rows and change is None:
@@ -94,8 +94,10 @@ async def commit(
     return await _decide(running, transaction, change)
 
 
-def _has_room_for_pieces(running: RunningTransactions, transaction: Transaction) -> bool:
-    """Tell whether the disk has plenty; else one entry takes less, and is refused as a whole."""
+def _comes_in_pieces(running: RunningTransactions, transaction: Transaction) -> bool:
+    """Tell whether it is long and the disk has plenty: one entry takes less, or is refused."""
+    if not is_long(transaction) and not staging.is_to_be_staged(running, transaction):
+        return False
     try:
         running.replicator.ensure_room(PIECES_FACTOR * sum(map(len, transaction.encoded)))
     except DiskFull:
@@ -113,10 +115,14 @@ async def _commit_pieces(
     name = running.allocate_timestamp()  # No later start gives it again.
     try:
         await send_pieces(running, transaction, name)
+        if staging.is_to_be_staged(running, transaction):
+            await staging.stage(running, transaction, name)
         change = None if catalog_change is None else catalog_change()
         return await _decide(running, transaction, change, name)
+    except GeneratorExit:
+        raise  # Torn down with the node, whose next start tidies up.
     except BaseException:
-        drop(running, name)  # Behind a decision it changes nothing.
+        staging.abandon(running, name)
         raise
 
 
@@ -186,7 +192,7 @@ def _propose(
     entries: list[tuple[int, bytes, Any]] = []
     group_id = running.group.group_id
     if name:
-        timestamp = running.timestamp_of_long(transaction)
+        timestamp = running.timestamp_of_long(transaction, name)
         steps = PreparedRows(name, ()), FinishPrepared(name, timestamp)
         entries += [(group_id, encode_effects(step), step) for step in steps]
     elif transaction.encoded:

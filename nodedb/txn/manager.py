@@ -25,6 +25,7 @@ from nodedb.txn.prepared_rows import drop_left_over
 from nodedb.txn.routed_keys import RoutedKeys
 from nodedb.txn.row_versions import stamp_rows
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
+from nodedb.txn.staging import unstage_left_over
 from nodedb.txn.store import StatementStore
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.txn.transaction import COMMAND_STEP, Mark, Transaction
@@ -55,6 +56,7 @@ class TransactionManager(RunningTransactions):
         """Take what ``RunningTransactions`` does."""
         super().__init__(**parts)
         self.numbers = TransactionNumbers(self._clock)
+        unstage_left_over(self)
         if not self.is_replicated:
             drop_left_over(self)
 

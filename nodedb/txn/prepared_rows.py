@@ -151,7 +151,7 @@ def drop(manager: RunningTransactions, transaction_id: int) -> None:
             else:
                 return
 
-    Runner(until_done(), _dropped).step()
+    Runner(until_done(), note_dropped).step()
 
 
 def drop_left_over(manager: RunningTransactions) -> None:
@@ -163,7 +163,7 @@ def drop_left_over(manager: RunningTransactions) -> None:
         drop(manager, transaction_id)
 
 
-def _dropped(error: BaseException | None) -> None:
+def note_dropped(error: BaseException | None) -> None:
     """Take note of the end: if this node has lost the lead, the next leader drops the rows."""
     if error is not None and not isinstance(error, SqlError):
         raise error

@@ -35,7 +35,7 @@ class RowIds(RowReads):
     def _take_rowids(self, count: int) -> int:
         """Return the first of so many row ids, which grow. Raises NotAtHand."""
         if self._routed is None:
-            return self._manager.allocate_timestamp(count)
+            return self._manager.timestamps.allocate_fresh(count)
         return self._routed.router.take_rowids(count)
 
     def _rowid_nearby(self, codec: TableCodec) -> int:

@@ -40,7 +40,7 @@ from sql.errors import FeatureNotSupported
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.kv.group import Item
+    from nodedb.kv.group_reads import Item
     from nodedb.kv.kept_postings import KeptToken
     from nodedb.kv.kept_rows import KeptScan
     from sql.executor.scan_counts import Scanned
@@ -214,7 +214,7 @@ class RowReads(RowLocks):
         if kept is None:
             return None
         group.check_range(codec.rows.prefix, self.timestamp)
-        kept.newest = kept.newest or max(group.last_timestamp, group.amid_timestamp)
+        kept.newest = kept.newest or max(group.last_timestamp, group.unseen_timestamp)
         return kept if self.timestamp >= kept.newest else None
 
     def kept_token(self, start: bytes, end: bytes) -> KeptToken | None:
@@ -228,7 +228,7 @@ class RowReads(RowLocks):
             )
         ):
             return None
-        newest = max(group.last_timestamp, group.amid_timestamp)
+        newest = max(group.last_timestamp, group.unseen_timestamp)
         token = group.kept.postings.open(start, self.timestamp, newest, kept_bytes_max(memory))
         if token is not None:
             group.check_range(start, self.timestamp)

@@ -312,9 +312,12 @@ class RunningTransactions:
             self.moves.record(transaction.moves, timestamp, self.oldest_snapshot())
             transaction.moves.clear()
 
-    def timestamp_of_long(self, transaction: Transaction) -> int:
-        """Return a timestamp to commit at what ``prepare_commit`` has encoded, now."""
-        timestamp = self.allocate_timestamp()
+    def timestamp_of_long(self, transaction: Transaction, name: int = 0) -> int:
+        """Return a timestamp to commit at what ``prepare_commit`` has encoded, now.
+
+        ``name`` is that of its pieces, if these may be staged.
+        """
+        timestamp = self.timestamps.close_gap(name)
         if self.recent_writes.is_watched:
             self.recent_writes.note(timestamp, (), transaction.encoded_spans.values())
         return timestamp

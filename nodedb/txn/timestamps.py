@@ -21,6 +21,7 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import TimestampWindow, encode_command
 from cluster.metadata.oracle import COUNTER_BITS, physical_ms
 from nodedb.errors import LeaderChanged
+from nodedb.txn.timestamp_gaps import GAP_TIMESTAMPS, TimestampGaps
 from nodedb.waiter import Interrupts, Waiter
 from sql.errors import DiskFull
 
@@ -74,6 +75,7 @@ class LocalTimestamps:
         self.is_disk_full = False
         """The last window was refused for that: ``sample`` gives none until there is room."""
         self._followers: list[Waiter[None]] = []
+        self.gaps = TimestampGaps()
         self.wait_count = 0
         """Commits that had to wait for the clock."""
 
@@ -93,13 +95,28 @@ class LocalTimestamps:
         self._tell_followers(leader_has_changed)
 
     def allocate(self, count: int = 1) -> int:
-        """Return the first of ``count`` fresh timestamps in a row, above all earlier ones.
+        """Return the first of ``count`` timestamps in a row, above all earlier ones.
 
         A raised window is proposed first: on a node by itself whatever uses the timestamp is
         flushed with it or later, or refused with it. In a cluster a commit asks ``is_ahead`` first,
         and then needs no new window; what only has to be unique (row ids) may be ahead of it, for
         the commit that follows is not. Who may wait does so first, by ``ready``.
         """
+        fresh = self.allocate_fresh(count)
+        return self.gaps.take(fresh, count) if self.gaps.owner else fresh
+
+    def open_gap(self, owner: int) -> int:
+        """Return a timestamp for a commit to come; until ``close_gap`` others are below it."""
+        return self.gaps.open(owner, self.allocate_fresh(GAP_TIMESTAMPS), GAP_TIMESTAMPS)
+
+    def close_gap(self, owner: int) -> int:
+        """Return a timestamp above all that were given: that of its gap, if it has the open one."""
+        if owner and self.gaps.owner == owner:
+            return self.gaps.close(self.allocate_fresh())
+        return self.allocate()
+
+    def allocate_fresh(self, count: int = 1) -> int:
+        """Do as ``allocate``, but never from a gap: for numbers that only have to grow."""
         oracle, now_ms = self._oracle, self._clock.wall_us() // 1000
         timestamp, reserve_until = oracle.allocate(now_ms, count)
         if self.is_replicated:

@@ -157,7 +157,7 @@ def test_other_groups_pass_a_long_entry_where_groups_are_apart(*, are_apart: boo
     node = filled()
     second = DataGroup(FIRST_DATA_GROUP + 1, node.engine)
     node.replicator.start_group(second.group_id, second)
-    node.replicator._applier.are_groups_apart = are_apart
+    node.replicator.applier.are_groups_apart = are_apart
 
     def propose_there(writes: list[Write]) -> Waiter[int]:
         effects = RowWrites(node.transactions.allocate_timestamp(), 1, writes)
