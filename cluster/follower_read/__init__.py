@@ -18,6 +18,8 @@ Limits and differences: Stale reads and AS OF SYSTEM TIME
   A time in the future is 22023, a write 25006.
 * A table that was dropped since is not found. In the few milliseconds in which a transaction that
   creates and fills a table commits, a time chosen by hand may show it empty.
+* After a restart of a node by itself, what others committed beside a large commit counts as
+  committed when that began.
 """
 
 from cluster.follower_read.closing import GroupCloser
