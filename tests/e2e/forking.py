@@ -19,6 +19,12 @@ from pathlib import Path
 from typing import IO
 
 PARENT_COUNT = 3
+_IMPORTED_BY_A_START = (
+    "nodedb.node",
+    "nodedb.catalog.virtual",
+    "nodedb.console.console",
+    "nodedb.http.port",
+)
 _MESSAGE_BYTES_MAX = 1 << 16
 _POLL_SECONDS = 0.02
 """Not every build of Python has ``os.pidfd_open``."""
@@ -135,7 +141,9 @@ if __name__ == "__main__":
     from nodedb.cli.main import main
 
     gc.disable()
-    stack.import_in_one_block("nodedb.node")
+    for module in _IMPORTED_BY_A_START:
+        stack.import_in_one_block(module)
+    sys.modules["nodedb.catalog.virtual"].virtual_tables()
     gc.freeze()
     gc.enable()
     sys.argv = _fork_on_request(socket.socket(fileno=0))
