@@ -8,6 +8,9 @@ PYTEST := $(BIN)/python -m pytest
 # The default selection of `make test`; `make test-all` runs everything that can run here.
 FAST   := not slow and not docker and not browser
 
+# Narrows it: ONLY='not heavy' saves a third of the time.
+ONLY   ?=
+
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.
 WORKERS ?= 3
 
@@ -57,7 +60,7 @@ run: runtime ## Start a node in the foreground (data in node-data/, no passwords
 	$(BIN)/nodedb start --store node-data --insecure $(ARGS)
 
 test: setup ## Unit, golden, property, tidy, oracle, end-to-end and short kill tests
-	$(PYTEST) -m '$(FAST)' -n $(WORKERS) --dist loadfile $(ARGS)
+	$(PYTEST) -m '$(FAST)$(if $(ONLY), and ($(ONLY)))' -n $(WORKERS) --dist loadfile $(ARGS)
 
 test-all: setup ## Every test, the slow ones too
 	$(PYTEST) -m 'not docker' $(ARGS)

@@ -99,6 +99,7 @@ def catalog(project: Project) -> list[tuple[object, ...]]:
         ).fetchall()
 
 
+@pytest.mark.heavy
 def test_migrations(project: Project) -> None:
     assert "No changes detected" in project.manage("makemigrations", "--check", "--dry-run")
     project.manage("migrate", "shop", "0004")

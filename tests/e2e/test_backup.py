@@ -176,6 +176,7 @@ def backup(source: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Pat
 
 @needs_pg_dump
 @pytest.mark.parametrize("groups", ["3", pytest.param("1", marks=pytest.mark.slow)])
+@pytest.mark.heavy
 def test_one_node_to_three_and_back_under_load(
     source: NodeProcess, backup: Path, tmp_path: Path, groups: str
 ) -> None:

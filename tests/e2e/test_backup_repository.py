@@ -68,6 +68,7 @@ def contents(node: NodeProcess, database: str = "nodedb") -> dict[str, list[Any]
         }
 
 
+@pytest.mark.heavy
 def test_an_encrypted_incremental_backup_in_an_object_store_is_restored(
     s3: S3Server, node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -68,6 +68,7 @@ def _reset(target: Target, pieces: list[bytes]) -> None:
 
 
 @pytest.mark.parametrize("factor", COUNTS)
+@pytest.mark.heavy
 def test_statements(target: Target, factor: int) -> None:
     """100,000 statements in the long run, half of them with a text never seen before."""
     per_connection = 500

@@ -209,6 +209,7 @@ exec "$2" -c 'import tests.e2e.full_disk as f; f.main()' "$1" "$3"
 
 
 @pytest.mark.parametrize("kind", ["reserve", "no reserve"])
+@pytest.mark.heavy
 def test_a_full_disk(tmp_path: Path, kind: str) -> None:
     """A file system of 60 MB in a mount namespace of its own; see full_disk."""
     if os.geteuid() != 0 or shutil.which("unshare") is None:

@@ -63,6 +63,7 @@ def accounts(node: NodeProcess) -> NodeProcess:
         "COPY account TO STDOUT",
     ],
 )
+@pytest.mark.heavy
 def test_it_prints_what_psql_prints(
     accounts: NodeProcess, needs_psql: None, statement: str
 ) -> None:
@@ -187,6 +188,7 @@ def test_formats(accounts: NodeProcess) -> None:
     assert csv == "id,name,balance\n1,alice,10.50\n30,日本,\n"
 
 
+@pytest.mark.heavy
 def test_lists(accounts: NodeProcess) -> None:
     run_sql(accounts, "-c", "CREATE VIEW rich AS SELECT * FROM account WHERE balance > 100")
     tables = run_sql(accounts, script="\\dt").stdout

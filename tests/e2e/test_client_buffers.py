@@ -86,6 +86,7 @@ LONG = {
 
 
 @pytest.mark.parametrize("messages", LONG.values(), ids=LONG.keys())
+@pytest.mark.heavy
 def test_unread_answers_have_a_limit(
     small_node: NodeProcess, clients: list[RawClient], messages: list[bytes]
 ) -> None:

@@ -46,6 +46,7 @@ def test_three_nodes_need_each_other(tmp_path: Path) -> None:
             query(cluster.nodes[0], "ALTER CLUSTER DECOMMISSION NODE 99")
 
 
+@pytest.mark.heavy
 def test_a_node_is_decommissioned_under_load(tmp_path: Path) -> None:
     """The leader itself: clients at the other nodes notice nothing."""
     with running_cluster(tmp_path, 4) as cluster:

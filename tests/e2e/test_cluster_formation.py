@@ -134,6 +134,7 @@ def test_a_lost_disk_is_refused_with_a_sentence(tmp_path: Path) -> None:
         assert any("another store" in str(row) for row in told)
 
 
+@pytest.mark.heavy
 def test_a_node_that_is_lost_is_forgotten_and_replaced(tmp_path: Path) -> None:
     with running_cluster(tmp_path) as cluster:
         keeper, lost = cluster.nodes[0], cluster.nodes[2]

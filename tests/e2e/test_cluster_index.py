@@ -21,6 +21,7 @@ VALID = "SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('t_v')"
 
 
 @pytest.mark.parametrize("count", [1, 3], ids=["one group", "three groups"])
+@pytest.mark.heavy
 def test_clients_of_all_nodes_go_on_writing(tmp_path: Path, count: int) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", str(count)) as cluster:
         if count > 1:
@@ -39,6 +40,7 @@ def test_clients_of_all_nodes_go_on_writing(tmp_path: Path, count: int) -> None:
 
 
 @pytest.mark.parametrize("count", [1, 3], ids=["one group", "three groups"])
+@pytest.mark.heavy
 def test_it_goes_on_when_the_lead_returns_to_who_had_it(tmp_path: Path, count: int) -> None:
     with running_cluster(tmp_path, 3, "--fault-injection", "--num-groups", str(count)) as cluster:
         first = cluster.leader(1)

@@ -331,6 +331,7 @@ def is_fast_asleep(cluster: ClusterProcess) -> bool:
     return all(group["is_quiescent"] for group in groups) and not any(leases)
 
 
+@pytest.mark.heavy
 def test_a_cluster_that_has_fallen_asleep_wakes_up_for_whoever_asks(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--debug") as cluster:
         query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")

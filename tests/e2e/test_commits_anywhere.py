@@ -139,6 +139,7 @@ def test_updates_that_the_leader_edits_lose_nothing(clients: list[Client]) -> No
         "UPDATE t SET note = repeat('long', 100000) WHERE k = 1",
     ],
 )
+@pytest.mark.heavy
 def test_an_update_outside_a_block_does_what_it_does_in_one(
     clients: list[Client], change: str
 ) -> None:

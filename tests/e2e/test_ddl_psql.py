@@ -64,6 +64,7 @@ def test_a_table_with_everything(described: NodeProcess) -> None:
         r"\d pg_class", r"\d pg_stat_statements",
     ],
 )  # fmt: skip
+@pytest.mark.heavy
 def test_every_description_works(described: NodeProcess, command: str) -> None:
     done = described.psql("-c", command, check=False)
     assert "ERROR" not in done.stderr, done.stderr

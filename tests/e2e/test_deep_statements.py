@@ -87,6 +87,7 @@ def table(connection: psycopg.Connection) -> psycopg.Connection:
 
 
 @pytest.mark.parametrize("what", STATEMENTS)
+@pytest.mark.heavy
 def test_a_long_or_deep_statement(table: psycopg.Connection, what: str) -> None:
     statement, rows = STATEMENTS[what]
     assert table.execute(statement).fetchall() == rows
@@ -95,6 +96,7 @@ def test_a_long_or_deep_statement(table: psycopg.Connection, what: str) -> None:
 
 
 @pytest.mark.parametrize("what", STATEMENTS)
+@pytest.mark.heavy
 def test_a_view_of_it(table: psycopg.Connection, what: str) -> None:
     """What ``pg_get_viewdef`` shows is read again, too."""
     statement, rows = STATEMENTS[what]
@@ -106,6 +108,7 @@ def test_a_view_of_it(table: psycopg.Connection, what: str) -> None:
         assert table.execute(shown[0]).fetchall() == rows
 
 
+@pytest.mark.heavy
 def test_65535_parameters(table: psycopg.Connection) -> None:
     values = [2] * 65_535
     places = ["%s"] * len(values)

@@ -52,6 +52,7 @@ def test_the_page_has_no_example_that_is_not_run() -> None:
 
 
 @pytest.mark.parametrize("name", EXAMPLES)
+@pytest.mark.heavy
 def test_an_example_of_the_page(tmp_path: Path, name: str) -> None:
     (tmp_path / name).write_text(EXAMPLES[name])
     if name.startswith("test_"):

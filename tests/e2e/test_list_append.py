@@ -51,6 +51,7 @@ def run_and_judge(
 @pytest.mark.parametrize(
     ("level", "shape"), [(level, shape) for level in LEVELS for shape in SHAPES[level]]
 )
+@pytest.mark.heavy
 def test_level_shows_nothing_it_forbids(
     fresh_node: NodeProcess, level: Level, shape: Shape
 ) -> None:
@@ -59,6 +60,7 @@ def test_level_shows_nothing_it_forbids(
 
 @pytest.mark.timeout(60)
 @pytest.mark.parametrize(("check", "level"), CHECKS.items())
+@pytest.mark.heavy
 def test_level_without_its_check_is_caught(store: Path, check: str, level: Level) -> None:
     node = NodeProcess(store, "--fault-injection")
     node.environment = {"NODEDB_FAULT_CHECKS_OFF": check}

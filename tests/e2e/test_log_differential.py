@@ -48,6 +48,7 @@ def seed() -> int:
     return chosen
 
 
+@pytest.mark.heavy
 def test_each_moment_of_a_node_by_itself_is_what_a_backup_had(tmp_path: Path, seed: int) -> None:
     random = Random(seed)
     with running(tmp_path / "store") as node:

@@ -148,11 +148,13 @@ def check_peak(peak: int, baseline: int) -> None:
 
 
 @pytest.mark.parametrize("name", STATEMENTS)
+@pytest.mark.heavy
 def test_a_statement_of_four_times_the_limit(node: NodeProcess, baseline: int, name: str) -> None:
     check_statement(node, baseline, name)
 
 
 @pytest.mark.parametrize("name", ANSWERED)
+@pytest.mark.heavy
 def test_a_statement_that_goes_on_in_files(node: NodeProcess, baseline: int, name: str) -> None:
     text, answer = ANSWERED[name]
     with node.connect() as connection:

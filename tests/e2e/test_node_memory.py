@@ -115,6 +115,7 @@ LONG_TEXTS = {
 
 
 @pytest.mark.parametrize("name", LONG_TEXTS)
+@pytest.mark.heavy
 def test_a_text_that_cannot_be_held_is_refused(tmp_path: Path, name: str) -> None:
     text = LONG_TEXTS[name].format(", ".join(map(str, range(1_000_000))))
     with limited_node(tmp_path, DATA_BYTES) as node, node.connect() as connection:

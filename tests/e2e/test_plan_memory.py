@@ -35,6 +35,7 @@ def run(connection: psycopg.Connection, numbers: range) -> None:
         connection.execute(texts[number % 4], prepare=False)
 
 
+@pytest.mark.heavy
 def test_distinct_texts(node: NodeProcess) -> None:
     with node.connect() as connection:
         connection.execute("CREATE TABLE t (id int PRIMARY KEY, v text CHECK (v <> 'bad'))")

@@ -66,6 +66,7 @@ def far_row(cluster: ClusterProcess, table: str) -> int:
 
 
 @pytest.mark.parametrize("level", ["read committed", "serializable"])
+@pytest.mark.heavy
 def test_random_statements_do_what_operators_do(cluster: ClusterProcess, level: str) -> None:
     seed = random.randrange(1 << 32)
     print("seed", seed)

@@ -198,6 +198,7 @@ DROPS = [
 
 @needs_pg_dump
 @pytest.mark.parametrize(("database", "drop", "tables"), DROPS)
+@pytest.mark.heavy
 def test_what_was_dropped_is_back(
     scene: Scene, database: str, drop: str, tables: list[str]
 ) -> None:

@@ -32,6 +32,7 @@ END
 
 
 @pytest.mark.parametrize("groups", ["1", "3"])
+@pytest.mark.heavy
 def test_objects_come_and_go_on_all_nodes_and_runs_outlive_the_leader(
     tmp_path: Path, groups: str
 ) -> None:

@@ -260,6 +260,7 @@ def test_a_statement_about_one_distribution_key_asks_one_group(cluster: ClusterP
     assert asked("tenant > 3") == 3
 
 
+@pytest.mark.heavy
 def test_a_long_transaction_commits_whole_beside_others(cluster: ClusterProcess) -> None:
     """More keys than a leader takes in one step, then more bytes than one entry holds."""
     node, other = cluster.nodes[:2]

@@ -213,6 +213,7 @@ def test_a_dump_restores(garden: NodeProcess) -> None:
         query(garden, "DROP DATABASE restored (FORCE)")
 
 
+@pytest.mark.heavy
 def test_a_cluster_takes_a_backup_and_follows_changes(
     garden: NodeProcess, flags: tuple[str, str], tmp_path: Path
 ) -> None:

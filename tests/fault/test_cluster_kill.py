@@ -95,6 +95,7 @@ def test_fifty_killed_leaders(tmp_path: Path) -> None:
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.heavy
 def test_a_leader_killed_amid_two_hundred_ddl_blocks(tmp_path: Path) -> None:
     """Every acknowledged block is on all nodes, and no half one anywhere."""
     outcomes: dict[int, str] = {}

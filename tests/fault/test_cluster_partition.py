@@ -55,6 +55,7 @@ def heal(cluster: ClusterProcess) -> None:
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.heavy
 def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) -> None:
     victim = cluster.leader(1)
     others = [node for node in cluster.nodes if node is not victim]

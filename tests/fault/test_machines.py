@@ -45,6 +45,7 @@ def is_settled(node: NodeProcess) -> bool:
     )
 
 
+@pytest.mark.heavy
 def test_a_store_opens_with_more_and_with_fewer_processes(tmp_path: Path) -> None:
     store = tmp_path / "store"
     with running(store) as node:

@@ -24,6 +24,7 @@ HELD_UP_SECONDS_MAX = 5.0
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3, 4, 15, 2280, 5000, 5001])
+@pytest.mark.heavy
 def test_no_checker_fires(seed: int) -> None:
     world = LivingWorld(seed)
     world.run()

@@ -42,6 +42,7 @@ TRIES = 60
 
 
 @pytest.mark.parametrize("seed", [*range(1, 9), 20, 1139, 2078, 5000])
+@pytest.mark.heavy
 def test_no_checker_fires(seed: int) -> None:
     world = MovingWorld(seed)
     world.run()
@@ -132,6 +133,7 @@ def test_who_relies_on_an_absent_key_fails_when_it_has_moved(
 
 
 @pytest.mark.parametrize("name", CANARIES)
+@pytest.mark.heavy
 def test_the_mistake_is_caught(name: str) -> None:
     first = SEEDS[name]
     for seed in range(first, first + TRIES):

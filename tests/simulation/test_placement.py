@@ -9,6 +9,7 @@ from tests.simulation.placement import CANARIES, PlacementWorld
 
 
 @pytest.mark.parametrize("seed", [*range(1, 9), 18, 107])
+@pytest.mark.heavy
 def test_no_checker_fires(seed: int) -> None:
     """Seeds 18 and 107 have found what is mended: a group of two, and a node that never left."""
     world = PlacementWorld(seed)

@@ -12,6 +12,7 @@ TRIES = 100
 
 @pytest.mark.parametrize("kind", [ShortWorld, HastyShortWorld])
 @pytest.mark.parametrize("seed", [1, 2, 4, 41])
+@pytest.mark.heavy
 def test_no_checker_fires(kind: type[ShortWorld], seed: int) -> None:
     world = kind(seed)
     world.run()
@@ -19,6 +20,7 @@ def test_no_checker_fires(kind: type[ShortWorld], seed: int) -> None:
 
 
 @pytest.mark.parametrize("name", CANARIES)
+@pytest.mark.heavy
 def test_the_mistake_is_caught(name: str) -> None:
     first = SEEDS.get(name, 1)
     for seed in range(first, first + TRIES):

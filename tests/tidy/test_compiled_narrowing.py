@@ -97,6 +97,7 @@ def end_of(part: ast.expr | ast.stmt) -> tuple[int, int]:
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.heavy
 def test_no_narrowing_outlives_a_call() -> None:
     texts = {file: (ROOT / file).read_text(encoding="utf-8") for file in COMPILED}
     texts["stale.py"] = STALE

@@ -61,6 +61,7 @@ def check_removal(copy: Path, path: str, match: re.Match[str], cache: Path) -> N
 
 
 @pytest.mark.parametrize("path", sorted(DISPATCHERS))
+@pytest.mark.heavy
 def test_a_missing_handler_fails_the_type_check(
     path: str, copy: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:

@@ -151,6 +151,7 @@ def test_a_silent_node_dies_and_subscribers_hear_it_in_order() -> None:
 
 
 @pytest.mark.parametrize("boot", [2, 1, 0])
+@pytest.mark.heavy
 def test_a_restarted_node_is_heard(boot: int) -> None:
     """Mistake M9, over real sockets: same port, same id, sequence from 1, incarnation 0."""
 

@@ -18,6 +18,7 @@ MANY_SEEDS = range(10_000, 11_000)
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("batch_rows", [1, 3, 100])
+@pytest.mark.heavy
 def test_the_index_equals_the_table(
     kind: str, batch_rows: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -93,6 +94,7 @@ def test_no_writer_is_the_victim_of_a_build() -> None:
 @pytest.mark.parametrize(
     ("kind", "stretch_bytes"), [*((kind, 0) for kind in KINDS), ("plain", 300), ("unique", 300)]
 )
+@pytest.mark.heavy
 def test_a_build_survives_losses_of_power(
     kind: str, stretch_bytes: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -115,6 +115,7 @@ def arguments_of(function: Function) -> tuple[list[Any], list[Any]]:
 
 @pytest.mark.parametrize("function", PREPARED_FUNCTIONS, ids=lambda function: function.name)
 @pytest.mark.parametrize("zone", ZONES)
+@pytest.mark.heavy
 def test_prepared_functions_answer_the_same(function: Function, zone: str) -> None:
     context = function_cases.make_context(zone)
     position, make = PREPARED[function.implementation]

@@ -35,6 +35,7 @@ def homeless(shown: str, name: str) -> str:
 
 
 @pytest.mark.parametrize("name", DIGESTS)
+@pytest.mark.heavy
 def test_characters_are_those_of_postgresql(name: str) -> None:
     encoding = named(name)
     assert encoding.name == name
