@@ -34,7 +34,6 @@ def load(connection: psycopg.Connection, table: str) -> None:
             copy.write_row((row, PAYLOAD))
 
 
-@pytest.mark.heavy
 def test_a_long_copy_is_on_every_node(cluster: ClusterProcess) -> None:
     leader = cluster.leader()
     follower = next(node for node in cluster.nodes if node is not leader)
