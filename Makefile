@@ -8,7 +8,7 @@ PYTEST := $(BIN)/python -m pytest
 # The default selection of `make test`; `make test-all` runs everything that can run here.
 FAST   := not slow and not docker and not browser
 
-# Narrows it: ONLY='not heavy' saves a third of the time.
+# Narrows it: ONLY='not heavy' saves a quarter of the time.
 ONLY   ?=
 
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.
