@@ -370,6 +370,13 @@ class FrontendDecoder:
         return len(self._data) - self._offset + (0 if self._coming is None else self._coming.tell())
 
     @property
+    def next_tag(self) -> bytes:
+        """That of the next message, whole or not; empty if nothing of it is there."""
+        if self._coming is not None:
+            return bytes(self._coming.getbuffer()[:1])
+        return self._data[self._offset : self._offset + 1]
+
+    @property
     def is_amid_message(self) -> bool:
         """True while the next message is known to be incomplete: only more input helps."""
         return self._coming is not None

@@ -58,9 +58,9 @@ COLLECT_BYTES_MAX: Final = 64 * 1024
 GRACE_SECONDS: Final = 0.05
 """If this node itself stood still, an answer may be waiting to be heard."""
 _FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.PasswordMessage)
-_VAIN: Final = (m.Flush, m.CopyData, m.CopyDone, m.CopyFail)
-_STAND_ALONE: Final = (*_FOR_THE_CONNECTION, *_VAIN)
 """What is no part of a batch where it comes first."""
+_VAIN_TAGS: Final = frozenset((b"H", b"d", b"c", b"f"))
+"""What means nothing between batches: Flush, and the rest of a COPY that has failed."""
 _STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
     "I": "idle",
     "T": "open",
@@ -116,6 +116,11 @@ class Forwarder:
         self._local.end()
         session.block.enter_present()
         while not decoder.is_empty():
+            if decoder.next_tag in _VAIN_TAGS:
+                # By the tag alone: there may be gigabytes of them, and no batch's end in sight.
+                if decoder.take_raw() is None:
+                    await connection.wait_input()
+                continue
             if self._forwarding.is_closing and not session.block.is_touched:
                 await self._forwarding.wait_while_closing(session.interrupts)
             if self._may_run_here():
@@ -228,7 +233,7 @@ class Forwarder:
             messages, is_whole = decoder.peek()
             if is_whole or await connection.has_much_of_batch(COLLECT_BYTES_MAX):
                 break
-            if messages and isinstance(messages[0], _STAND_ALONE):
+            if messages and isinstance(messages[0], _FOR_THE_CONNECTION):
                 break
             try:
                 await connection.wait_input()
@@ -243,9 +248,6 @@ class Forwarder:
             return None if is_whole else ClientBatch("", Placement.EFFECTS, None)
         if isinstance(messages[0], _FOR_THE_CONNECTION):
             return None
-        if isinstance(messages[0], _VAIN):
-            decoder.take_raw()  # Nothing to flush; the rest of a COPY that failed.
-            return None if decoder.is_empty() else await self._collect()
         batch = place_batch(self._front, messages, is_whole=is_whole)
         if batch.placement is Placement.HERE:
             return None

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import threading
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import psycopg
 import pytest
 
+from tests.e2e import raw_client
 from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess, running
 
@@ -48,6 +50,23 @@ def test_a_long_copy_is_on_every_node(cluster: ClusterProcess) -> None:
         with psycopg.connect(follower.dsn(), autocommit=True) as connection:
             connection.execute("SET nodedb.read_consistency = 'eventual'")
             wait_for(lambda c=connection, s=summed: c.execute(s).fetchall() == expected, 20, table)
+
+
+@pytest.mark.parametrize("consistency", ["strong", "eventual"])
+@pytest.mark.parametrize(("count", "length"), [(20_000, 10), (20, 300_000)])
+def test_the_rest_of_a_failed_copy_is_dropped(
+    cluster: ClusterProcess, consistency: str, count: int, length: int
+) -> None:
+    """An eventual session's batches are all looked at, as everybody's are without a lease."""
+    node = cluster.nodes[1]
+    query(node, "CREATE TABLE IF NOT EXISTS refused (id int)")
+    rest = raw_client.message(b"d", b"1" * length) * count + raw_client.message(b"H") * count
+    with closing(raw_client.RawClient(node.host, node.port)) as client:
+        client.simple(f"SET nodedb.read_consistency = {consistency}")
+        client.send(raw_client.query("COPY refused FROM STDIN"), raw_client.message(b"f", b"\0"))
+        assert ("E", "57014") in client.read_to_ready()
+        client.send(rest, raw_client.message(b"c"))
+        assert ("D", ("1",)) in client.simple("SELECT 1")
 
 
 def test_a_leader_lost_amid_a_long_copy_leaves_all_or_nothing(cluster: ClusterProcess) -> None:
