@@ -13,10 +13,12 @@ _AVOIDED: Final = {
     "no-index": ("indexscan", "indexonlyscan", "bitmapscan"),
     "spill": (),
     "columns": (),
+    "rows": (),
 }
+_COLUMNS: Final = {"columns": "always", "rows": "off"}
 FORCES: Final = tuple(_AVOIDED)
 """``hash``, ``nested`` and ``index`` are how tables are joined; ``spill`` has operators put what
-they hold into temporary files; ``columns`` has workers compute whatever they can."""
+they hold into temporary files; ``columns`` has workers compute whatever they can, ``rows`` nothing."""
 
 
 def program(force: str) -> tuple[str, ...]:
@@ -26,7 +28,7 @@ def program(force: str) -> tuple[str, ...]:
 
 def flags(force: str) -> list[str]:
     """Return the flags of ``nodedb start``."""
-    if force == "columns":
-        return ["--set", "nodedb.columns=always"]
+    if force in _COLUMNS:
+        return ["--set", f"nodedb.columns={_COLUMNS[force]}"]
     methods = _AVOIDED[force] if force else ()
     return [part for name in methods for part in ("--set", f"enable_{name}=off")]
