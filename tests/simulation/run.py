@@ -25,6 +25,7 @@ from tests.simulation.living import LivingWorld
 from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.moves import LoneWorld, MovingWorld
 from tests.simulation.placement import PlacementWorld
+from tests.simulation.row_edits import EditingWorld, HastyEditingWorld
 from tests.simulation.short_commits import HastyShortWorld, ShortWorld
 from tests.simulation.spreading import SpreadingWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
@@ -38,6 +39,8 @@ WORLDS: Final[dict[str, type[World]]] = {
     "placement": PlacementWorld,
     "short": ShortWorld,
     "hasty-short": HastyShortWorld,
+    "edits": EditingWorld,
+    "hasty-edits": HastyEditingWorld,
     "lives": LivingWorld,
     "restless": RestlessWorld,
     "spreading": SpreadingWorld,

@@ -1,0 +1,135 @@
+"""Counters that their leaders edit (PROTOCOL rule 84), while others lock them and write them.
+
+In the end each holds as many increments as have committed, however often a request was repeated.
+``CANARIES`` are such worlds with one mistake each.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final
+
+from msgspec.structs import replace
+
+from nodedb.kv.keys import index_prefix
+from nodedb.kv.leaseholder import Leaseholder
+from nodedb.kv.row_edits import NEVER_HELD, completed
+from nodedb.storage.row_codec import decode_stored, encode_stored
+from nodedb.txn.distributed import DistributedTransaction
+from nodedb.txn.short_commit import ShortCommit
+from tests.lib.raft_checks import Violation
+from tests.simulation.short_commits import LIFE, HastyShortWorld, ShortWorld
+from tests.simulation.workloads import GROUPS, Attempt, Clients, Lists, put
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.kv import request as r
+
+COUNTER: Final = index_prefix(110, 1) + b"counter"
+"""Each group has one."""
+ADD_TO_FIRST: Final = ((0, 64),)
+
+
+class EditingTransaction(DistributedTransaction):
+    """Its one write is the operand of an edit."""
+
+    life = LIFE
+
+    async def commit(self, _check_life: Any = None) -> int:
+        ((group_id, writes),) = self._writes.items()
+        presumed: dict[int, r.Presumed] = {group_id: [(COUNTER, NEVER_HELD)]}
+        written = {group_id: list(writes.values())}
+        return await ShortCommit(self._coordinator, self, written, presumed, ADD_TO_FIRST)
+
+
+class Increment(Attempt):
+    """Adds one to a counter under its lock; makes it if it is not there."""
+
+    def __init__(self, clients: Clients, client: int, node: Any) -> None:
+        super().__init__(clients, client, node)
+        self.place = self.chance.choice(GROUPS), COUNTER
+
+    async def work(self, transaction: DistributedTransaction) -> None:
+        ((_, payload),) = await transaction.lock([self.place])
+        await self.think()
+        put(transaction, self.place, encode_stored((_count_in(payload) + 1,)))
+
+
+class EditedIncrement(Increment):
+    """Leaves that to the leader."""
+
+    async def begin(self) -> DistributedTransaction:
+        coordinator = self.node.coordinator
+        return EditingTransaction(coordinator, await coordinator.timestamp(10.0), self.level)
+
+    async def work(self, transaction: DistributedTransaction) -> None:
+        put(transaction, self.place, encode_stored((1,)))
+
+    def over(self) -> None:
+        self.clients.world.paths["edited"] += self.outcome == "ok"
+
+
+def _count_in(payload: bytes | None) -> int:
+    return decode_stored(payload)[0] if payload else 0
+
+
+class EditingWorld(ShortWorld):
+    """One run."""
+
+    name = " WORLD=edits"
+
+    def __init__(self, seed: int, size: int = 0) -> None:
+        super().__init__(seed, size)
+        self.clients.kinds = [Lists, Increment, EditedIncrement, EditedIncrement, EditedIncrement]
+        self.clients.long_share = 0.0
+
+    def _compare(self) -> None:
+        super()._compare()
+        committed = Counter(
+            each.place[0]
+            for each in self.clients.done
+            if isinstance(each, Increment)
+            and each.transaction is not None
+            and self.outcomes.get(each.transaction.id)
+        )
+        for group_id in GROUPS:
+            for node in self._members(group_id):
+                count = _count_in(node.machines[group_id].newest(COUNTER))
+                if count != committed[group_id]:
+                    raise Violation(f"group {group_id} counts {count} of {committed[group_id]}")
+
+
+class HastyEditingWorld(EditingWorld, HastyShortWorld):
+    """One whose groups change leaders all the time."""
+
+    name = " WORLD=hasty-edits"
+
+
+class EditedOnArrival(Leaseholder):
+    """Makes the row a moment before it validates it."""
+
+    async def _commit(self, request: r.Commit) -> r.Answer:
+        if request.edits:
+            request = replace(completed(request, self.group), edits=())
+            await self._pause(0.05)
+        return await super()._commit(request)
+
+    def _commit_at_once(self, request: r.Commit, life: int, reply: r.OnAnswer) -> bool:
+        return not request.edits and super()._commit_at_once(request, life, reply)
+
+
+class EditedUnderALock(Leaseholder):
+    """Does not look whether somebody has locked the row."""
+
+    def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
+        super()._check_lock_lease(request, () if request.presumed == [] else keys)
+
+
+CANARIES: Final = {
+    name: type("CanaryWorld", (HastyEditingWorld,), {"leaseholder_type": mistake})
+    for name, mistake in (
+        ("edited before it is validated", EditedOnArrival),
+        ("edited under another one's lock", EditedUnderALock),
+    )
+}
