@@ -18,7 +18,7 @@ _AVOIDED: Final = {
 _COLUMNS: Final = {"columns": "always", "rows": "off"}
 FORCES: Final = tuple(_AVOIDED)
 """``hash``, ``nested`` and ``index`` are how tables are joined; ``spill`` has operators put what
-they hold into temporary files; ``columns`` has workers compute whatever they can, ``rows`` nothing."""
+they hold into temporary files; ``columns`` has workers compute all they can, ``rows`` nothing."""
 
 
 def program(force: str) -> tuple[str, ...]:
