@@ -153,7 +153,7 @@ def _plain(event: CatalogEvent) -> dict[str, object]:
     changed = event.changed
     return {
         "before": moment_of(event.before),
-        "at": moment_of(event.timestamp),
+        "at": moment_of(event.appeared),
         "user": event.user,
         "action": changed.action,
         "kind": changed.kind,

@@ -68,6 +68,10 @@ class LoggedChange(_LogMessage, frozen=True, tag=4):
     statements: tuple[str, ...]
     objects: list[ChangedObject]
 
+    def appears_at(self, finished: dict[int, int]) -> int | None:
+        """Return from when on it counts, with its rows; None while those are still to come."""
+        return finished.get(self.awaited) if self.awaited else self.rows_at or self.timestamp
+
 
 class LogEnd(_LogMessage, frozen=True, tag=5):
     """All commits up to ``end`` were sent.

@@ -410,8 +410,12 @@ def test_no_moment_has_a_definition_without_its_rows(
         archived.back_up()
         for number in range(6):
             query(nodes[number % len(nodes)], "ALTER TABLE t ALTER v TYPE text USING left(v, 9)")
+        query(nodes[-1], f"CREATE TABLE u (v text); {MEGABYTE.replace(' t ', ' u ')}")
         archived.archiver.step()
         archived.archiver.close()
+    (made,) = (each for each in catalog_events(archived.repository) if each.concerns("u"))
+    assert archived.rows(made.appeared - 1, "u") is None
+    assert len(archived.rows(made.appeared, "u") or ()) == 100
     events = [each for each in catalog_events(archived.repository) if each.concerns("t")]
     assert [each.changed.action for each in events] == ["rewritten"] * 6
     for event in events:

@@ -85,9 +85,8 @@ class ReplayedCatalog:
         yield from (change for change in waiting if self._has_appeared(change, finished))
 
     def _has_appeared(self, change: LoggedChange, finished: dict[int, int]) -> bool:
-        if change.awaited:
-            return finished.get(change.awaited, self._timestamp + 1) <= self._timestamp
-        return (change.rows_at or change.timestamp) <= self._timestamp
+        timestamp = change.appears_at(finished)
+        return timestamp is not None and timestamp <= self._timestamp
 
     def take_sequences(self, segment: ArchivedSegment, position: int) -> None:
         """Take what a segment says of them behind a timestamp."""
