@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 READY_SECONDS = 60.0
 RECOVERY_SECONDS = 20.0
+PATIENT = "--election-timeout-ms-min", "2000", "--election-timeout-ms-max", "4000"
+"""Flags of nodes that keep their leaders and lives while other tests take the processors."""
 
 
 class ClusterProcess:

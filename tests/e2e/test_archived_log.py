@@ -28,9 +28,8 @@ from nodedb.cli.main import main
 from nodedb.cli.restore_staged import Restore
 from nodedb.cli.sql_client import SqlFailed
 from tests.e2e.archived import Archived, url_of
-from tests.e2e.cluster_process import query, running_cluster, wait_for
+from tests.e2e.cluster_process import PATIENT, query, running_cluster, wait_for
 from tests.e2e.node_process import NODEDB, running
-from tests.e2e.test_log_differential import PATIENT
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ import psycopg
 import pytest
 
 from tests.e2e import raw_client
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.e2e.cluster_process import PATIENT, ClusterProcess, query, running_cluster, wait_for
 from tests.e2e.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ PAYLOAD = "x" * 3000
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
     directory: Path = tmp_path_factory.mktemp("loads")
-    with running_cluster(directory) as started:
+    with running_cluster(directory, 3, *PATIENT) as started:
         yield started
 
 

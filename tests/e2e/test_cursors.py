@@ -6,18 +6,14 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.node_process import NodeProcess
+from tests.e2e.node_process import running
+from tests.fuzz.target import resident_bytes
 
 pytestmark = pytest.mark.timeout(60)
 
-WIDE = "SELECT g, repeat('x', 200) FROM generate_series(1, 60000) g"
+WIDE = "SELECT g, repeat('x', 200 + g * 0) FROM generate_series(1, 60000) g"
+"""Each row has a text of its own: a constant would be in memory once."""
 WIDE_BYTES = 60_000 * 200
-
-
-def resident_bytes(node: NodeProcess) -> int:
-    status = Path(f"/proc/{node.process_id}/status").read_text(encoding="ascii")
-    line = next(line for line in status.splitlines() if line.startswith("VmRSS"))
-    return int(line.split()[1]) * 1024
 
 
 def test_an_error_comes_with_its_row(connection: psycopg.Connection) -> None:
@@ -36,17 +32,21 @@ def test_a_server_cursor_takes_parameters(connection: psycopg.Connection) -> Non
         assert cursor.fetchall() == [(2, "a"), (3, "a"), (4, "a")]
 
 
-def test_a_cursor_read_forward_keeps_little(
-    node: NodeProcess, connection: psycopg.Connection
-) -> None:
-    with connection.transaction(), connection.cursor(name="wide") as cursor:
+def test_a_cursor_read_forward_keeps_little(store: Path) -> None:
+    """On a node of its own: the shared one clears up after other tests, and has memory to spare."""
+    with (
+        running(store) as node,
+        node.connect() as connection,
+        connection.transaction(),
+        connection.cursor(name="wide") as cursor,
+    ):
         cursor.itersize = 100
         cursor.execute(WIDE)
         first = next(cursor)
-        before = resident_bytes(node)
+        before = resident_bytes(node.process_id)
         assert sum(1 for _ in cursor) == 59_999
         assert first == (1, "x" * 200)
-        assert resident_bytes(node) - before < WIDE_BYTES
+        assert resident_bytes(node.process_id) - before < WIDE_BYTES
 
 
 def test_backward_goes_as_far_as_rows_are_kept(connection: psycopg.Connection) -> None:

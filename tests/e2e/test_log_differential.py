@@ -23,7 +23,7 @@ from nodedb.backup.repository import Repository
 from nodedb.cli.main import main
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
 from tests.e2e.archived import Archived, assert_sequences_ahead, url_of
-from tests.e2e.cluster_process import query, running_cluster, wait_for
+from tests.e2e.cluster_process import PATIENT, query, running_cluster, wait_for
 from tests.e2e.log_workload import KINDS, LogWorkload, set_up
 from tests.e2e.node_process import running
 from tests.lib.object_store import ENVIRONMENT, FaultyProxy, running_s3
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
     from tests.e2e.node_process import NodeProcess
 
 SECONDS = 180.0
-PATIENT = "--election-timeout-ms-min", "2000", "--election-timeout-ms-max", "4000"
 MARKS = 16
 
 
