@@ -21,6 +21,7 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from cluster.rebalance.room import StoreUse
 from nodedb.errors import StorageError
 from nodedb.kv.log_room import COMMIT_BYTES, KEPT_LOG_BYTES_MAX
 from nodedb.storage.engine_room import TAIL_BYTES_MAX, Room
@@ -120,6 +121,8 @@ class RoomKeeper:
             return  # The node stops.
         self._replicator.log_room.commit_bytes = 0 if self.room.is_scarce else COMMIT_BYTES
         self._replicator.log_room.limit_flushes()
+        taken_bytes = self.store_bytes() - self.room.free_bytes
+        self._replicator.log_room.store_use = StoreUse(taken_bytes, max(self.room.left_bytes, 0))
         self._shrink()
         level = self._level_of(self.room.left_bytes)
         if level is not self.level:

@@ -46,6 +46,8 @@ class Bulletin(msgspec.Struct, frozen=True, array_like=True):
     """Why its store takes no more rows, "" if it does."""
     statement_rate: int = 0
     """Of its clients, a second; kept up to date at the metadata leader only."""
+    used_percent: int = 0
+    """Of its store's capacity; likewise."""
 
 
 encode_bulletin: Final = msgspec.msgpack.Encoder().encode

@@ -12,14 +12,19 @@ take less than a quarter of that, and have no more than ``Limits.cold_rate`` req
 group that was split because it is hot stays so. What is left without vshards then takes no part: it
 is kept for a split.
 
-Nothing moves while it would hurt: while a node is short of processor time, a group has no leader,
-or vshards are still on their way. Every decision is a sentence too, those to leave things as they
-are included.
+Before all that, a store that is much fuller than others gives rows away, and none is made so
+(``cluster.rebalance.room``).
+
+Nothing moves while it would hurt: while a group has no leader, or vshards are still on their way;
+and only for room while a node is short of processor time. Every decision is a sentence too, those
+to leave things as they are included.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
+
+from cluster.rebalance.room import Fullness, Stores
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -41,6 +46,9 @@ class VshardLoad(NamedTuple):
         return 1.0 + self.byte_count / _MIB + self.rate
 
 
+Groups = dict[int, list[VshardLoad]]
+
+
 class Limits(NamedTuple):
     """``cpu_max`` is a share of one core, ``threshold`` one of the mean load."""
 
@@ -57,6 +65,7 @@ class Limits(NamedTuple):
 
 
 DEFAULT_LIMITS: Final = Limits()
+UNKNOWN_STORES: Final = Stores()
 
 
 class Move(NamedTuple):
@@ -85,17 +94,61 @@ def plan(
     cpu: Mapping[int, float],
     moving_count: int,
     limits: Limits = DEFAULT_LIMITS,
+    *,
+    stores: Stores = UNKNOWN_STORES,
+    is_for_room: bool = False,
 ) -> Plan:
-    """Plan a round. ``leaders`` by data group, 0 for none; ``cpu`` share by node."""
-    gate = _gate(leaders, cpu, moving_count, limits)
-    if gate:
+    """Plan a round. ``leaders`` by data group, 0 for none; ``cpu`` share by node.
+
+    One that ``is_for_room`` leaves load and sizes to the next.
+    """
+    if gate := _gate(leaders, moving_count):
         return Plan((), (gate,))
-    resized = _resized(vshards, limits)
-    if resized is not None:
-        return resized
-    loads = dict.fromkeys(_in_use(vshards, leaders, limits), 0.0)
+    groups: Groups = {group_id: [] for group_id in _in_use(vshards, leaders, limits)}
     for each in vshards:
-        loads[each.group_id] += each.score
+        groups[each.group_id].append(each)
+    fullness = Fullness({group_id: _bytes(held) for group_id, held in groups.items()}, stores)
+    if relieving := _relieved(groups, fullness, limits):
+        return Plan((relieving,), ())
+    if is_for_room:
+        return Plan((), ())
+    for node_id, share in sorted(cpu.items()):
+        if share > limits.cpu_max:
+            note = f"node {node_id} uses {share:.0%} of a core, above {limits.cpu_max:.0%}"
+            return Plan((), (note,))
+    return _resized(groups, fullness, limits) or _evened(groups, fullness, limits)
+
+
+def _relieved(groups: Groups, fullness: Fullness, limits: Limits) -> Move | None:
+    """Return the move that the fullest store needs, if there is one that helps."""
+    relief = fullness.relief()
+    if relief is None:
+        return None
+    byte_count = min(relief.byte_count, limits.bytes_max)
+    offers = [_largest(groups[source], byte_count) for source in relief.sources]
+    if not (chosen := max(offers, key=_bytes)):
+        return None
+    reason = (
+        f"rows fill {fullness.of_node[relief.node_id]:.0%} of the store of node {relief.node_id}, "
+        f"and {fullness.of_group[relief.target]:.0%} under group {relief.target}: "
+        f"{_mib(_bytes(chosen))} move there"
+    )
+    return Move(_numbers(chosen), chosen[0].group_id, relief.target, reason)
+
+
+def _largest(vshards: Sequence[VshardLoad], byte_count: int) -> list[VshardLoad]:
+    """Return the largest vshards that fit into so many bytes together; never all."""
+    chosen = []
+    for each in sorted(vshards, key=lambda each: (-each.byte_count, each.vshard)):
+        if 0 < each.byte_count <= byte_count:
+            chosen.append(each)
+            byte_count -= each.byte_count
+    return chosen[: len(vshards) - 1]
+
+
+def _evened(groups: Groups, fullness: Fullness, limits: Limits) -> Plan:
+    """Return moves from the most loaded groups to the least loaded ones that have room."""
+    loads = {group_id: sum(each.score for each in held) for group_id, held in groups.items()}
     if len(loads) < 2:
         return Plan((), ("all rows are in one data group",))
     mean = sum(loads.values()) / len(loads)
@@ -109,16 +162,22 @@ def plan(
         gap = loads[hot] - loads[cold]
         if gap <= limits.threshold * mean:
             break
-        free -= {hot, cold}
-        chosen = _choose([each for each in vshards if each.group_id == hot], gap, room)
+        free.remove(cold)
+        if (headroom := fullness.headroom(hot, cold)) <= 0:
+            notes.append(f"group {cold} has {loads[cold] / mean:.0%} of the mean load, but no room")
+            continue
+        free.remove(hot)
+        fitting = [each for each in groups[hot] if each.byte_count <= headroom]
+        chosen = _choose(fitting, gap, int(min(room, headroom)))
         state = f"group {hot} has {loads[hot] / mean:.0%} of the mean load"
         if not chosen:
             notes.append(f"{state}, and no vshard that group {cold} could take to make it even")
             continue
-        room -= sum(each.byte_count for each in chosen)
+        room -= _bytes(chosen)
+        fullness.reserve(cold, _bytes(chosen))
         share = sum(each.score for each in chosen) / loads[hot]
         reason = f"{state}, group {cold} {loads[cold] / mean:.0%}: {share:.0%} of it move there"
-        moves.append(Move(tuple(sorted(each.vshard for each in chosen)), hot, cold, reason))
+        moves.append(Move(_numbers(chosen), hot, cold, reason))
     if not moves and not notes:
         spread = (max(loads.values()) - min(loads.values())) / mean
         notes.append(
@@ -135,14 +194,12 @@ def _in_use(vshards: Sequence[VshardLoad], leaders: Mapping[int, int], limits: L
     return sorted(used) + spare[: max(limits.groups_min - len(used), 0)]
 
 
-def _resized(vshards: Sequence[VshardLoad], limits: Limits) -> Plan | None:
+def _resized(in_use: Groups, fullness: Fullness, limits: Limits) -> Plan | None:
     """Return a plan that makes one group of two, or two of one; None if all have the right size."""
     if not limits.split_bytes:
         return None
-    groups: dict[int, list[VshardLoad]] = {}
-    for each in vshards:
-        groups.setdefault(each.group_id, []).append(each)
-    sizes = {group_id: sum(v.byte_count for v in members) for group_id, members in groups.items()}
+    groups = {group_id: members for group_id, members in in_use.items() if members}
+    sizes = {group_id: _bytes(members) for group_id, members in groups.items()}
     ordered = sorted(sizes, key=lambda group_id: (sizes[group_id], -group_id))
     largest = ordered[-1]
     if sizes[largest] > limits.split_bytes and len(groups[largest]) > 1:
@@ -156,8 +213,18 @@ def _resized(vshards: Sequence[VshardLoad], limits: Limits) -> Plan | None:
     together = sizes[small] + sizes[target]
     if together >= limits.split_bytes / 4 or rates[small] + rates[target] > limits.cold_rate:
         return None
+    if sizes[small] > fullness.headroom(small, target):
+        return None
     reason = f"groups {small} and {target} have {_mib(together)} together: one is enough"
-    return Plan((Move(tuple(v.vshard for v in groups[small]), small, target, reason),), ())
+    return Plan((Move(_numbers(groups[small]), small, target, reason),), ())
+
+
+def _bytes(vshards: Sequence[VshardLoad]) -> int:
+    return sum(each.byte_count for each in vshards)
+
+
+def _numbers(vshards: Sequence[VshardLoad]) -> tuple[int, ...]:
+    return tuple(sorted(each.vshard for each in vshards))
 
 
 def _mib(byte_count: int) -> str:
@@ -175,22 +242,16 @@ def half(vshards: Sequence[VshardLoad]) -> tuple[int, ...]:
         side = int(scores[1] < scores[0])
         halves[side].append(each)
         scores[side] += each.score
-    chosen = min(halves, key=lambda each: (sum(v.byte_count for v in each), len(each)))
-    return tuple(sorted(each.vshard for each in chosen))
+    return _numbers(min(halves, key=lambda each: (_bytes(each), len(each))))
 
 
-def _gate(
-    leaders: Mapping[int, int], cpu: Mapping[int, float], moving_count: int, limits: Limits
-) -> str:
+def _gate(leaders: Mapping[int, int], moving_count: int) -> str:
     """Return why nothing may move now, "" if something may."""
     if moving_count:
         return f"{moving_count} vshards are still to be moved"
     for group_id, leader in sorted(leaders.items()):
         if not leader:
             return f"group {group_id} has no leader"
-    for node_id, share in sorted(cpu.items()):
-        if share > limits.cpu_max:
-            return f"node {node_id} uses {share:.0%} of a core, above {limits.cpu_max:.0%}"
     return ""
 
 

@@ -22,6 +22,7 @@ from cluster.metadata.command import Batch, FoundGroup, WantVshards
 from cluster.metadata.data import LIVES_VERSION
 from cluster.metadata.settings import value_of
 from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
+from cluster.rebalance.room import FULL_SHARE, Stores, StoreUse, capacity_of
 from cluster.rebalance.spread import GroupGoal, goal_for, spread
 from nodedb.admin.gathering import may_monitor, reports
 from nodedb.admin.range_rows import report_load, rows_of
@@ -202,7 +203,11 @@ async def rebalance(
 
 
 class Rebalancer:
-    """At the metadata leader: makes groups as processes come, and plans a round now and then."""
+    """At the metadata leader: makes groups as processes come, and plans a round now and then.
+
+    A store may fill up between two rounds, so each further percent of one brings a round for room.
+    The load is left alone in that: its rates take some seconds to follow a move.
+    """
 
     def __init__(self, node: NodeContext) -> None:
         self._node = node
@@ -211,6 +216,8 @@ class Rebalancer:
         """What was wanted at the last step, and what has been seen to."""
         self._noted = ""
         self._seen_count = 0
+        self._used_percents: dict[int, int] = {}
+        """The most that each store has taken since the last round that came with its interval."""
         self._is_planning = False
 
     def step(self) -> None:
@@ -225,11 +232,21 @@ class Rebalancer:
             if self._goal == before:  # Processes that come together are planned for together.
                 self._begin(self._spread(self._goal))
         elif cluster.has_several_groups and now >= self._planned_at + seconds:
-            self._planned_at = now
+            self._planned_at, self._used_percents = now, node.cluster.used_percents()
             seen, self._seen_count = self._seen_count, node.latency.count
             # Where this node runs all statements it knows whether anything has happened.
             if cluster.has_lives or seen != self._seen_count:
                 self._begin(self._plan())
+        elif cluster.has_several_groups and not cluster.wanted and (grown := self._grown_stores()):
+            self._used_percents |= grown
+            self._begin(self._plan(is_for_room=True))
+
+    def _grown_stores(self) -> dict[int, int]:
+        return {
+            node_id: percent
+            for node_id, percent in self._node.cluster.used_percents().items()
+            if percent > max(self._used_percents.get(node_id, 0), 100 * FULL_SHARE)
+        }
 
     def _begin(self, work: Coroutine[Any, None, None]) -> None:
         self._is_planning = True
@@ -255,7 +272,7 @@ class Rebalancer:
             await _give(self._node, shares, like=FIRST_DATA_GROUP)
         self._reached = goal
 
-    async def _plan(self) -> None:
+    async def _plan(self, *, is_for_room: bool = False) -> None:
         node = self._node
         if node.metadata.cluster.has_lives:
             await self._spread(self._goal)
@@ -265,7 +282,7 @@ class Rebalancer:
                 if answer.payload is None:
                     return  # Not while a node is missing: its load is unknown, and it may be back.
                 found.append(msgspec.msgpack.decode(answer.payload, type=LoadReport))
-        planned = _make_plan(node, found)
+        planned = _make_plan(node, found, is_for_room=is_for_room)
         for sentence in (*(move.reason for move in planned.moves), *planned.notes):
             self._note(sentence)
         if planned.moves:
@@ -274,7 +291,7 @@ class Rebalancer:
             await split(node, planned.split, found)
 
 
-def _make_plan(node: NodeContext, found: list[LoadReport]) -> Plan:
+def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_room: bool = False) -> Plan:
     """Plan a round from the nodes' reports."""
     cluster = node.metadata.cluster
     cpu = {report.node_id: report.cpu_share for report in found}
@@ -284,7 +301,23 @@ def _make_plan(node: NodeContext, found: list[LoadReport]) -> Plan:
         split_bytes=int(split_mib) << 20, groups_min=goal.group_count, first_group=goal.first_group
     )
     leaders = _leaders(node)
-    return plan(_loads(node, found), leaders, cpu, len(cluster.wanted), limits)
+    stores = _stores(node, found) if cluster.has_lives else Stores()
+    loads, moving_count = _loads(node, found), len(cluster.wanted)
+    return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_room=is_for_room)
+
+
+def _stores(node: NodeContext, found: list[LoadReport]) -> Stores:
+    cluster = node.metadata.cluster
+    machines: dict[int, list[StoreUse]] = {}
+    for report in found:
+        machines.setdefault(cluster.machine_of(report.node_id), []).append(report.store_use)
+    return Stores(
+        {
+            group_id: sorted(set(map(cluster.machine_of, node.cluster.replicas_of_group(group_id))))
+            for group_id in cluster.groups
+        },
+        {machine_id: capacity_of(processes) for machine_id, processes in machines.items()},
+    )
 
 
 def _loads(node: NodeContext, found: list[LoadReport]) -> list[VshardLoad]:

@@ -118,6 +118,9 @@ class ClusterView(Protocol):
     def lack_of_room(self) -> str | None:
         """Say why some group can take no more rows; None where only this node's room counts."""
 
+    def used_percents(self) -> dict[int, int]:
+        """Return how much of its capacity each store takes; up to date at the metadata leader."""
+
     def has_quorum(self) -> bool:
         """Tell whether the metadata group and every group with rows here has a reachable leader."""
 
@@ -225,6 +228,10 @@ class SoloClusterView:
     def lack_of_room(self) -> str | None:
         """Tell that only this node's room counts."""
         return None
+
+    def used_percents(self) -> dict[int, int]:
+        """Return how much of its capacity the store takes."""
+        return {self.node_id: self._transactions.replicator.log_room.store_use.percent}
 
     def has_quorum(self) -> bool:
         """Tell that it has: one of one."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
+from cluster.rebalance.room import StoreUse
 from nodedb.context.backup_status import BackupsReport
 from nodedb.context.replication_progress import DecodedCounts, SenderProgress
 from nodedb.health.alerts import NodeAlert
@@ -156,6 +157,7 @@ class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     """Of one core, lately."""
     relocation: RelocationStatus | None = None
     """Of the node that moves vshards."""
+    store_use: StoreUse = StoreUse()
 
 
 class StatementTimes(NamedTuple):

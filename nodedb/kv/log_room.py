@@ -12,6 +12,7 @@ import contextlib
 import sys
 from typing import TYPE_CHECKING, Final
 
+from cluster.rebalance.room import StoreUse
 from nodedb.errors import MapFull, StorageFull
 from sql import errors as sql_errors
 
@@ -72,6 +73,8 @@ class LogRoom:
         """Raises DiskFull (53100) for a long entry that there is no room to apply."""
         self.kept_entries = KEPT_ENTRIES
         self.kept_bytes_max = KEPT_LOG_BYTES_MAX
+        self.store_use = StoreUse()
+        """Of engine and log together, as last measured."""
         self._held: list[tuple[int, int]] = []
 
     def ensure(self, byte_count: int, node_id: int) -> int:

@@ -163,9 +163,10 @@ class BulletinExchange:
         news = replace(own, led=self._led(), plan=plan, lack_of_room=own_lack(self._replicator))
         if news != own:
             self._news_number = own.number + 1
-        rate = self._rate(now)
-        if news != own or rate != own.statement_rate:
-            own = self._own = replace(news, number=own.number + 1, statement_rate=rate)
+        used_percent = self._replicator.log_room.store_use.percent
+        news = replace(news, statement_rate=self._rate(now), used_percent=used_percent)
+        if news != own:
+            own = self._own = replace(news, number=own.number + 1)
             self._board.take(self._replicator.node_id, own)
         leader_id = self._replicator.replicas[METADATA_GROUP].core.leader_id
         for node_id, record in self._metadata.cluster.nodes.items():

@@ -197,6 +197,10 @@ class LiveClusterView:
         """Say why some group can take no more rows; None where only this node's room counts."""
         return self._directory.lack_of_room() if self._metadata.cluster.has_lives else None
 
+    def used_percents(self) -> dict[int, int]:
+        """Return how much of its capacity each store takes; up to date at the metadata leader."""
+        return {node: told.used_percent for node, told in self._directory.board.bulletins.items()}
+
     def has_quorum(self) -> bool:
         """Tell whether every group with a replica here has a leader that is heard by a quorum.
 

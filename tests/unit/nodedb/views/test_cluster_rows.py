@@ -8,6 +8,7 @@ import pytest
 
 from cluster.ids import VSHARD_COUNT
 from cluster.metadata.command import Setting
+from cluster.rebalance.room import StoreUse
 from nodedb.catalog.metadata import MetadataState
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
 from nodedb.context.backup_status import BackupBoard
@@ -57,6 +58,7 @@ def session(
     group.vshard_bytes = [8] * VSHARD_COUNT
     replicas = {1: SimpleNamespace(machine=group, core=SimpleNamespace(is_leader=False))}
     replicator = SimpleNamespace(applied_index=lambda _group_id: 12, replicas=replicas)
+    replicator.log_room = SimpleNamespace(store_use=StoreUse())
     transactions = SimpleNamespace(
         group=group, replicator=replicator, relocation_status=lambda: relocation
     )
