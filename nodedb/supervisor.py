@@ -5,14 +5,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.waiter import Runner
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
+    from collections.abc import Callable
 
 _LOGGER: Final = logging.getLogger("nodedb.supervisor")
+Work = Coroutine[Any, Any, None]
 
 
 class LoopSchedule:
@@ -61,9 +63,10 @@ class Supervisor:
         self.failure_count = 0
         self.last_failure = ""
         self._tasks: set[asyncio.Task[Any]] = set()
+        self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         self._is_stopped = False
 
-    def start(self, name: str, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[Any] | None:
+    def start(self, name: str, coroutine: Work) -> asyncio.Task[Any] | None:
         """Run something that ends by itself; nothing once stopped."""
         if self._is_stopped:
             coroutine.close()
@@ -71,26 +74,38 @@ class Supervisor:
         task = asyncio.get_running_loop().create_task(self._watch(name, coroutine), name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: coroutine.close())  # If it was cancelled before it began.
         return task
 
-    def repeat(self, name: str, seconds: float, step: Callable[[], Awaitable[None] | None]) -> None:
-        """Call ``step`` again and again, so many seconds apart, whatever becomes of it."""
+    def repeat(self, name: str, seconds: float, step: Callable[[], Work | None]) -> None:
+        """Call ``step`` again and again, so many seconds apart, whatever becomes of it.
 
-        async def loop() -> None:
-            while True:
-                await asyncio.sleep(seconds)
-                try:
-                    waiting = step()
-                    if waiting is not None:
-                        await waiting
-                except Exception as error:  # noqa: BLE001  told, and tried again
-                    self._note(name, error)
+        Only a step that returns a coroutine gets a task: most find nothing to do.
+        """
+        call_later = asyncio.get_running_loop().call_later
 
-        self.start(name, loop())
+        def pause() -> None:
+            if not self._is_stopped:
+                self._timers[take] = call_later(seconds, take)
+
+        def take() -> None:
+            try:
+                waiting = step()
+            except Exception as error:  # noqa: BLE001  told, and tried again
+                self._note(name, error)
+                waiting = None
+            if waiting is None:
+                pause()
+            elif task := self.start(name, waiting):
+                task.add_done_callback(lambda _: pause())
+
+        pause()
 
     async def stop(self) -> None:
         """End all tasks and wait for their end."""
         self._is_stopped = True
+        while self._timers:
+            self._timers.popitem()[1].cancel()
         tasks = list(self._tasks)
         for task in tasks:
             task.cancel()
@@ -98,7 +113,7 @@ class Supervisor:
             with contextlib.suppress(asyncio.CancelledError):
                 await task
 
-    async def _watch(self, name: str, coroutine: Coroutine[Any, Any, None]) -> None:
+    async def _watch(self, name: str, coroutine: Work) -> None:
         try:
             await coroutine
         except Exception as error:  # noqa: BLE001  what a supervisor is for

@@ -49,7 +49,7 @@ from nodedb.member.snapshots import SnapshotTransfers
 from nodedb.member.tuning import ElectionWindow
 from nodedb.member.view import LiveClusterView
 from nodedb.member.yielding import STEP_SECONDS, Yielding
-from nodedb.supervisor import Supervisor, loop_result
+from nodedb.supervisor import Supervisor, Work, loop_result
 from nodedb.waiter import Waiter
 from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
@@ -283,9 +283,8 @@ class ClusterMember:
     async def start(self) -> None:
         """Take part: messages, ticks, probes, placement. Raises OSError for the UDP port."""
         self._links.start_snapshot = self.snapshots.start
-        self._links.on_turns.append(self._on_turn)
-        self._links.on_turns.append(self.follower_reads.on_turn)
-        self._links.on_turns.append(self.newest_reads.on_turn)
+        followers = self.leadership, self.lives, self.follower_reads, self.newest_reads
+        self._links.on_turns += [each.on_turn for each in followers]
         self._links.attach(self._replicator)
         self.snapshots.attach()
         self.follower_reads.attach()
@@ -301,7 +300,9 @@ class ClusterMember:
             if node.node_id != self.node_id
         )
         self.reachability.start()
-        self.supervisor.start("ticks", self._tick())
+        self.supervisor.repeat(
+            "ticks", self._replicator.config.tick_ms / 1000, self._replicator.tick
+        )
         self.supervisor.start("health", self.health.run())
         self.supervisor.repeat("placement", PERIOD_SECONDS, self.placing.step)
         self.supervisor.repeat("lives", LIVES_SECONDS, partial(self.lives.tick, self._is_live))
@@ -311,13 +312,6 @@ class ClusterMember:
         self.supervisor.repeat("yielding", STEP_SECONDS, self._yield_leads)
         self.supervisor.repeat("membership", LONELY_SECONDS, self._ask_whether_forgotten)
         self.supervisor.repeat("leaving", LEAVING_SECONDS, self._ask_whether_gone)
-
-    async def _tick(self) -> None:
-        """Tick for ever; late ones are not made up for."""
-        seconds = self._replicator.config.tick_ms / 1000
-        while True:
-            await asyncio.sleep(seconds)
-            self._replicator.tick()
 
     async def catalog_is_there(self) -> None:
         """Wait until this node knows the catalog and who leads, so that clients may come.
@@ -410,11 +404,11 @@ class ClusterMember:
         configuration = self._replicator.replicas[METADATA_GROUP].core.configuration
         return self.node_id in (*configuration.voters, *configuration.learners)
 
-    async def _ask_whether_gone(self) -> None:
+    def _ask_whether_gone(self) -> Work | None:
         """Learn soon that a decommission has ended: clients here wait for leaders in vain."""
         known = self._metadata.cluster.nodes.get(self.node_id)
-        if known is not None and known.state == "draining" and not self._has_metadata():
-            await self._ask_whether_forgotten()
+        is_leaving = known is not None and known.state == "draining" and not self._has_metadata()
+        return self._ask_whether_forgotten() if is_leaving else None
 
     async def _ask_whether_forgotten(self) -> None:
         """Stop if the cluster has removed this node meanwhile: nobody would ever talk to it.
@@ -435,12 +429,6 @@ class ClusterMember:
             self._on_decommissioned()  # The last that its own replica was told is how it began.
         else:
             self._on_foreign(f"the cluster refuses this node: {sentence}")
-
-    # Turns
-
-    def _on_turn(self) -> None:
-        self.leadership.on_turn()
-        self.lives.on_turn()
 
     # Liveness
 
@@ -545,20 +533,22 @@ class ClusterMember:
         """
         self.yielding.say(reason)
 
-    async def _tell_trouble(self) -> None:
+    def _tell_trouble(self) -> Work | None:
         """Have all nodes show that this one lacks processor time; figures are the node's own."""
         wanted = self._trouble().partition(":")[0]
         told = self._metadata.cluster.settings.get((self.node_id, LACKS_PROCESSOR)) or ""
-        if wanted != told:
-            with contextlib.suppress(TransportError, SqlError):
-                setting = Setting(self.node_id, LACKS_PROCESSOR, wanted or None)
-                await loop_result(self.propose_metadata(setting))
+        if wanted == told:
+            return None
+        return self._tell(Setting(self.node_id, LACKS_PROCESSOR, wanted or None))
 
-    async def _yield_leads(self) -> None:
+    def _yield_leads(self) -> Work | None:
         told = self.yielding.step()
-        if told is not None:
-            with contextlib.suppress(TransportError, SqlError):
-                await loop_result(self.propose_metadata(told))
+        return None if told is None else self._tell(told)
+
+    async def _tell(self, setting: Setting) -> None:
+        """Try once: the next step sees whether it has arrived."""
+        with contextlib.suppress(TransportError, SqlError):
+            await loop_result(self.propose_metadata(setting))
 
     def hand_over(self) -> None:
         """Give the groups led here to other voters; called again while one is left."""

@@ -59,6 +59,28 @@ def test_a_loop_that_fails_is_run_again() -> None:
     asyncio.run(run())
 
 
+def test_a_step_is_not_taken_again_while_it_lasts() -> None:
+    async def run() -> None:
+        supervisor = Supervisor("thing")
+        gate, turns = asyncio.Event(), asyncio.Queue[int]()
+        begun: list[int] = []
+
+        async def slow_step() -> None:
+            begun.append(1)
+            await gate.wait()
+
+        supervisor.repeat("slow", 0.001, slow_step)
+        supervisor.repeat("quick", 0.001, lambda: turns.put_nowait(len(begun)))
+        async with asyncio.timeout(10):
+            assert max([await turns.get() for _ in range(20)]) == 1
+            gate.set()
+            while await turns.get() < 3:
+                pass
+        await supervisor.stop()
+
+    asyncio.run(run())
+
+
 def test_stopping_ends_all_and_starts_nothing_more() -> None:
     async def run() -> None:
         supervisor = Supervisor("thing")
