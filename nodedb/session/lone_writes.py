@@ -185,26 +185,39 @@ class LoneWrite(FastWrite):
             self._node.ensure_room()
         if self._edit is not None:
             return self._write_edit(transaction, keys, self._edit, context)
-        store = StatementStore(manager, transaction, 0, transaction.command)
-        store.presume(keys)
-        row: Row
-        if payload is None:
+        row: Row | None
+        if payload is None and not codec.table.has_unordered_indexes:
             row = point.make_row(None, context)
-            self._key = codec.clustering_of(row)
-            store.insert_row(codec, self._makers, row)
+            transaction.presumed = keys
+            self._key = keys.insert(transaction.put, codec, self._makers, row)
         else:
-            keys.payloads[self._row_key] = payload
-            row = old = codec.decode(payload)
-            if point.condition is not None and not point.condition(old, context):
-                return None
-            if point.kind == "delete":
-                store.delete_row(codec, self._makers, old)
-            else:
-                row = point.make_row(old, context)
-                store.update_row(codec, self._makers, old, row, self._row_key)
-        if self.columns is not None:
+            store = StatementStore(manager, transaction, 0, transaction.command)
+            store.presume(keys)
+            if payload is not None:
+                keys.payloads[self._row_key] = payload
+            row = self._write_through(store, payload, context)
+        if row is not None and self.columns is not None:
             self.rows = (point.project(row, context),)
         return row
+
+    def _write_through(
+        self, store: StatementStore, payload: bytes | None, context: Any
+    ) -> Row | None:
+        point, codec = self._point, self._codec
+        if payload is None:
+            row: Row = point.make_row(None, context)
+            self._key = codec.clustering_of(row)
+            store.insert_row(codec, self._makers, row)
+            return row
+        old: Row = codec.decode(payload)
+        if point.condition is not None and not point.condition(old, context):
+            return None
+        if point.kind == "delete":
+            store.delete_row(codec, self._makers, old)
+            return old
+        new: Row = point.make_row(old, context)
+        store.update_row(codec, self._makers, old, new, self._row_key)
+        return new
 
     def _write_edit(
         self, transaction: Transaction, keys: PresumedKeys, edit: PointEdit, context: Any

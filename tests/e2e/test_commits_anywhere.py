@@ -113,6 +113,47 @@ def test_writes_outside_blocks_lose_nothing_and_keep_keys_unique(clients: list[C
     )
 
 
+@pytest.mark.parametrize(
+    ("table", "options", "more"),
+    [
+        ("hashed", "", "hash (n)"),
+        ("tenants", "WITH (distribute_by = 'a')", "btree (n, word)"),
+        ("inverted", "", "gin ((ARRAY[n]))"),
+    ],
+)
+def test_an_insert_outside_a_block_leaves_every_index_entry_where_a_block_looks(
+    clients: list[Client], table: str, options: str, more: str
+) -> None:
+    first, second, _ = clients
+    first.execute(
+        f"CREATE TABLE {table} (a int, b int, n int, code int UNIQUE, word text,"
+        f" PRIMARY KEY (a, b)) {options}; CREATE INDEX ON {table} USING {more};"
+        f"CREATE UNIQUE INDEX ON {table} (lower(word)) WHERE n > 0",
+        prepare=False,
+    )
+    insert = f"INSERT INTO {table} VALUES (%s, %s, %s, %s, %s)"
+    rows = [(k % 5, k, k % 3, k if k % 4 else None, f"Word {k}") for k in range(40)]
+    for row in rows:
+        first.execute(insert, row)
+    for a, b, n, code, word in rows:
+        twins = [(a, b, 0, None, "")]
+        twins += [(9, 9, 0, code, "")] * (code is not None) + [(9, 9, 1, None, word.upper())] * n
+        for twin in twins:
+            with pytest.raises(psycopg.errors.UniqueViolation), second.transaction():
+                second.execute(insert, twin)
+    with second.transaction():
+        second.execute("SET LOCAL enable_seqscan = off")
+        assert (
+            one(second, f"SELECT count(*) FROM {table} WHERE n = 1 AND ARRAY[n] @> '{{1}}'") == 13
+        )
+        second.execute(f"DELETE FROM {table}")
+    for row in rows:  # An entry that DELETE has missed would refuse its row.
+        first.execute(insert, row)
+    with pytest.raises(psycopg.errors.UniqueViolation):
+        first.execute(insert, (9, 9, 0, 1, ""))
+    assert one(second, f"SELECT count(*) FROM {table}") == len(rows)
+
+
 def test_updates_that_the_leader_edits_lose_nothing(clients: list[Client]) -> None:
     clients[0].execute("CREATE TABLE counter (k int PRIMARY KEY, up int, down int8)")
     clients[0].execute("INSERT INTO counter SELECT generate_series(0, 4), 0, 0")
