@@ -36,7 +36,10 @@ class Topology(msgspec.Struct, frozen=True, gc=False):
 
     def node(self, node_id: int) -> MemberNode | None:
         """Return a node by its id."""
-        return next((node for node in self.nodes if node.node_id == node_id), None)
+        for node in self.nodes:
+            if node.node_id == node_id:
+                return node
+        return None
 
 
 class RoutingSnapshot(msgspec.Struct, frozen=True, gc=False):

@@ -78,9 +78,11 @@ if TYPE_CHECKING:
 DROPPED_DATABASES_MAX: Final = 64
 """Left to the garbage collector, which by itself seldom looks at what has lived as long."""
 ROOM_CHECK_SECONDS: Final = 0.1
+"""What is written meanwhile fits into the reserves that the check keeps."""
+BULLETIN_CHECK_SECONDS: Final = 0.01
+"""For the word of other nodes, which takes ten times as long to come."""
 WRITTEN_BYTES_MAX: Final = 64 * 1024 * 1024
 """What clients write between two checks at the most."""
-"""What is written meanwhile fits into the reserves that the check keeps."""
 
 
 class FrontEnd(SocketOwner, Protocol):
@@ -357,6 +359,7 @@ class NodeServices(Generic[SessionT]):
             if lack:
                 raise no_room(lack)
             if lack is not None:
+                self._room_until = now + BULLETIN_CHECK_SECONDS
                 return
             left = self.transactions.replicator.ensure_room(0)
             if left > WRITTEN_BYTES_MAX:

@@ -29,6 +29,7 @@ from cluster.multiraft.core import MultiRaft
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import Configuration
+from cluster.raft.state import LEADER
 from nodedb.errors import StorageError, StorageFull
 from nodedb.kv.applier import DISK_RETRY_SECONDS, Applier
 from nodedb.kv.fates import leave_unknown, refuse, surely_not_applied, too_long
@@ -618,7 +619,8 @@ class Replicator:
 
     def _note_roles(self) -> None:
         for replica in self.replicas.values():
-            replica.note_role(self._schedule)
+            if replica.reads or replica.was_leader is not (replica.core.role is LEADER):
+                replica.note_role(self._schedule)
 
     # The engine's commits
 

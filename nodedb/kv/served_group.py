@@ -238,7 +238,8 @@ class ServedGroup:
         """Free what a transaction has marked, held and locked in this term."""
         if self._term == term:
             self.pending.remove(transaction_id)
-            self._free(transaction_id)
+            if self._holders.get(transaction_id) is not None:  # A lone write has no locks.
+                self._free(transaction_id)
 
     def _free(self, transaction_id: int) -> None:
         """Free a transaction's locks, unless its outcome is on its way."""

@@ -100,7 +100,8 @@ class Lives:
 
     def has_ended(self, life: int) -> bool:
         """Tell whether a life is known to be over."""
-        return self._host.cluster.has_ended(life)
+        cluster = self._host.cluster
+        return life not in cluster.living and cluster.has_ended(life)  # Each request asks.
 
     @property
     def knows_leader(self) -> bool:

@@ -19,7 +19,7 @@ from cluster.raft.message import (
 from cluster.transport.methods import NODE_BEAT, RAFT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
 
     from cluster.transport.api import Peer, Transport
     from nodedb.kv.replicator import Replicator
@@ -107,20 +107,23 @@ class RaftLinks:
             self._replicator.receive_beat(beat)
 
 
-def _batches(messages: list[Message]) -> Iterator[list[Message]]:
+def _batches(messages: list[Message]) -> list[list[Message]]:
     """Cut a turn's messages so that no frame is longer than the transport carries."""
-    batch: list[Message] = []
+    if len(messages) == 1:
+        return [messages]
+    batches: list[list[Message]] = []
     byte_count = 0
     for message in messages:
+        added = 0
         if type(message) is AppendRequest:
-            added = sum(len(payload) for _, _, payload in message.entries)
-            if batch and byte_count + added > BATCH_BYTES:
-                yield batch
-                batch, byte_count = [], 0
-            byte_count += added
-        batch.append(message)
-    if batch:
-        yield batch
+            for _, _, payload in message.entries:
+                added += len(payload)
+        if not batches or (added and byte_count + added > BATCH_BYTES):
+            batches.append([])
+            byte_count = 0
+        byte_count += added
+        batches[-1].append(message)
+    return batches
 
 
 def _refuse_snapshot(group_id: int, node_id: int) -> None:
