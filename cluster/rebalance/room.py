@@ -55,6 +55,8 @@ class Stores(NamedTuple):
 
     replicas: Mapping[int, Collection[int]] = {}
     capacities: Mapping[int, int] = {}
+    full: Collection[int] = ()
+    """Nodes that take no rows just now, however few they have: others may fill a disk too."""
 
 
 class Fullness:
@@ -62,6 +64,7 @@ class Fullness:
 
     def __init__(self, sizes: Mapping[int, int], stores: Stores) -> None:
         self._capacities = stores.capacities
+        self._full = frozenset(stores.full)
         self._nodes = {
             group_id: [n for n in stores.replicas.get(group_id, ()) if stores.capacities.get(n)]
             for group_id in sorted(sizes)
@@ -73,15 +76,16 @@ class Fullness:
         self.of_group = {
             group_id: max(self.of_node[node_id] for node_id in nodes)
             for group_id, nodes in self._nodes.items()
-            if nodes
+            if nodes and self._full.isdisjoint(nodes)
         }
+        """Of those that can take rows."""
         least = min(self.of_group.values(), default=0.0)
         self._ceiling = max(FULL_SHARE, least * (1 + TOLERANCE))
 
     def relief(self) -> Relief | None:
         """Return what helps the fullest store; None if it is not too full."""
         node_id = max(sorted(self.of_node), key=self.of_node.__getitem__, default=0)
-        if not node_id or self.of_node[node_id] <= self._ceiling:
+        if not self.of_group or self.of_node[node_id] <= self._ceiling:
             return None
         target = min(self.of_group, key=self.of_group.__getitem__)
         smallest = min(self._capacities[each] for each in self._nodes[target])
@@ -96,7 +100,9 @@ class Fullness:
         share = self._ceiling * (1 - TOLERANCE / 2)
         return min(
             (
-                (share - self.of_node[node_id]) * self._capacities[node_id]
+                0.0
+                if node_id in self._full
+                else (share - self.of_node[node_id]) * self._capacities[node_id]
                 for node_id in self._nodes[target]
                 if node_id not in self._nodes[source]
             ),

@@ -317,6 +317,11 @@ def _stores(node: NodeContext, found: list[LoadReport]) -> Stores:
             for group_id in cluster.groups
         },
         {machine_id: capacity_of(processes) for machine_id, processes in machines.items()},
+        [
+            machine_id
+            for machine_id, uses in machines.items()
+            if not all(u.left_bytes for u in uses)
+        ],
     )
 
 

@@ -74,6 +74,16 @@ def test_room_goes_before_the_processor_but_not_before_other_moves() -> None:
     assert not plan(filled(MIB), LEADERS, busy, 5, stores=stores).moves
 
 
+def test_a_disk_that_others_have_filled_gets_no_rows_however_few_it_has() -> None:
+    stores = disks(500, 9000, 4000)
+    assert [move.target for move in plan(filled(MIB), LEADERS, IDLE, 0, stores=stores).moves] == [2]
+    stores = stores._replace(full=[2])
+    assert [move.target for move in plan(filled(MIB), LEADERS, IDLE, 0, stores=stores).moves] == [3]
+    hot, stores = even(dict.fromkeys(range(100), 10.0)), stores._replace(full=[2, 3])
+    assert not plan(hot, LEADERS, IDLE, 0, stores=stores).moves
+    assert not plan(filled(MIB), LEADERS, IDLE, 0, stores=stores).moves
+
+
 def test_a_round_for_room_leaves_the_load_alone() -> None:
     vshards = filled(MIB, dict.fromkeys(range(700, 800), 20.0))
     assert plan(vshards, LEADERS, IDLE, 0).moves
