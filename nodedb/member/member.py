@@ -283,8 +283,8 @@ class ClusterMember:
     async def start(self) -> None:
         """Take part: messages, ticks, probes, placement. Raises OSError for the UDP port."""
         self._links.start_snapshot = self.snapshots.start
-        followers = self.leadership, self.lives, self.follower_reads, self.newest_reads
-        self._links.on_turns += [each.on_turn for each in followers]
+        watchers = self.leadership, self.lives, self.follower_reads, self.newest_reads
+        self._links.on_turns += [each.on_turn for each in watchers]
         self._links.attach(self._replicator)
         self.snapshots.attach()
         self.follower_reads.attach()
