@@ -3,7 +3,8 @@
 Each process is held to a quarter of a core (1 ms in 4; for root, by control groups), so one machine
 stands for several. 96 clients of pgbench, prepared, are spread over all nodes. Both sides of a
 comparison run at once and are measured in turn. Printed are medians, their ratio beside its target,
-and the CPU time that all processes of a side take for one operation.
+the CPU time that all processes of a side take for one operation, and the lowest and the highest
+ratio of a round: a target between these two is neither surely met nor surely missed.
 
 | comparison | larger | smaller |
 | --- | --- | --- |
@@ -12,9 +13,11 @@ and the CPU time that all processes of a side take for one operation.
 | processes | 4 processes of one node | one node by itself |
 | apart-4 | 4 nodes, each by itself | one node by itself |
 | apart-6 | 6 nodes, each by itself | 3 such nodes |
+| twins | 2 clusters of 3 nodes, three replicas | one such cluster |
 
-The last two are run on request. Their nodes exchange nothing, so they show what the machine allows:
-the more processes share its cores and caches, the more CPU time each takes for the same work.
+The last three are run on request. Their nodes or clusters exchange nothing, so they show what the
+machine allows: all share its cores, caches and disk. ``twins`` is ``replicas`` without any request
+between the two halves.
 
 | row | what is counted |
 | --- | --- |
@@ -80,13 +83,13 @@ SCRIPTS = {
 class ClusterShape(NamedTuple):
     """One side of a comparison; ``processes`` are those of each node.
 
-    With ``is_apart`` the nodes do not know each other, and each has all rows.
+    ``nodes`` are those of each of its ``clusters``, which do not know each other.
     """
 
     nodes: int = 1
     replicas: int = 1
     processes: int = 1
-    is_apart: bool = False
+    clusters: int = 1
 
 
 class Throughput(NamedTuple):
@@ -97,28 +100,32 @@ class Throughput(NamedTuple):
     busiest: float = 0.0
 
 
+Rounds = list[list[Throughput]]
+"""Of each round the larger side and the smaller one."""
+
 _OF_FOUR = {"select": 2.2, "update": 1.9, "transfer": 1.6, "insert": 1.5, "tpcb": 1.4}
 _NO_TARGETS = dict.fromkeys(_OF_FOUR, 0.0)
 COMPARISONS = {
     "nodes": ((ClusterShape(4), ClusterShape()), _OF_FOUR | {"room": 3.2}),
     "replicas": ((ClusterShape(6, 3), ClusterShape(3, 3)), {"update": 1.6, "room": 1.8}),
     "processes": ((ClusterShape(processes=4), ClusterShape()), _OF_FOUR),
-    "apart-4": ((ClusterShape(4, is_apart=True), ClusterShape()), _NO_TARGETS),
-    "apart-6": ((ClusterShape(6, is_apart=True), ClusterShape(3, is_apart=True)), _NO_TARGETS),
+    "apart-4": ((ClusterShape(clusters=4), ClusterShape()), _NO_TARGETS),
+    "apart-6": ((ClusterShape(clusters=6), ClusterShape(clusters=3)), _NO_TARGETS),
+    "twins": ((ClusterShape(3, 3, clusters=2), ClusterShape(3, 3)), {"update": 0.0}),
 }
 """The larger side and the smaller one, and the target of each row."""
 
 
 @contextlib.contextmanager
 def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[list[Server]]:
-    """Run a side from nothing, once every process leads some of its vshards."""
+    """Run one cluster of a side from nothing, once every process leads some of its vshards."""
     flags = ["--processes", str(shape.processes), *(DISK_FLAGS if disk_bytes else ())]
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=parent)))
         spread = ("--num-groups", "0", "--replication-factor", str(shape.replicas))
         cluster = ClusterProcess(folder, shape.nodes, *flags, *spread)
-        if shape.nodes == 1 or shape.is_apart:
-            cluster.nodes = [NodeProcess(folder / f"node{n}", *flags) for n in range(shape.nodes)]
+        if shape.nodes == 1:
+            cluster.nodes = [NodeProcess(folder / "node1", *flags)]
         for node in cluster.nodes if disk_bytes else ():
             node.store = stack.enter_context(small_disk(node.store, disk_bytes)) / "store"
         stack.callback(cluster.close)
@@ -128,7 +135,7 @@ def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[
             for node in cluster.nodes
         ]
         try:
-            if shape != ClusterShape() and not shape.is_apart:
+            if shape.nodes * shape.processes > 1:
                 wait_for(lambda: is_balanced(servers[0], shape), SPREAD_SECONDS, "spread vshards")
             yield servers
         except Exception:
@@ -176,6 +183,18 @@ def fill(server: Server, scale: int) -> None:
                 f" FROM generate_series({branch * 100_000 - 99_999}, {branch * 100_000}) n"
             )
         connection.execute("ANALYZE")
+
+
+@contextlib.contextmanager
+def filled(shape: ClusterShape, options: argparse.Namespace) -> Iterator[list[Server]]:
+    """Run all clusters of a side, each with all rows; gives all their nodes."""
+    with contextlib.ExitStack() as stack:
+        servers: list[Server] = []
+        for _ in range(shape.clusters):
+            cluster = stack.enter_context(running(shape, options.folder))
+            fill(cluster[0], options.scale)
+            servers += cluster
+        yield servers
 
 
 def measure(
@@ -243,41 +262,41 @@ def rows_that_fit(shape: ClusterShape, options: argparse.Namespace) -> int:
     return count
 
 
-def compare(name: str, options: argparse.Namespace) -> Iterator[tuple[str, list[Throughput]]]:
-    """Measure the chosen rows of a comparison; yields each with the medians of both sides."""
+def compare(name: str, options: argparse.Namespace) -> Iterator[tuple[str, Rounds]]:
+    """Measure the chosen rows of a comparison; yields each with its rounds."""
     shapes, targets = COMPARISONS[name]
     rows = [row for row in targets if row in options.rows.split(",")]
     loads = [row for row in rows if row != "room"]
     with contextlib.ExitStack() as stack:
-        sides = [stack.enter_context(running(each, options.folder)) for each in shapes if loads]
-        for shape, servers in zip(shapes, sides, strict=False):
-            for server in servers if shape.is_apart else servers[:1]:
-                fill(server, options.scale)
+        sides = [stack.enter_context(filled(shape, options)) for shape in shapes if loads]
         for row in loads:
             rounds = [
                 [measure(each, process_ids(each), SCRIPTS[row], options) for each in sides]
                 for _ in range(options.rounds)
             ]
-            yield row, [_median(runs) for runs in zip(*rounds, strict=True)]
+            yield row, rounds
     if "room" in rows:
-        yield "room", [Throughput(rows_that_fit(shape, options)) for shape in shapes]
+        yield "room", [[Throughput(rows_that_fit(shape, options)) for shape in shapes]]
 
 
 def _median(runs: tuple[Throughput, ...]) -> Throughput:
     return Throughput(*map(statistics.median, zip(*runs, strict=True)))
 
 
-def report(name: str, row: str, larger: Throughput, smaller: Throughput) -> dict[str, Any]:
+def report(name: str, row: str, rounds: Rounds) -> dict[str, Any]:
     """Print one line of the table, and return what the JSON says of it."""
+    larger, smaller = map(_median, zip(*rounds, strict=True))
+    ratios = [one.rate / other.rate for one, other in rounds]
     ratio, target = larger.rate / smaller.rate, COMPARISONS[name][1][row]
     line = f"{name:<10}{row:<9}{larger.rate:>10,.0f}{smaller.rate:>10,.0f}{ratio:>7.2f}"
     line += f"{target or '-':>7}"
     if smaller.cpu_us:
         line += f"{larger.cpu_us:>9.0f} /{smaller.cpu_us:>5.0f}"
         line += f" = {larger.cpu_us / smaller.cpu_us:.2f}{larger.busiest:>9.0%}"
+        line += f"{min(ratios):>7.2f} to {max(ratios):.2f}"
     print(line, flush=True)
     sides = {"larger": larger._asdict(), "smaller": smaller._asdict()}
-    return {"name": f"{name} {row}", "ratio": ratio, "target": target, **sides}
+    return {"name": f"{name} {row}", "ratio": ratio, "rounds": ratios, "target": target, **sides}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -285,7 +304,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    usual = [name for name, (shapes, _) in COMPARISONS.items() if not shapes[0].is_apart]
+    usual = [name for name, (shapes, _) in COMPARISONS.items() if shapes[0].clusters == 1]
     parser.add_argument("--compare", choices=COMPARISONS, nargs="+", default=usual)
     parser.add_argument("--rows", default=",".join([*_OF_FOUR, "room"]), help="by commas")
     parser.add_argument("--scale", type=int, default=40, help="of pgbench")
@@ -309,12 +328,15 @@ def main() -> int:
     options = parse_arguments()
     options.folder.mkdir(parents=True, exist_ok=True)
     before = machine()
-    print(f"{'larger':>29}   smaller  ratio target   CPU us per operation  busiest", flush=True)
+    print(
+        f"{'larger':>29}   smaller  ratio target   CPU us per operation  busiest   rounds",
+        flush=True,
+    )
     try:
         results = [
-            report(name, row, *sides)
+            report(name, row, rounds)
             for name in options.compare
-            for row, sides in compare(name, options)
+            for row, rounds in compare(name, options)
         ]
     except Unavailable as error:
         print(f"bench: {error}", file=sys.stderr)
