@@ -29,6 +29,7 @@ from nodedb.kv.replica import (
     CONFIGURATION_KEY,
     Replica,
 )
+from nodedb.storage.writeback import Writeback
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -43,6 +44,10 @@ COMMIT_INTERVAL_SECONDS: Final = 2.0
 """Rarer commits cost less, for hot pages are written once each, but take longer."""
 BUSY_INTERVAL_SECONDS: Final = 0.5
 """With peers, who wait for heartbeats meanwhile, once ``LogRoom.busy_bytes`` are applied."""
+WRITEBACK_SHARE: Final = 0.5
+"""With peers a commit's pages are written over this part of the time in which they changed."""
+WRITEBACK_BYTES: Final = 16 * 1024
+"""Fewer changes are too few pages to be in a flush's way."""
 DISK_RETRY_SECONDS: Final = 0.2
 FILL_STEPS: Final = 4
 FILL_SECONDS: Final = 0.1
@@ -366,7 +371,9 @@ class Applier:
         self._commit_is_scheduled = False
         if self._uncommitted_bytes and not self.is_stopped:
             self.commits.timed_count += 1
-            self._commit_when_idle()
+            is_paced = self._has_peers and self._uncommitted_bytes >= WRITEBACK_BYTES
+            seconds = WRITEBACK_SHARE * (COMMIT_INTERVAL_SECONDS - seconds_left)
+            self._commit_when_idle(Writeback(seconds) if is_paced else None)
             self._fill_log(FILL_STEPS)
 
     def _fill_log(self, step_count: int) -> None:
@@ -392,11 +399,12 @@ class Applier:
         self._wal.jobs.finish()
         self._engine.jobs.finish()
 
-    def _commit_when_idle(self) -> None:
+    def _commit_when_idle(self, writeback: Writeback | None = None) -> None:
         if self._is_disk_busy():
             self.is_behind = True
+            self._engine.jobs.hurry()
         else:
-            self._commit(in_jobs=True)
+            self._commit(writeback, in_jobs=True)
 
     def watch_jobs(self, now: float) -> None:
         """Stand still for a disk that holds up the log for long, so that peers take over."""
@@ -421,17 +429,17 @@ class Applier:
     def commit(self) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""
         self._finish_jobs()
-        self._commit(in_jobs=False)
+        self._commit(None, in_jobs=False)
 
-    def _commit(self, *, in_jobs: bool) -> None:
+    def _commit(self, writeback: Writeback | None, *, in_jobs: bool) -> None:
         if self.is_stopped:
             return
         self.is_behind = False
         try:
             self._pass(Place.COMMIT_BEGIN)
-            self.commits.begin(self._uncommitted_bytes, self._replicas.values())
+            self.commits.begin(self._uncommitted_bytes, self._replicas.values(), writeback)
             if in_jobs:
-                self._engine.begin_commit()
+                self._engine.begin_commit(writeback)
             else:
                 self._engine.commit()
             self._uncommitted_bytes = 0

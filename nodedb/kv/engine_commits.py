@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from nodedb.kv.replica import Replica
+    from nodedb.storage.writeback import Writeback
 
 
 class EngineCommits:
@@ -22,23 +23,29 @@ class EngineCommits:
         """Those that came with their interval, and not for the amount of changes."""
         self.byte_count = 0
         self.seconds = 0.0
+        self.writeback_seconds = 0.0
+        """Besides those: pages were written little by little, and nobody waited."""
         self.last_us = 0
         self.timestamp = 0
         """Of the newest transaction that the last one has made durable."""
-        self._begun: tuple[float, int] | None = None
-        """When the one that is on its way to the disk began, and its newest timestamp."""
+        self._begun: tuple[float, int, Writeback | None] | None = None
+        """Of the one that is on its way to the disk: beginning, newest timestamp, writeback."""
 
-    def begin(self, byte_count: int, replicas: Iterable[Replica]) -> None:
+    def begin(
+        self, byte_count: int, replicas: Iterable[Replica], writeback: Writeback | None
+    ) -> None:
         """Count a commit of so many bytes of changes; the one before is over."""
         self.end()
         self.byte_count += byte_count
         machines = [replica.machine for replica in replicas]
         timestamps = [each.last_timestamp for each in machines if isinstance(each, DataGroup)]
-        self._begun = self._clock.monotonic(), max([self.timestamp, *timestamps])
+        self._begun = self._clock.monotonic(), max([self.timestamp, *timestamps]), writeback
 
     def end(self) -> None:
         """Note that the last one is on the disk."""
         if self._begun is not None:
-            (started, self.timestamp), self._begun = self._begun, None
-            self.seconds += self._clock.monotonic() - started
+            (started, self.timestamp, writeback), self._begun = self._begun, None
+            taken = 0.0 if writeback is None else writeback.taken_seconds
+            self.writeback_seconds += taken
+            self.seconds += self._clock.monotonic() - started - taken
             self.last_us = self._clock.wall_us()

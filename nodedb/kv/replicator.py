@@ -516,7 +516,7 @@ class Replicator:
     def _is_flush_slow(self, byte_count: int) -> bool:
         """Tell whether the disk has much to write; what follows a long flush usually decides it."""
         was_long, self._was_flush_long = self._was_flush_long, byte_count >= self.job_bytes
-        return was_long or self._was_flush_long or self._engine.jobs.is_waiting
+        return was_long or self._was_flush_long or self._engine.jobs.is_pressing
 
     def _on_job_end(self, error: Exception | None) -> None:
         if self._stopped:

@@ -17,6 +17,7 @@ from functools import cache
 from typing import Final, NamedTuple
 
 from nodedb.storage.log_file import LogFile, RealLogFile
+from nodedb.storage.writeback import Writeback
 
 FILE_NAME: Final = "data.mdb"
 _BLOCK_BYTES: Final = 512
@@ -140,8 +141,10 @@ class DataFile:
     def __init__(self, directory: str) -> None:
         self._fd = os.open(os.path.join(directory, FILE_NAME), os.O_RDWR | os.O_CLOEXEC)
 
-    def confirm(self, commit: int) -> None:
+    def confirm(self, commit: int, writeback: Writeback | None = None) -> None:
         """Make the newest commit durable, which has this number. Any thread may call it."""
+        if writeback is not None:
+            writeback.run(self._fd)
         os.fdatasync(self._fd)
         confirmation = _CONFIRMATION.pack(_CONFIRMATION_TAG, commit, _boot())
         os.pwrite(self._fd, confirmation, _CONFIRMATION_AT)

@@ -17,6 +17,8 @@ from greenlet import getcurrent, greenlet
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from nodedb.storage.writeback import Writeback
+
 _Result = TypeVar("_Result")
 
 
@@ -94,11 +96,22 @@ class DiskJobs:
         self.is_waiting = False
         self._job: _DiskJob | None = None
         self._wait: Callable[[], object] = _ignore
+        self._writeback: Writeback | None = None
 
-    def begin(self, work: Callable[[], object]) -> None:
-        """Run a job up to its first ``blocking`` call; raises what it raises before that."""
+    @property
+    def is_pressing(self) -> bool:
+        """Tell whether a job has the disk work as fast as it can."""
+        return self.is_waiting and (self._writeback is None or self._writeback.is_over)
+
+    def begin(self, work: Callable[[], object], writeback: Writeback | None = None) -> None:
+        """Run a job up to its first ``blocking`` call; raises what it raises before that.
+
+        ``writeback`` is one that the job runs: nobody ever stands still for its pauses.
+        """
         self.finish()
+        self._writeback = writeback
         if self.errands is None:
+            self.hurry()
             work()
             return
         job = _DiskJob(work)
@@ -106,10 +119,16 @@ class DiskJobs:
         if job.failure is not None:
             raise job.failure
 
+    def hurry(self) -> None:
+        """Have the job make no more pauses."""
+        if self._writeback is not None:
+            self._writeback.hurry()
+
     def finish(self) -> None:
         """Stand still until the job that waits, if there is one, is over."""
         if self.is_waiting:
             assert self._job is not None
+            self.hurry()
             self._wait()
             self._job.is_hurried = True
             self._step(self._job)

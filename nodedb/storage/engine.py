@@ -24,6 +24,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Protocol
 
 from nodedb.storage.disk_jobs import DiskJobs
+from nodedb.storage.writeback import Writeback
 
 KeyValue = tuple[bytes, bytes]
 
@@ -151,7 +152,7 @@ class Engine(Protocol):
     def commit(self) -> None:
         """Close what was written. Asserts that no applied index is beyond the fsynced log (61)."""
 
-    def begin_commit(self) -> None:
+    def begin_commit(self, writeback: Writeback | None = None) -> None:
         """Do the same, but wait for the disk in one of ``jobs``; only the next commit waits."""
 
     def sync(self) -> None:

@@ -41,6 +41,7 @@ from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot, SpaceHandle
 from nodedb.storage.lmdb_space import LmdbSpace
 from nodedb.storage.value_pieces import Pieces, piece_bytes_max
+from nodedb.storage.writeback import Writeback
 
 MAP_BYTES_DEFAULT: Final = 1 << 40
 MAP_RESERVE_BYTES_DEFAULT: Final = 1 << 34
@@ -264,11 +265,12 @@ class LmdbEngine:
         if self._commit():
             self._confirm(in_job=False)
 
-    def begin_commit(self) -> None:
+    def begin_commit(self, writeback: Writeback | None = None) -> None:
         """Do the same, but wait for the disk in a job, unless room is short."""
         self._prepare_commit()
         if self._commit():
-            self.jobs.begin(partial(self._confirm, in_job=not self._room.is_scarce))
+            in_job = not self._room.is_scarce
+            self.jobs.begin(partial(self._confirm, writeback, in_job=in_job), writeback)
 
     def _prepare_commit(self) -> None:
         self.jobs.finish()
@@ -305,11 +307,11 @@ class LmdbEngine:
             raise self.fail(error) from error
         return has_written
 
-    def _confirm(self, *, in_job: bool) -> None:
+    def _confirm(self, writeback: Writeback | None = None, *, in_job: bool) -> None:
         confirm = partial(self._env.file.confirm, self._transaction_id)
         try:
             if in_job:
-                blocking(confirm)
+                blocking(confirm, writeback)
             else:
                 confirm()
         except OSError as error:

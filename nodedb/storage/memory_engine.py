@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from nodedb.errors import MapFull, StorageError
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, chunked, cut_values
+from nodedb.storage.writeback import Writeback
 
 _CHUNK_ROWS = 256
 # (map's number, key, value before or None).
@@ -285,10 +286,10 @@ class MemoryEngine:
         self._call_before_commit()
         self._commit()
 
-    def begin_commit(self) -> None:
+    def begin_commit(self, writeback: Writeback | None = None) -> None:
         """Do the same, and have a job wait as if for a disk."""
         self.commit()
-        self.jobs.begin(lambda: blocking(lambda: None))
+        self.jobs.begin(lambda: blocking(lambda: None), writeback)
 
     def _call_before_commit(self) -> None:
         for callback in self._before_commit:

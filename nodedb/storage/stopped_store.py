@@ -31,6 +31,7 @@ from nodedb.storage.log_file import RealLogDirectory
 from nodedb.storage.short_file import require_uncut
 from nodedb.storage.store import read_manifest
 from nodedb.storage.wal import Wal
+from nodedb.storage.writeback import Writeback
 
 
 class StoppedStore:
@@ -251,8 +252,9 @@ class ReadOnlyEngine:
         """Refuse."""
         _refuse()
 
-    def begin_commit(self) -> None:
+    def begin_commit(self, writeback: Writeback | None = None) -> None:
         """Refuse."""
+        del writeback
         _refuse()
 
     def sync(self) -> None:

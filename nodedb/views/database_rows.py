@@ -135,6 +135,7 @@ def _log_figures(node: NodeContext) -> dict[str, dict[str, Any]]:
         "bgwriter": {
             "checkpoints_timed": commits.timed_count,
             "checkpoints_req": replicator.commit_count - commits.timed_count,
+            "checkpoint_write_time": commits.writeback_seconds * 1000,
             "checkpoint_sync_time": commits.seconds * 1000,
             "buffers_checkpoint": commits.byte_count // BLOCK_BYTES,
         },
@@ -161,7 +162,6 @@ async def report_log(node: NodeContext) -> dict[str, LogCounts]:
 _NONE_OF: Final[dict[str, dict[str, Any]]] = {
     "archiver": {"archived_count": 0, "failed_count": 0},
     "bgwriter": {
-        "checkpoint_write_time": 0.0,
         **dict.fromkeys(("buffers_clean", "maxwritten_clean", "buffers_alloc"), 0),
         **dict.fromkeys(("buffers_backend", "buffers_backend_fsync"), 0),
     },
@@ -175,8 +175,10 @@ _NONE_OF: Final[dict[str, dict[str, Any]]] = {
 
 async def _shared(session: SessionContext, *, name: str) -> list[Row]:
     found = [report[name] for report in await reports(session, "log", report_log)]
+    # Amid an upgrade not all processes count the same things.
+    columns = {column for each in found for column in each.figures}
     values: dict[str, Any] = {
-        column: sum(each.figures[column] for each in found) for column in found[0].figures
+        column: sum(each.figures.get(column, 0) for each in found) for column in columns
     }
     if "wal_bytes" in values:
         values["wal_bytes"] = Decimal(values["wal_bytes"])

@@ -3,6 +3,7 @@
 import os
 import random
 import shutil
+from functools import partial
 
 import lmdb
 import pytest
@@ -12,6 +13,7 @@ from nodedb.storage import data_file
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.stopped_store import ReadOnlyEngine
+from nodedb.storage.writeback import Writeback
 from tests.lib.errands import HeldErrands
 
 BLOCK = 4096
@@ -63,7 +65,8 @@ def test_a_whole_commit_is_left_for_which_there_is_log(tmp_path, monkeypatch):
         for index in range(1, 16):
             states.append(dict(states[-1]))
             write_some(engine, states[-1], index, chance)
-            chance.choice((engine.commit, engine.begin_commit, engine.begin_commit, engine.sync))()
+            paced = partial(engine.begin_commit, Writeback(0.0))
+            chance.choice((engine.commit, engine.begin_commit, paced, engine.sync))()
             if errands.held and chance.random() < 0.5:
                 errands.answer()
             losses.append(

@@ -5,12 +5,13 @@ import errno
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
-from nodedb.kv.applier import HELD_SECONDS_MAX
+from nodedb.kv.applier import COMMIT_INTERVAL_SECONDS, HELD_SECONDS_MAX, WRITEBACK_BYTES
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.replicator import JOB_BYTES
 from sql.errors import StatementCompletionUnknown
 from tests.lib.errands import HeldErrands
+from tests.unit.nodedb.kv import test_replicated as replicated
 from tests.unit.nodedb.kv.test_replicator import KEY, propose
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
@@ -102,3 +103,31 @@ def test_slices_wait_for_an_engine_that_is_behind(node):
         0,
     )
     assert node.replicator.commit_count - before > 2
+
+
+def member_amid_a_commit(row_bytes):
+    cluster = replicated.SmallCluster()
+    leader = cluster.elect(1)
+    cluster.pass_time(3)
+    leader.engine.jobs.errands = HeldErrands()
+    replicated.propose(leader, 1, bytes(row_bytes))
+    cluster.pass_time(COMMIT_INTERVAL_SECONDS + 0.2)
+    assert leader.engine.jobs.is_waiting
+    return leader
+
+
+@pytest.mark.parametrize(("row_bytes", "is_job"), [(10, True), (WRITEBACK_BYTES, False)])
+def test_a_flush_is_a_job_amid_a_sync_but_not_amid_a_writeback(row_bytes, is_job):
+    leader = member_amid_a_commit(row_bytes)
+    leader.wal.jobs.errands = HeldErrands()
+    replicated.propose(leader, 2, b"short")
+    leader.replicator.flush()
+    assert leader.wal.jobs.is_waiting == is_job
+
+
+def test_a_writeback_is_hurried_when_the_next_commit_is_due():
+    leader = member_amid_a_commit(WRITEBACK_BYTES)
+    assert not leader.engine.jobs.is_pressing
+    leader.replicator.note_local_change(leader.replicator.log_room.commit_bytes // 2)
+    assert leader.replicator.applier.is_behind
+    assert leader.engine.jobs.is_pressing
