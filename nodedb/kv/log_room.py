@@ -27,6 +27,8 @@ KEPT_ENTRIES: Final = 10_000
 """Applied entries that a replica keeps in the log for peers that are a little behind."""
 KEPT_LOG_BYTES_MAX: Final = 512 * 1024 * 1024
 """A log on the disk beyond this is cut for nobody's sake: who needs more gets a snapshot."""
+REWRITE_BYTES: Final = 1024 * 1024
+"""A step of copying kept entries out of an old segment: the loop stands still for it."""
 
 COMMIT_BYTES: Final = 8 * 1024 * 1024
 """What an entry replaces counts too: half of it is new where rows are updated."""
@@ -117,12 +119,12 @@ class LogRoom:
                 self._wal.compact(group_id, upto)
 
     def recycle(self) -> None:
-        """Free segments that are mostly dead.
+        """Free segments that are mostly dead: in steps, unless room is too short to keep any log.
 
         On a full disk the oldest one cannot be rewritten: the log stays long until there is room.
         """
         with contextlib.suppress(StorageFull):
-            self._wal.recycle()
+            self._wal.recycle(REWRITE_BYTES if self.kept_bytes_max else sys.maxsize)
 
     def limit_flushes(self) -> None:
         """Take nothing into the log that the engine may have no room to apply.

@@ -32,17 +32,12 @@ from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (
     BATCH_HEADER_BYTES,
     BLOCK_BYTES,
-    COMPACT,
     COPY,
     ENTRY,
     ENTRY_BYTES_MAX,
     ENTRY_HEADER_BYTES,
-    HARD_STATE,
-    REMOVE,
-    TRUNCATE,
     BatchHeader,
     decode_batch_header,
-    decode_records,
     encode_batch,
     encode_compact,
     encode_hard_state,
@@ -53,7 +48,7 @@ from nodedb.storage.wal_format import (
     pack_entry_header,
     padded,
 )
-from nodedb.storage.wal_groups import GroupLog, GroupReplay, LogEntry, Place
+from nodedb.storage.wal_groups import GroupLog, GroupReplay, LogEntry, Place, replay_batch
 from nodedb.storage.wal_mark import WalMark
 from nodedb.storage.wal_segments import Segment, SegmentSet, WalBatch
 
@@ -61,6 +56,10 @@ SEGMENT_BYTES_DEFAULT: Final = 64 * 1024 * 1024
 CACHE_BYTES_MAX_DEFAULT: Final = 16 * 1024 * 1024
 # A segment is rewritten when at most this part of it is still needed.
 _REWRITE_DIVISOR: Final = 4
+# Copying an entry may take a read of the disk, however short it is.
+_ENTRY_WEIGHT_BYTES: Final = 2048
+# This part of a step is copied at once: it may all be entries of a few bytes.
+_AT_ONCE_DIVISOR: Final = 32
 # Zeros written ahead in one step, for which flushes wait.
 _FILL_BYTES: Final = 1024 * 1024
 # At least the bytes of a group's hard state and base, which a rewritten segment may hold.
@@ -146,6 +145,8 @@ class Wal:
         self._failure: StorageError | None = None
         self._groups: dict[int, GroupLog] = {}
         self._touched: set[int] = set()
+        self._rewritten_groups: set[int] = set()
+        """Those known to have no entry in the oldest segment."""
         self.flush_bytes_max = sys.maxsize
         self._read_cache: tuple[WalBatch, bytes] | None = None
         self._segments = SegmentSet(directory, segment_bytes)
@@ -388,19 +389,29 @@ class Wal:
         """Keep at most so many free segments from now on; the next ``recycle`` removes others."""
         self._segments.spare_max = count
 
-    def recycle(self) -> int:
+    def recycle(self, step_bytes: int = sys.maxsize) -> int:
         """Free the oldest segments that are mostly dead, and keep a spare one; return the count.
 
         What is still needed in them is written again in the same batch that moves the log's start
         (rule 58). Raises as ``flush`` does: StorageFull before anything was collected for that
         batch, so that flushes that fit go on. Call it after each commit of the engine.
+
+        Of many entries a call copies ``step_bytes`` for each full segment behind theirs; so none
+        while they are young, and most likely to be compacted soon.
         """
         self._prepare_change()
         freed = 0
         live = self._segments.live
         while len(live) > 1 and self._is_worth_recycling(live[0]):
             oldest = live[0]
-            self._find_room(self._rewritten_bytes_max(oldest))
+            if oldest.live_bytes > step_bytes // _AT_ONCE_DIVISOR:
+                if step_bytes and len(live) > 2:
+                    self._rewrite_some(oldest, step_bytes * (len(live) - 2))
+                if oldest.live_bytes:
+                    break
+                step_bytes = 0
+            group_bytes = len(self._groups) * _GROUP_RECORDS_BYTES
+            self._find_room(self._pending_bytes + oldest.live_bytes + group_bytes)
             try:
                 self._rewrite(oldest)
                 self._write_batch(oldest.header.generation + 1)
@@ -588,10 +599,18 @@ class Wal:
         used = sum(segment.tail for segment in self._segments.live)
         return live * 2 <= used
 
-    def _rewritten_bytes_max(self, oldest: Segment) -> int:
-        """Return a bound for the batch that frees a segment."""
-        groups = len(self._groups) * _GROUP_RECORDS_BYTES
-        return self._pending_bytes + oldest.live_bytes + groups
+    def _rewrite_some(self, oldest: Segment, step_bytes: int) -> None:
+        """Write some of a segment's entries again; the log's start stays where it is."""
+        entries = self._entries_in(oldest, step_bytes)
+        byte_count = sum([self._groups[group_id].places[at][2] for group_id, at in entries])
+        self._find_room(self._pending_bytes + byte_count + len(entries) * ENTRY_HEADER_BYTES)
+        try:
+            for group_id, position in entries:
+                self._copy_entry(oldest, group_id, position)
+            self._write_batch(self._oldest_generation)
+        except StorageError as error:
+            self._failure = error
+            raise
 
     def _rewrite(self, oldest: Segment) -> None:
         """Append again whatever is still needed in a segment."""
@@ -602,31 +621,43 @@ class Wal:
                 group.hard_batch = self._batch
             if group.base_batch is not None and group.base_batch.segment is oldest:
                 self._add_base(group_id, group, is_urgent=True)
-            if oldest.live_bytes:
-                self._rewrite_entries(group_id, group, oldest)
+        for group_id, position in self._entries_in(oldest, sys.maxsize):
+            self._copy_entry(oldest, group_id, position)
+        self._rewritten_groups.clear()
 
-    def _rewrite_entries(self, group_id: int, group: GroupLog, oldest: Segment) -> None:
-        first = group.base_index + 1
-        for position, place in enumerate(group.places):
-            if place[0].segment is not oldest:
+    def _entries_in(self, oldest: Segment, step_bytes: int) -> list[tuple[int, int]]:
+        """Return (group, position) of a segment's entries, until they weigh so much."""
+        found: list[tuple[int, int]] = []
+        left = oldest.live_bytes
+        for group_id, group in self._groups.items():
+            if not left or group_id in self._rewritten_groups:
                 continue
-            payload = group.payloads[position]
-            if payload is None:
-                payload = self._read_entry(place)
-                group.payloads[position] = payload
-                group.cached_from = min(group.cached_from, first + position)
-                self._cached_bytes += len(payload)
-            index, length = first + position, place[2]
-            size = ENTRY_HEADER_BYTES + length
-            oldest.live_bytes -= size
-            self._batch.live_bytes += size
-            group.places[position] = (self._batch, self._pending_bytes, length)
-            header = pack_entry_header(COPY, group_id, index, group.terms[position], length)
-            self._parts.append(header)
-            self._parts.append(payload)
-            self._pending_bytes += size
-            self._record_count += 1
-            self._is_urgent = True
+            before = left
+            for position, (batch, _, length) in enumerate(group.places):
+                if batch.segment is oldest:
+                    found.append((group_id, position))
+                    left -= ENTRY_HEADER_BYTES + length
+                    step_bytes -= _ENTRY_WEIGHT_BYTES + length
+                    if step_bytes <= 0:
+                        return found
+            if left == before:
+                self._rewritten_groups.add(group_id)
+        return found
+
+    def _copy_entry(self, oldest: Segment, group_id: int, position: int) -> None:
+        group = self._groups[group_id]
+        index, payload = group.base_index + 1 + position, group.payloads[position]
+        if payload is None:
+            payload = group.payloads[position] = self._read_entry(group.places[position])
+            group.cached_from = min(group.cached_from, index)
+            self._cached_bytes += len(payload)
+        length = len(payload)
+        oldest.live_bytes -= ENTRY_HEADER_BYTES + length
+        self._batch.live_bytes += ENTRY_HEADER_BYTES + length
+        group.places[position] = (self._batch, self._pending_bytes, length)
+        self._add_record(pack_entry_header(COPY, group_id, index, group.terms[position], length))
+        self._parts.append(payload)
+        self._pending_bytes += length
 
     def _recover(self, *, is_read_only: bool) -> None:
         replays: dict[int, GroupReplay] = {}
@@ -638,7 +669,7 @@ class Wal:
             batch.segment = segment
             batch.offset = offset
             batch.payload_bytes = header.payload_bytes
-            _replay_batch(replays, batch, payload)
+            replay_batch(replays, batch, payload)
 
         self._segments.recover(on_batch, is_read_only=is_read_only)
         if not is_read_only and not self._segments.live and self._segments.ensure_spare():
@@ -651,24 +682,3 @@ class Wal:
                 oldest = self._segments.live[0]
                 reason = f"group {group_id}: {error}"
                 raise LogCorrupted(oldest.file.name, 0, reason) from error
-
-
-def _replay_batch(replays: dict[int, GroupReplay], batch: WalBatch, payload: memoryview) -> None:
-    for record in decode_records(payload):
-        kind = record.kind
-        replay = replays.get(record.group_id)
-        if replay is None:
-            replay = replays[record.group_id] = GroupReplay()
-        if kind == ENTRY:
-            replay.on_entry(record.first, record.second, (batch, record.offset, record.length))
-        elif kind == COPY:
-            replay.on_copy(record.first, record.second, (batch, record.offset, record.length))
-        elif kind == HARD_STATE:
-            replay.on_hard_state((record.first, record.second, record.third), batch)
-        elif kind == TRUNCATE:
-            replay.on_truncate(record.first)
-        elif kind == COMPACT:
-            replay.on_compact(record.first, record.second, batch)
-        else:
-            assert kind == REMOVE, kind
-            del replays[record.group_id]

@@ -6,7 +6,16 @@ the last entry that was compacted away (or the snapshot that replaced it). ``Gro
 one from the records found at start.
 """
 
-from nodedb.storage.wal_format import ENTRY_HEADER_BYTES
+from nodedb.storage.wal_format import (
+    COMPACT,
+    COPY,
+    ENTRY,
+    ENTRY_HEADER_BYTES,
+    HARD_STATE,
+    REMOVE,
+    TRUNCATE,
+    decode_records,
+)
 from nodedb.storage.wal_segments import WalBatch
 
 # Batch, offset of the record in the batch's payload, bytes of the entry's payload.
@@ -193,3 +202,25 @@ class GroupReplay:
         log.durable_index = log.last_index
         log.cached_from = log.last_index + 1
         return log
+
+
+def replay_batch(replays: dict[int, GroupReplay], batch: WalBatch, payload: memoryview) -> None:
+    """Give each record of a batch to its group."""
+    for record in decode_records(payload):
+        kind = record.kind
+        replay = replays.get(record.group_id)
+        if replay is None:
+            replay = replays[record.group_id] = GroupReplay()
+        if kind == ENTRY:
+            replay.on_entry(record.first, record.second, (batch, record.offset, record.length))
+        elif kind == COPY:
+            replay.on_copy(record.first, record.second, (batch, record.offset, record.length))
+        elif kind == HARD_STATE:
+            replay.on_hard_state((record.first, record.second, record.third), batch)
+        elif kind == TRUNCATE:
+            replay.on_truncate(record.first)
+        elif kind == COMPACT:
+            replay.on_compact(record.first, record.second, batch)
+        else:
+            assert kind == REMOVE, kind
+            del replays[record.group_id]

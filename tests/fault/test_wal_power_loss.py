@@ -99,7 +99,7 @@ class Run:
             self.flush()
         else:
             self.compact(group)
-            self.wal.recycle()
+            self.wal.recycle(chance.choice((1, 5000, 50_000, sys.maxsize)))
             if not self.wal.needs_flush:
                 self.durable = copy.deepcopy(self.pending)
 

@@ -489,6 +489,39 @@ class TestRecycling:
         assert log.entries(2, 1, 2) == [(1, 1, payload(2, 1, 3 * BLOCK_BYTES))]
         assert log.entries(1, 24, 25) == [(24, 1, payload(1, 24))]
 
+    def kept_behind(self, disk, segment_count):
+        """Groups 2 and 3 keep 40 entries each in the first of so many segments."""
+        wal = open_wal(disk, cache_bytes_max=100)
+        for group in (2, 3):
+            append(wal, group, *range(1, 41))
+        while len(wal.segments()) < segment_count:
+            append(wal, 1, wal.last_index(1) + 1)
+            wal.flush()
+        wal.compact(1, wal.last_index(1))
+        return wal
+
+    def test_young_entries_are_left_to_be_compacted(self):
+        wal = self.kept_behind(SimulatedDisk(1), 2)
+        before = wal.segments()
+        assert (wal.recycle(20_000), wal.segments()) == (0, before)
+        for group in (2, 3):
+            wal.compact(group, 39)
+        assert wal.recycle(20_000) == 1
+
+    @pytest.mark.parametrize(("segment_count", "left"), [(3, [70, 60, 50]), (4, [60, 40, 20])])
+    def test_many_entries_are_copied_in_steps_that_grow_with_the_log(self, segment_count, left):
+        disk = SimulatedDisk(1)
+        wal = self.kept_behind(disk, segment_count)
+        for count in left:
+            assert wal.recycle(20_000) == 0
+            assert wal.segments()[0].live_bytes == count * (wal_format.ENTRY_HEADER_BYTES + 20)
+        disk.power_loss()
+        wal = open_wal(disk)
+        assert sum(wal.recycle(20_000) for _ in range(5)) == segment_count - 1
+        for group in (2, 3):
+            expected = [(index, 1, payload(group, index)) for index in range(1, 41)]
+            assert open_wal(disk).entries(group, 1, 41) == expected
+
     def test_a_segment_opened_in_vain_leaves_no_gap(self):
         disk = SimulatedDisk(1)
         wal = filled(disk, 14)
